@@ -15,7 +15,7 @@ export interface Caller {
 /** In a method's `callers`: the server's own role. Used for raft between stores, and between PD members. */
 export const SAME_ROLE = "same role";
 
-const FORM = /^rhea:\/\/([1-9]\d{0,15})\/([a-z]+)\/([a-z0-9.-]+)$/;
+const URI_PATTERN = /^rhea:\/\/([1-9]\d{0,15})\/([a-z]+)\/([a-z0-9.-]+)$/;
 
 /** The URI that a certificate names its owner by. */
 export function callerUri({ clusterId, role, name }: Caller): string {
@@ -27,14 +27,14 @@ const describe = (caller: Caller): string =>
   caller.clusterId === 0 ? `${caller.role} (${caller.name})` : callerUri(caller);
 
 /** The identity of a certificate with a malformed URI. It has no rights, so that a typo cannot grant more than the intended role. */
-const NOBODY: Caller = { clusterId: 0, role: "", name: "" };
+const INVALID_IDENTITY: Caller = { clusterId: 0, role: "", name: "" };
 
 /** Parses Node's `subjectaltname` string. Undefined if it has no `rhea:` URI. */
 export function callerOf(subjectAltName: string | undefined): Caller | undefined {
   const [only, ...more] = (subjectAltName ?? "").split(", ").filter((name) => /^URI:"?rhea:/i.test(name));
   if (only === undefined) return undefined;
-  const [, clusterId, role, name] = FORM.exec(only.slice("URI:".length)) ?? [];
-  if (more.length > 0 || clusterId === undefined || role === undefined || name === undefined) return NOBODY;
+  const [, clusterId, role, name] = URI_PATTERN.exec(only.slice("URI:".length)) ?? [];
+  if (more.length > 0 || clusterId === undefined || role === undefined || name === undefined) return INVALID_IDENTITY;
   return { clusterId: Number(clusterId), role, name };
 }
 
@@ -51,8 +51,8 @@ export function whyRefused(
   caller: Caller,
   own: Caller | undefined,
 ): string | undefined {
-  if (caller === NOBODY || own === NOBODY) {
-    const whose = caller === NOBODY ? "caller's" : "server's";
+  if (caller === INVALID_IDENTITY || own === INVALID_IDENTITY) {
+    const whose = caller === INVALID_IDENTITY ? "caller's" : "server's";
     const form = "exactly one URI rhea://<cluster id>/<role>/<name>, in lower case";
     return `${path}: the ${whose} certificate needs ${form}`;
   }

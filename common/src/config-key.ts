@@ -30,11 +30,11 @@ const FORMATS = {
   address: {
     accepts: (text: string) =>
       /^[^\s,]+:\d{1,5}$/.test(text) && Number(text.slice(text.lastIndexOf(":") + 1)) <= 65_535,
-    words: "host:port",
+    description: "host:port",
   },
   name: {
     accepts: (text: string) => /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(text),
-    words: "a name of letters, digits, dots, dashes and underscores, 63 characters at most",
+    description: "a name of letters, digits, dots, dashes and underscores, 63 characters at most",
   },
 } as const;
 
@@ -47,11 +47,11 @@ function describe(key: ConfigKey): string {
   if (key.values !== undefined) return `one of ${key.values.join(", ")}`;
   if (key.type === "integer")
     return `a whole number in ${String(key.min ?? 0)}..${String(key.max ?? Number.MAX_SAFE_INTEGER)}`;
-  const words = key.format === undefined ? "string" : FORMATS[key.format].words;
-  if (key.type === "strings") return `a list of ${words}${key.format === undefined ? "s" : " entries"}`;
+  const description = key.format === undefined ? "string" : FORMATS[key.format].description;
+  if (key.type === "strings") return `a list of ${description}${key.format === undefined ? "s" : " entries"}`;
   if (key.type === "boolean") return "a boolean (true or false)";
   if (key.type === "map") return "a map of strings";
-  if (key.format !== undefined) return words;
+  if (key.format !== undefined) return description;
   return `a ${key.type}`;
 }
 

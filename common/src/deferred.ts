@@ -11,9 +11,9 @@ export interface Deferred {
 export function deferred(): Deferred {
   let resolve: () => void = () => undefined;
   let reject: (error: RheaError) => void = () => undefined;
-  const promise = new Promise<void>((yes, no) => {
-    resolve = yes;
-    reject = no;
+  const promise = new Promise<void>((onResolve, onReject) => {
+    resolve = onResolve;
+    reject = onReject;
   });
   promise.catch(() => undefined);
   return { promise, resolve, reject };

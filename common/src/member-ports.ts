@@ -120,13 +120,13 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
       ? new RheaError("PERMISSION_DENIED", `${path} is not served on the clients' port: call ${raftAddress}`)
       : undefined;
   try {
-    services.addTo(withoutPeers(clients, refusal));
+    services.addTo(rejectPeerMethods(clients, refusal));
     const bound = await clients.listen(config.address);
     const address = config.advertiseAddress ?? bound;
     if (peers !== undefined) {
       services.addTo(peers);
       const raft = await (config.raftAddress === undefined
-        ? listenBeside(peers, bound, services.logger)
+        ? listenOnDefaultPeerPort(peers, bound, services.logger)
         : peers.listen(config.raftAddress));
       const isOwnHost = hostOf(raft) !== hostOf(bound) && !["0.0.0.0", "[::]"].includes(hostOf(raft));
       raftAddress = config.advertiseRaftAddress ?? (isOwnHost ? raft : `${hostOf(address)}:${portOf(raft)}`);
@@ -141,7 +141,7 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
 const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
 const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(":") + 1));
 
-async function listenBeside(server: RpcServer, bound: string, logger: Logger): Promise<string> {
+async function listenOnDefaultPeerPort(server: RpcServer, bound: string, logger: Logger): Promise<string> {
   const port = portOf(bound) + RAFT_PORT_OFFSET;
   try {
     return await server.listen(`${hostOf(bound)}:${port > 65_535 ? 0 : port}`);
@@ -153,7 +153,7 @@ async function listenBeside(server: RpcServer, bound: string, logger: Logger): P
   }
 }
 
-function withoutPeers(server: RpcServer, refusal: (path: string) => RheaError | undefined): RpcServer {
+function rejectPeerMethods(server: RpcServer, refusal: (path: string) => RheaError | undefined): RpcServer {
   return {
     unary: (method, handler) =>
       server.unary(method, (request, context) => {

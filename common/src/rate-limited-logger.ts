@@ -2,9 +2,9 @@
 import type { Clock } from "./env.js";
 import type { LogLevel, Logger } from "./logger.js";
 
-const PAUSE_MS = 60_000;
+const SUPPRESS_MS = 60_000;
 /** Beyond this many distinct lines, the oldest is evicted and may repeat early. */
-const MAX_REMEMBERED = 1_000;
+const MAX_ENTRIES = 1_000;
 /** Lines with the same level and message are duplicates if these fields match too. */
 const SUBJECT = ["storeId", "fromStore", "toStore", "regionId", "handler", "code"] as const;
 
@@ -18,14 +18,14 @@ export function rateLimitedLogger(logger: Logger, clock: Pick<Clock, "monotonicM
     const key = JSON.stringify([level, message, ...SUBJECT.map((name) => fields[name])]);
     const nowMs = clock.monotonicMs();
     const last = written.get(key);
-    if (last !== undefined && nowMs - last.atMs < PAUSE_MS) {
+    if (last !== undefined && nowMs - last.atMs < SUPPRESS_MS) {
       last.heldBack++;
       return;
     }
     written.delete(key); // reinsert, to keep the map ordered by time
     written.set(key, { atMs: nowMs, heldBack: 0 });
     const [oldest] = written.keys();
-    if (written.size > MAX_REMEMBERED && oldest !== undefined) written.delete(oldest);
+    if (written.size > MAX_ENTRIES && oldest !== undefined) written.delete(oldest);
     const heldBack = last?.heldBack ?? 0;
     logger.log(level, message, heldBack === 0 ? fields : { ...fields, heldBack });
   };

@@ -28,7 +28,7 @@ export function memberNet(
   const pdCaFile = config["tls.pdCaFile"];
   if (isPlain && pdCaFile !== undefined)
     throw new RheaError("INVALID_CONFIG", "tls.pdCaFile needs TLS: set tls.caFile, tls.certFile and tls.keyFile too");
-  if (isPlain && config.insecure !== true) requireGuarded(config);
+  if (isPlain && config.insecure !== true) requireLoopbackAndKey(config);
   const key =
     isPlain && config.clusterKeyFile !== undefined
       ? new ClusterKey(config.clusterKeyFile, role, config.name)
@@ -43,18 +43,18 @@ export function memberNet(
   return { net, pdNet, refusals, hasDebugPages: config.debugPages ?? isPlain };
 }
 
-function requireGuarded(config: PortsConfig & EtcdConfig): void {
+function requireLoopbackAndKey(config: PortsConfig & EtcdConfig): void {
   const { address, raftAddress = address, clusterKeyFile } = config;
-  const ways = "--tls.ca-file, --tls.cert-file and --tls.key-file, or pass --insecure";
+  const remedies = "--tls.ca-file, --tls.cert-file and --tls.key-file, or pass --insecure";
   const open = [address, raftAddress, config["etcd.address"] ?? address].find((one) => !LOOPBACK.test(one));
   if (open !== undefined)
     throw new RheaError(
       "INVALID_CONFIG",
-      `without TLS anybody who reaches ${open} could read and delete all data: give ${ways}`,
+      `without TLS anybody who reaches ${open} could read and delete all data: give ${remedies}`,
     );
   if (clusterKeyFile === undefined)
     throw new RheaError(
       "INVALID_CONFIG",
-      `without TLS any user of this machine could pose as a store: give all processes the same --cluster-key-file (16 or more random bytes), or ${ways}`,
+      `without TLS any user of this machine could pose as a store: give all processes the same --cluster-key-file (16 or more random bytes), or ${remedies}`,
     );
 }

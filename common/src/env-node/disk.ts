@@ -130,8 +130,8 @@ async function exists(path: string): Promise<boolean> {
 /** Rethrows unless the directory already exists. */
 function ignoreDirectory(path: string): (error: unknown) => Promise<void> {
   return async (error) => {
-    const isThere = error instanceof Error && "code" in error && error.code === "EEXIST";
-    if (!isThere || !(await stat(path)).isDirectory()) throw error;
+    const alreadyExists = error instanceof Error && "code" in error && error.code === "EEXIST";
+    if (!alreadyExists || !(await stat(path)).isDirectory()) throw error;
   };
 }
 

@@ -1,6 +1,6 @@
 /** PD's in-memory model of a cluster. Heartbeats update it, and scheduling reads it. */
 import { SplitGroupTable, type SplitGroupsView } from "./split-groups.js";
-import { HeatTable, type HeatView } from "./heat.js";
+import { RegionLoadTable, type RegionLoadView } from "./region-load.js";
 import { PinTable, type PinsView } from "./pins.js";
 import { RegionMap, type RegionsView } from "./region-map.js";
 import type { ClusterSettings } from "./settings.js";
@@ -11,7 +11,7 @@ export interface ClusterView {
   readonly regions: RegionsView;
   readonly stores: StoresView;
   readonly pins: PinsView;
-  readonly heat: HeatView;
+  readonly regionLoad: RegionLoadView;
   readonly splitGroups: SplitGroupsView;
   readonly settings: ClusterSettings;
   /** The active feature level, which all stores and members support. */
@@ -23,7 +23,7 @@ export interface Cluster extends ClusterView {
   readonly regions: RegionMap;
   readonly stores: StoreTable;
   readonly pins: PinTable;
-  readonly heat: HeatTable;
+  readonly regionLoad: RegionLoadTable;
   readonly splitGroups: SplitGroupTable;
   settings: ClusterSettings;
   featureLevel: number;
@@ -35,7 +35,7 @@ export function createCluster(settings: ClusterSettings, featureLevel: number): 
     regions: new RegionMap(),
     stores: new StoreTable(),
     pins: new PinTable(),
-    heat: new HeatTable(),
+    regionLoad: new RegionLoadTable(),
     splitGroups: new SplitGroupTable(),
     settings,
     featureLevel,

@@ -6,14 +6,20 @@ export { createCluster } from "./cluster.js";
 export type { Cluster, ClusterView } from "./cluster.js";
 export type { SplitGroup } from "./split-groups.js";
 export { IdWindow } from "./ids.js";
-export { domainShortage, isolationProblem, isolationRefusal, locationLabelsOf, voterBeside } from "./isolation.js";
-export { isAmongKeyspaces, keyspaceClaim, keyspaceOf } from "./keyspaces.js";
-export { LEARNERS_LEVEL, learnersOf, pinnedLearners, spareLearners, wantedLearners } from "./learners.js";
+export {
+  domainShortage,
+  isolationProblem,
+  isolationRefusal,
+  locationLabelsOf,
+  voterInSameDomain,
+} from "./isolation.js";
+export { isInKeyspaceRange, keyspaceMergeBlocker, keyspaceOf } from "./keyspaces.js";
+export { LEARNERS_LEVEL, learnersOf, pinnedLearners, surplusLearners, wantedLearners } from "./learners.js";
 export { pinsFromProto, pinsToProto, withPin } from "./pins.js";
 export type { KeyRange } from "./pins.js";
 export { regionScore } from "./region-map.js";
 export {
-  borderOf,
+  sharedBoundary,
   describeRegion,
   descriptorOf,
   isJoint,
@@ -34,7 +40,7 @@ export {
   sanitizeOverrides,
   mergeSettings,
   mergeUpdates,
-  raiseTimes,
+  clampTimeouts,
   settingsFrom,
   settingsToProto,
 } from "./settings.js";
@@ -52,4 +58,4 @@ export {
   storeToProto,
   storeToRecord,
 } from "./store.js";
-export type { StoreIdentity, StoreIntent, StoreView } from "./store.js";
+export type { StoreIdentity, DesiredStoreState, StoreView } from "./store.js";

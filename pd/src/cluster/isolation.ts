@@ -25,7 +25,7 @@ function shareDomain(one: StoreView, other: StoreView, settings: ClusterSettings
 }
 
 /** The store of a voter that stays, and is in the same domain as `store`. */
-export function voterBeside(
+export function voterInSameDomain(
   region: RegionDescriptor,
   store: StoreView,
   leavingPeerIds: readonly number[],
@@ -52,7 +52,7 @@ export function isolationRefusal(
   if (store === undefined) return undefined;
   const value = store.labels[level];
   if (value === undefined) return `without the label ${level}, which the isolation level needs`;
-  const other = voterBeside(region, store, leavingPeerIds, view);
+  const other = voterInSameDomain(region, store, leavingPeerIds, view);
   return other && `in ${level} ${value} with the voter on store ${other.storeId}, which the isolation level forbids`;
 }
 
@@ -60,34 +60,39 @@ export function isolationRefusal(
 export function domainShortage({ stores, settings }: ClusterView, nowMs: number): string {
   const { isolationLevel: level, replicas } = settings;
   if (level === "") return "";
-  const apart: StoreView[] = [];
+  const distinct: StoreView[] = [];
   let unlabelled = 0;
   for (const store of stores.all()) {
     if (store.lifecycle !== "up" || storeHealth(store, nowMs, settings) !== "up") continue;
     if (store.labels[level] === undefined) unlabelled++;
-    else if (!apart.some((other) => shareDomain(store, other, settings))) apart.push(store);
-    if (apart.length >= replicas) return "";
+    else if (!distinct.some((other) => shareDomain(store, other, settings))) distinct.push(store);
+    if (distinct.length >= replicas) return "";
   }
-  const names = apart.length === 0 ? "" : ` (${apart.map(({ labels }) => labels[level]).join(", ")})`;
+  const names = distinct.length === 0 ? "" : ` (${distinct.map(({ labels }) => labels[level]).join(", ")})`;
   const lacking = unlabelled === 0 ? "" : `, and ${unlabelled} lack the label`;
   const labelling = unlabelled === 0 ? "" : `label them (--labels ${level}=NAME), `;
   return (
-    `isolation level ${level}: ${replicas} voters need a ${level} each, live stores are in ${apart.length}${names}${lacking}: ` +
+    `isolation level ${level}: ${replicas} voters need a ${level} each, live stores are in ${distinct.length}${names}${lacking}: ` +
     `${labelling}add a store in another ${level}, or lower the isolation level`
   );
 }
 
-/** How a region breaks the isolation level, or is kept from its repair by it; empty if neither. `isShort`: it lacks a live voter. */
-export function isolationProblem(region: RegionDescriptor, isShort: boolean, view: ClusterView, nowMs: number): string {
+/** How a region breaks the isolation level, or is kept from its repair by it; empty if neither. `lacksVoter`: it lacks a live voter. */
+export function isolationProblem(
+  region: RegionDescriptor,
+  lacksVoter: boolean,
+  view: ClusterView,
+  nowMs: number,
+): string {
   const level = view.settings.isolationLevel;
   if (level === "") return "";
   for (const { storeId } of votersOf(region)) {
     const store = view.stores.get(storeId);
-    const other = store && voterBeside(region, store, [], view);
+    const other = store && voterInSameDomain(region, store, [], view);
     // For a moment, a voter and the one that replaces it stand side by side.
     if (other === undefined || votersOf(region).length > view.settings.replicas) continue;
     const shared = `the voters on stores ${storeId} and ${other.storeId} share ${level} ${other.labels[level] ?? ""}`;
     return [shared, domainShortage(view, nowMs)].filter((text) => text !== "").join("; ");
   }
-  return isShort ? domainShortage(view, nowMs) : "";
+  return lacksVoter ? domainShortage(view, nowMs) : "";
 }

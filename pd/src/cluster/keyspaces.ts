@@ -15,13 +15,13 @@ export function keyspaceOf({ startKey, endKey }: KeyRange): string | undefined {
   return keyspaceAt(startKey, endKey);
 }
 
-/** Whether a border at this key could be in the way of a keyspace. */
-export function isAmongKeyspaces(key: string): boolean {
+/** Whether this key lies in the range reserved for keyspaces. */
+export function isInKeyspaceRange(key: string): boolean {
   return key >= ALL_KEYSPACES.start && key < ALL_KEYSPACES.end;
 }
 
 /** Why a keyspace keeps the region out of merges; undefined if none does. A keyspace has one row at least. */
-export function keyspaceClaim(region: RegionView, settings: ClusterSettings, nowMs: number): string | undefined {
+export function keyspaceMergeBlocker(region: RegionView, settings: ClusterSettings, nowMs: number): string | undefined {
   const name = keyspaceOf(region);
   if (name === undefined) return undefined;
   const { regionId, approximateKeys, approximateSize, quietSinceMs } = region;

@@ -21,6 +21,6 @@ export function wantedLearners(region: RegionDescriptor, view: ClusterView): num
 }
 
 /** Learners beyond the desired number, which await promotion or removal. Negative if some are missing. */
-export function spareLearners(region: RegionDescriptor, view: ClusterView): number {
+export function surplusLearners(region: RegionDescriptor, view: ClusterView): number {
   return learnersOf(region).length - wantedLearners(region, view);
 }

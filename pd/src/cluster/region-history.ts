@@ -1,18 +1,18 @@
 /** What the region map remembers of splits and merges. It is in memory only, and forgets the oldest. */
 import { descriptorOf, rangeCovers, rangesOverlap, type RegionDescriptor } from "./region.js";
 
-/** Entries of each sort. */
-const KEPT = 10_000;
+/** The size limit of each map. */
+const MAX_ENTRIES = 10_000;
 /** A region has load above these rates. They lie far below any at which a region is split, so that two together stay below that too. */
 const LOAD = { keysPerS: 10, bytesPerS: 100 * 1024 } as const;
 /** Rates are computed over at least this interval, because a report triggered by a change may cover only a few ms. */
-const LEAST_INTERVAL_MS = 5_000;
+const MIN_INTERVAL_MS = 5_000;
 
 type Traffic = Readonly<Record<"keysRead" | "keysWritten" | "bytesRead" | "bytesWritten" | "intervalMs", number>>;
 
-/** Whether a report shows more than a trickle of calls. */
+/** Whether a report shows more than negligible traffic. */
 export function hasLoad({ keysRead, keysWritten, bytesRead, bytesWritten, intervalMs }: Traffic): boolean {
-  const seconds = Math.max(intervalMs, LEAST_INTERVAL_MS) / 1000;
+  const seconds = Math.max(intervalMs, MIN_INTERVAL_MS) / 1000;
   return keysRead + keysWritten > LOAD.keysPerS * seconds || bytesRead + bytesWritten > LOAD.bytesPerS * seconds;
 }
 
@@ -21,16 +21,16 @@ export type HistoryView = Pick<RegionHistory, "mergedInto" | "manualSplitAtMs">;
 
 export class RegionHistory {
   /** By the id of a region that was pushed out of the map: the one that did it, as it was then. */
-  readonly #successors = new Map<number, { readonly by: RegionDescriptor; readonly isWhole: boolean }>();
-  /** Border -> monotonic ms. */
+  readonly #successors = new Map<number, { readonly by: RegionDescriptor; readonly coversRange: boolean }>();
+  /** Split key -> monotonic ms. */
   readonly #manualSplits = new Map<string, number>();
 
-  noteEviction(evicted: RegionDescriptor, by: RegionDescriptor): void {
-    remember(this.#successors, evicted.regionId, { by: descriptorOf(by), isWhole: rangeCovers(by, evicted) });
+  recordEviction(evicted: RegionDescriptor, by: RegionDescriptor): void {
+    setBounded(this.#successors, evicted.regionId, { by: descriptorOf(by), coversRange: rangeCovers(by, evicted) });
   }
 
   /** The region is in the map again: it had split, and its child was reported first. */
-  noteReturn(regionId: number): void {
+  clearEviction(regionId: number): void {
     this.#successors.delete(regionId);
   }
 
@@ -43,22 +43,22 @@ export class RegionHistory {
   /** The id of the region that took over all keys of this one. */
   mergedInto(regionId: number): number | undefined {
     const successor = this.#successors.get(regionId);
-    return successor?.isWhole === true ? successor.by.regionId : undefined;
+    return successor?.coversRange === true ? successor.by.regionId : undefined;
   }
 
-  noteManualSplit(border: string, nowMs: number): void {
-    remember(this.#manualSplits, border, nowMs);
+  recordManualSplit(boundary: string, nowMs: number): void {
+    setBounded(this.#manualSplits, boundary, nowMs);
   }
 
-  /** When a split that someone asked for made this border; -Infinity if none is remembered. */
-  manualSplitAtMs(border: string): number {
-    return this.#manualSplits.get(border) ?? -Infinity;
+  /** When a manual split created this boundary; -Infinity if none is recorded. */
+  manualSplitAtMs(boundary: string): number {
+    return this.#manualSplits.get(boundary) ?? -Infinity;
   }
 }
 
-function remember<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
+function setBounded<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
   map.delete(key);
   map.set(key, value);
   const oldest = map.keys().next();
-  if (map.size > KEPT && oldest.done !== true) map.delete(oldest.value);
+  if (map.size > MAX_ENTRIES && oldest.done !== true) map.delete(oldest.value);
 }

@@ -83,7 +83,7 @@ export interface RegionsView {
   isMerging(regionId: number): boolean;
   usage(storeId: number): StoreUsage;
   /** Counts the peers removed from the store. Store statistics from before the last removal are outdated. */
-  departures(storeId: number): number;
+  peerRemovals(storeId: number): number;
   /** How many regions a leader has reported since this PD leads. */
   readonly reportedCount: number;
   classify(descriptor: RegionDescriptor): Classification;
@@ -97,7 +97,7 @@ export class RegionMap implements RegionsView {
   readonly #byStart: OrderedMap<RegionRecord> = createOrderedMap();
   readonly #byId = new Map<number, RegionRecord>();
   readonly #usage = new Map<number, UsageRecord>();
-  readonly #departures = new Map<number, number>();
+  readonly #peerRemovals = new Map<number, number>();
   readonly #merging = new Set<number>();
   #reportedCount = 0;
 
@@ -142,8 +142,8 @@ export class RegionMap implements RegionsView {
     return this.#usage.get(storeId) ?? NO_USAGE;
   }
 
-  departures(storeId: number): number {
-    return this.#departures.get(storeId) ?? 0;
+  peerRemovals(storeId: number): number {
+    return this.#peerRemovals.get(storeId) ?? 0;
   }
 
   findHole(): { startKey: string; endKey: string } | undefined {
@@ -158,7 +158,7 @@ export class RegionMap implements RegionsView {
   }
 
   /**
-   * Takes a descriptor in. It replaces its own older one and evicts overlapping regions of a lower version; it is stale
+   * Inserts a descriptor. It replaces its own older one and evicts overlapping regions of a lower version; it is stale
    * if its own epoch fell or an overlapping region's version is not lower.
    */
   put(descriptor: RegionDescriptor): PutOutcome {
@@ -166,9 +166,9 @@ export class RegionMap implements RegionsView {
     if (classification.kind !== "newer") return classification;
     for (const other of classification.evicts) {
       this.remove(other.regionId);
-      this.history.noteEviction(other, descriptor);
+      this.history.recordEviction(other, descriptor);
     }
-    this.history.noteReturn(descriptor.regionId);
+    this.history.clearEviction(descriptor.regionId);
     const own = this.#byId.get(descriptor.regionId);
     return { kind: "stored", region: this.#replace(own, descriptor), evicted: classification.evicts };
   }
@@ -197,7 +197,7 @@ export class RegionMap implements RegionsView {
     const region = this.#byId.get(regionId);
     if (region === undefined) return false;
     this.#unindex(region);
-    for (const { storeId } of region.peers) this.#noteDeparture(storeId);
+    for (const { storeId } of region.peers) this.#countPeerRemoval(storeId);
     this.#byId.delete(regionId);
     this.#merging.delete(regionId);
     this.#byStart.delete(region.startKey);
@@ -206,7 +206,7 @@ export class RegionMap implements RegionsView {
   }
 
   /** Follower reads reset a region's idle time, although its leader does not count them. */
-  noteFollowerReads({ followerReads, intervalStart, intervalEnd }: StoreStats, nowMs: number): void {
+  recordFollowerReads({ followerReads, intervalStart, intervalEnd }: StoreStats, nowMs: number): void {
     const interval = { keysWritten: 0, bytesWritten: 0, intervalMs: intervalEnd - intervalStart };
     for (const { regionId, keysRead, bytesRead } of followerReads) {
       const region = this.#byId.get(regionId);
@@ -215,7 +215,7 @@ export class RegionMap implements RegionsView {
   }
 
   /** Resets the region's idle time, because it is about to be used. */
-  noteWanted(regionId: number, nowMs: number): void {
+  resetIdleTime(regionId: number, nowMs: number): void {
     const region = this.#byId.get(regionId);
     if (region !== undefined) region.quietSinceMs = nowMs;
   }
@@ -257,7 +257,7 @@ export class RegionMap implements RegionsView {
     }
     this.#unindex(own);
     for (const { peerId, storeId } of own.peers)
-      if (peerById(descriptor, peerId) === undefined) this.#noteDeparture(storeId);
+      if (peerById(descriptor, peerId) === undefined) this.#countPeerRemoval(storeId);
     if (!rangeCovers(own, descriptor)) own.steadySinceMs = -1;
     if (!rangeCovers(descriptor, own)) {
       own.quietSinceMs = -1;
@@ -278,8 +278,8 @@ export class RegionMap implements RegionsView {
     return own;
   }
 
-  #noteDeparture(storeId: number): void {
-    this.#departures.set(storeId, this.departures(storeId) + 1);
+  #countPeerRemoval(storeId: number): void {
+    this.#peerRemovals.set(storeId, this.peerRemovals(storeId) + 1);
   }
 
   #index(region: RegionRecord): void {

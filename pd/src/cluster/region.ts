@@ -113,7 +113,7 @@ export function rangeCovers(
 }
 
 /** The key at which one region ends and the other begins; undefined if they are no neighbours. */
-export function borderOf(a: RegionDescriptor, b: RegionDescriptor): string | undefined {
+export function sharedBoundary(a: RegionDescriptor, b: RegionDescriptor): string | undefined {
   if (a.endKey !== "" && a.endKey === b.startKey) return a.endKey;
   return b.endKey !== "" && b.endKey === a.startKey ? b.endKey : undefined;
 }

@@ -94,7 +94,7 @@ function refuse(field: string, value: string | number | boolean, allowed: string
 }
 
 /** Raises times that are too short to the least that is allowed: an earlier version allowed less. */
-export function raiseTimes<T extends Pick<ClusterConfig, "disconnectedAfterMs" | "maxDownTimeMs">>(written: T): T {
+export function clampTimeouts<T extends Pick<ClusterConfig, "disconnectedAfterMs" | "maxDownTimeMs">>(written: T): T {
   const raised = (ms: number | null) => (ms === null ? null : Math.max(ms, MIN_DISCONNECTED_MS));
   const { disconnectedAfterMs, maxDownTimeMs } = written;
   return { ...written, disconnectedAfterMs: raised(disconnectedAfterMs), maxDownTimeMs: raised(maxDownTimeMs) };
@@ -106,12 +106,12 @@ export function raiseTimes<T extends Pick<ClusterConfig, "disconnectedAfterMs" |
  * location labels becomes the only label.
  */
 export function sanitizeOverrides(base: ClusterSettings, written: ClusterConfig): ClusterConfig {
-  const forgotten = Object.fromEntries(numbersOutOfRange(written).map(({ name }) => [name, null]));
+  const cleared = Object.fromEntries(numbersOutOfRange(written).map(({ name }) => [name, null]));
   const { locationLabels, isolationLevel } = { ...base, ...presentIn(written) };
   const isListed = isolationLevel === "" || labelNames(locationLabels).includes(isolationLevel);
-  const kept = { ...raiseTimes(written), ...forgotten, ...(isListed ? {} : { locationLabels: isolationLevel }) };
-  const { disconnectedAfterMs, maxDownTimeMs } = { ...base, ...presentIn(kept) };
-  return maxDownTimeMs < disconnectedAfterMs ? { ...kept, maxDownTimeMs: disconnectedAfterMs } : kept;
+  const sanitized = { ...clampTimeouts(written), ...cleared, ...(isListed ? {} : { locationLabels: isolationLevel }) };
+  const { disconnectedAfterMs, maxDownTimeMs } = { ...base, ...presentIn(sanitized) };
+  return maxDownTimeMs < disconnectedAfterMs ? { ...sanitized, maxDownTimeMs: disconnectedAfterMs } : sanitized;
 }
 
 /** Adds an update to an earlier one: fields that are absent in `update` keep what `earlier` says. */

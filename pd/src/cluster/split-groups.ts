@@ -2,7 +2,7 @@
  * Tracks recently split key ranges for the scatter scheduler. The regions of such a range (a split group) start on the same stores, and tend to be hot
  * together.
  */
-import { isAmongKeyspaces } from "./keyspaces.js";
+import { isInKeyspaceRange } from "./keyspaces.js";
 import type { KeyRange } from "./pins.js";
 import { rangeCovers, rangesOverlap } from "./region.js";
 
@@ -20,23 +20,23 @@ export interface SplitGroup extends KeyRange {
 /** Read access to {@link SplitGroupTable}. */
 export interface SplitGroupsView {
   /** The groups that are not scattered yet. */
-  open(nowMs: number): readonly SplitGroup[];
+  pending(nowMs: number): readonly SplitGroup[];
 }
 
 /** In memory only: after a PD leader change, ordinary balancing takes over. */
 export class SplitGroupTable implements SplitGroupsView {
   #splitGroups: SplitGroup[] = [];
 
-  open(nowMs: number): readonly SplitGroup[] {
+  pending(nowMs: number): readonly SplitGroup[] {
     return this.#splitGroups.filter(({ isScattered, lastSplitMs }) => !isScattered && nowMs - lastSplitMs < GROUP_MS);
   }
 
   /** Notes a split if `newer` is a part of `older`: whoever asked for it, and whichever piece reports first. */
-  note(older: KeyRange, newer: KeyRange, nowMs: number): void {
+  record(older: KeyRange, newer: KeyRange, nowMs: number): void {
     if (!rangeCovers(older, newer) || rangeCovers(newer, older)) return;
     // Keyspaces (virtual etcd clusters) have their own balancers, which should not wait for empty regions to be scattered.
-    const newBorder = newer.startKey === older.startKey ? newer.endKey : newer.startKey;
-    if (isAmongKeyspaces(newBorder)) return;
+    const newBoundary = newer.startKey === older.startKey ? newer.endKey : newer.startKey;
+    if (isInKeyspaceRange(newBoundary)) return;
     const known = this.#splitGroups.find((group) => rangeCovers(group, older) && nowMs - group.firstSplitMs < GROUP_MS);
     if (known !== undefined) {
       known.lastSplitMs = nowMs;

@@ -1,6 +1,12 @@
 /** All stores by id. Pure structure; the service decides what may change. */
 import type { StoreStats } from "@rhea/proto";
-import { plainFields, type PersistedStore, type StoreIdentity, type StoreIntent, type StoreView } from "./store.js";
+import {
+  plainFields,
+  type PersistedStore,
+  type StoreIdentity,
+  type DesiredStoreState,
+  type StoreView,
+} from "./store.js";
 
 /** A reported log position above this is ignored: recording it would make the store look rolled back at every later start. */
 const MAX_FRAME = 2 ** 48;
@@ -64,15 +70,15 @@ export class StoreTable implements StoresView {
     if (store !== undefined) store.isConnected = isConnected;
   }
 
-  /** Records a heartbeat and its statistics, if any. `departures` counts the peers removed from the store so far. */
-  recordHeartbeat(storeId: number, stats: StoreStats | null, nowMs: number, departures = 0): void {
+  /** Records a heartbeat and its statistics, if any. `peerRemovals` counts the peers removed from the store so far. */
+  recordHeartbeat(storeId: number, stats: StoreStats | null, nowMs: number, peerRemovals = 0): void {
     const store = this.#stores.get(storeId);
     if (store === undefined) return;
     store.lastHeartbeatMs = nowMs;
     if (stats === null) return;
     store.stats = stats;
     if (stats.logFrame <= MAX_FRAME) store.logFrame = Math.max(store.logFrame, stats.logFrame);
-    store.departuresAtStats = departures;
+    store.departuresAtStats = peerRemovals;
     store.faults = new Map(
       stats.faults.map(({ regionId, peerId, code, message }) => [regionId, { peerId, code, message }]),
     );
@@ -85,7 +91,7 @@ export class StoreTable implements StoresView {
   }
 
   /** Changes the store's desired state. */
-  setIntent(storeId: number, change: StoreIntent): void {
+  setDesiredState(storeId: number, change: DesiredStoreState): void {
     const store = this.#stores.get(storeId);
     if (store === undefined) return;
     Object.assign(store, change);

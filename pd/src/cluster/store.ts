@@ -9,7 +9,7 @@ import {
 } from "@rhea/proto";
 import type { ClusterSettings } from "./settings.js";
 
-/** What a store says of itself. `uuid` and `bootNonce` are hexadecimal. */
+/** The identity that a store reports. `uuid` and `bootNonce` are hexadecimal. */
 export interface StoreIdentity {
   readonly storeId: number;
   readonly name: string;
@@ -50,7 +50,7 @@ export interface StoreView extends StoreIdentity {
   /** Monotonic ms of the last heartbeat, or of when this PD began to lead if there was none since. */
   readonly lastHeartbeatMs: number;
   readonly stats: StoreStats | undefined;
-  /** How many peers had left the store when these statistics came, see `RegionsView.departures`. */
+  /** The value of `RegionsView.peerRemovals` when these statistics arrived. /debug/cluster shows this field by name. */
   readonly departuresAtStats: number;
   /** Peers that have failed or are marked corrupt, by region id. */
   readonly faults: ReadonlyMap<number, { readonly peerId: number; readonly code: string; readonly message: string }>;
@@ -59,7 +59,7 @@ export interface StoreView extends StoreIdentity {
 }
 
 /** The desired state of a store and what is known of its disk: the part of its record that PD changes. */
-export type StoreIntent = Partial<
+export type DesiredStoreState = Partial<
   Pick<StoreView, "lifecycle" | "drainTotal" | "drainOrigin" | "diskLost" | "diskLostReason" | "setLabels">
 >;
 
@@ -120,7 +120,7 @@ export function identityFromProto(store: Store): StoreIdentity {
   return { ...plainFields(store), uuid: toHex(store.uuid), bootNonce: toHex(store.bootNonce) };
 }
 
-/** The state that the wire shows: the intent first, then the health. */
+/** The state reported over RPC: the lifecycle takes precedence over the health. */
 export function stateForWire(store: StoreView, nowMs: number, settings: ClusterSettings): StoreState {
   if (store.lifecycle === "tombstone") return StoreState.STORE_TOMBSTONE;
   if (store.lifecycle === "draining") return StoreState.STORE_DRAINING;

@@ -1,18 +1,18 @@
-/** What stores and regions say in their heartbeats, as metrics of PD's leader. A series for each store, none for a region. */
+/** The statistics that stores and regions report in their heartbeats, as metrics of PD's leader. A series for each store, none for a region. */
 import type { StoreStats } from "@rhea/proto";
 import { isLiveStore, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
 import { gauge, type Metric } from "./metric-definition.js";
 
-type Figure = readonly [name: string, help: string, read: (stats: StoreStats) => number];
+type StoreGauge = readonly [name: string, help: string, read: (stats: StoreStats) => number];
 
-function perSecond(name: "keysWritten" | "keysRead" | "bytesWritten" | "bytesRead"): Figure[2] {
+function perSecond(name: "keysWritten" | "keysRead" | "bytesWritten" | "bytesRead"): StoreGauge[2] {
   return (stats) => {
     const intervalMs = stats.intervalEnd - stats.intervalStart;
     return intervalMs > 0 ? (1_000 * stats[name]) / intervalMs : 0;
   };
 }
 
-const FIGURES: readonly Figure[] = [
+const STORE_GAUGES: readonly StoreGauge[] = [
   ["capacity_bytes", "Size of its data volume.", (stats) => stats.capacity],
   ["available_bytes", "Bytes free on its data volume.", (stats) => stats.available],
   ["used_bytes", "Bytes of its files.", (stats) => stats.usedSize],
@@ -36,14 +36,15 @@ const STORE_LABELS = ["store_id", "store"];
 /** A disconnected store exports only its heartbeat age, because its last statistics are stale. */
 export function heartbeatsOf(view: ClusterView, nowMs: number) {
   const stores = view.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone");
-  const heard = stores.flatMap((store) =>
+  const live = stores.flatMap((store) =>
     store.stats !== undefined && isLiveStore(store, nowMs, view.settings)
       ? [{ labels: labelsOf(store), stats: store.stats }]
       : [],
   );
   const regions = view.regions.scan("", "", view.regions.size);
-  const sum = (figure: (region: RegionView) => number) => regions.reduce((total, region) => total + figure(region), 0);
-  return { stores, heard, sum, nowMs };
+  const sum = (valueOf: (region: RegionView) => number) =>
+    regions.reduce((total, region) => total + valueOf(region), 0);
+  return { stores, live, sum, nowMs };
 }
 
 type Heartbeats = ReturnType<typeof heartbeatsOf>;
@@ -55,11 +56,11 @@ export const HEARTBEAT_METRICS: readonly Metric<Heartbeats>[] = [
     ({ stores, nowMs }) => stores.map((store) => [labelsOf(store), Math.max(0, nowMs - store.lastHeartbeatMs) / 1_000]),
     STORE_LABELS,
   ),
-  ...FIGURES.map(([name, help, read]) =>
+  ...STORE_GAUGES.map(([name, help, read]) =>
     gauge<Heartbeats>(
       `rhea_pd_store_${name}`,
       `By a store's last heartbeat: ${help}`,
-      ({ heard }) => heard.map(({ labels, stats }) => [labels, read(stats)]),
+      ({ live }) => live.map(({ labels, stats }) => [labels, read(stats)]),
       STORE_LABELS,
     ),
   ),

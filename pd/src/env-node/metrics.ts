@@ -41,7 +41,7 @@ export const LEADER_METRICS: readonly Metric<{ host: Coordinator; guests: Pd["gu
 
 /** Served by the leader, for its own cluster and for each guest. */
 export const CLUSTER_METRICS: readonly Metric<Coordinator>[] = [
-  gauge("rhea_pd_records_lost", "1 while PD has lost its records: run rheactl pd rebuild.", ({ loss }) => loss.isOpen),
+  gauge("rhea_pd_records_lost", "1 while PD has lost its records: run rheactl pd rebuild.", ({ loss }) => loss.isLost),
   gauge("rhea_pd_feature_level", "Feature level in force.", (coordinator) => coordinator.featureLevel()),
   gauge("rhea_pd_regions", "Regions known.", ({ cluster }) => cluster.regions.size),
   gauge(

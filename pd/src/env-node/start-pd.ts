@@ -9,7 +9,7 @@ import {
   DEFAULT_SETTINGS,
   mergeSettings,
   MIN_DISCONNECTED_MS,
-  raiseTimes,
+  clampTimeouts,
   settingsFrom,
   type ClusterSettings,
 } from "../cluster/index.js";
@@ -77,7 +77,7 @@ function settingsOf(config: PdConfig, logger: Logger): ClusterSettings {
     );
   }
   try {
-    return mergeSettings(DEFAULT_SETTINGS, raiseTimes(given));
+    return mergeSettings(DEFAULT_SETTINGS, clampTimeouts(given));
   } catch (cause) {
     throw new RheaError("INVALID_CONFIG", RheaError.from(cause).message, { cause });
   }

@@ -45,7 +45,7 @@ function describeCluster(coordinator: Coordinator | undefined): unknown {
     clusterId: coordinator.clusterId,
     isBootstrapped: coordinator.isBootstrapped,
     ...(coordinator.restoreGate.state.restore && { restore: coordinator.restoreGate.state.restore }),
-    ...(coordinator.loss.isOpen ? { recordsLost: coordinator.loss.describe() } : {}),
+    ...(coordinator.loss.isLost ? { recordsLost: coordinator.loss.describe() } : {}),
     // Programs read this setting under either name.
     settings: { ...cluster.settings, isSchedulingPaused: cluster.settings.schedulingPaused },
     stores: cluster.stores.all().map(({ faults, lastHeartbeatMs, uuid: _uuid, bootNonce: _bootNonce, ...store }) => ({

@@ -39,8 +39,8 @@ export class Announcer {
     const known = registry
       .all()
       .flatMap(({ memberId }) => (memberId === own.memberId ? [] : (registry.resolve(memberId) ?? [])));
-    const places = new Set([...known, ...join].filter((address) => address !== own.address));
-    const round = [...places].map((address) => this.#send(address, own, (members) => registry.learn(members)));
+    const addresses = new Set([...known, ...join].filter((address) => address !== own.address));
+    const round = [...addresses].map((address) => this.#send(address, own, (members) => registry.learn(members)));
     void Promise.all(round).then(() => (this.#isRunning = false));
   }
 

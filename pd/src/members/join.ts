@@ -37,10 +37,10 @@ export async function joinMembers(options: JoinOptions): Promise<Joined> {
     if (address === undefined) throw new RheaError("INVALID_CONFIG", "join lists no PD address");
     hint = undefined;
     try {
-      return await ask(options, address);
+      return await requestJoin(options, address);
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      if (!isRepeated(error)) throw error;
+      if (!isRetryable(error)) throw error;
       const leader = error.details.leader?.address;
       if (leader !== address) hint = leader;
       if (attempt % LOG_EVERY === 0)
@@ -54,17 +54,17 @@ export async function joinMembers(options: JoinOptions): Promise<Joined> {
   }
 }
 
-function isRepeated(error: RheaError): boolean {
+function isRetryable(error: RheaError): boolean {
   return error.retryable || isWrongEndpoint(error) || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
 }
 
-async function ask({ net, request, ...options }: JoinOptions, address: string): Promise<Joined> {
+async function requestJoin({ net, request, ...options }: JoinOptions, address: string): Promise<Joined> {
   const channel = net.connect(address);
   const limits = { timeoutMs: CALL_MS };
   try {
     const clusterId = options.clusterId || (await channel.unary(PdMethods.ClusterInfo, {}, limits)).clusterId;
-    const answer = await channel.unary(PdMethods.AddMember, { header: { clusterId }, ...request }, limits);
-    return { clusterId, memberId: answer.memberId, members: answer.members.map(memberFromProto) };
+    const response = await channel.unary(PdMethods.AddMember, { header: { clusterId }, ...request }, limits);
+    return { clusterId, memberId: response.memberId, members: response.members.map(memberFromProto) };
   } finally {
     channel.close();
   }

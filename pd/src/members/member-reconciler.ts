@@ -90,11 +90,11 @@ export class MemberReconciler {
         return known.memberId;
       }
       const present = this.present();
-      const namesake = present.find(({ name }) => name === request.name);
-      if (namesake !== undefined) {
+      const sameName = present.find(({ name }) => name === request.name);
+      if (sameName !== undefined) {
         throw new RheaError(
           "DISK_LOST",
-          `PD member name ${request.name} belongs to member ${namesake.memberId}: a member under a known name without its identity has lost its disk; ` +
+          `PD member name ${request.name} belongs to member ${sameName.memberId}: a member under a known name without its identity has lost its disk; ` +
             "remove that member and start a new one under another name",
         );
       }

@@ -3,7 +3,7 @@ import type { GroupProgress } from "./member-group.js";
 import type { MemberRecord, MemberState } from "./member.js";
 
 /** A voter that was not heard from for this long (ms) does not count as live: two election timeouts. */
-const SILENT_LIMIT_MS = 3_000;
+const ACTIVE_TIMEOUT_MS = 3_000;
 
 /** One change. */
 export type MemberStep =
@@ -17,7 +17,7 @@ export type MemberStep =
 
 /** Whether the leader has heard from a peer recently. */
 export function isRecentlyActive({ silentMs }: GroupProgress): boolean {
-  return silentMs < SILENT_LIMIT_MS;
+  return silentMs < ACTIVE_TIMEOUT_MS;
 }
 
 /** Why the voters that are left without a member could not continue, with the numbers; undefined if they can. */
@@ -34,8 +34,8 @@ export function removalRefusal(memberId: number, progress: readonly GroupProgres
 
 /** Picks the voter that should lead next: live, and caught up if any is. */
 export function pickSuccessor(leaderId: number, progress: readonly GroupProgress[]): number | undefined {
-  const able = progress.filter((peer) => peer.isVoter && peer.memberId !== leaderId && isRecentlyActive(peer));
-  return (able.find(({ isCaughtUp }) => isCaughtUp) ?? able[0])?.memberId;
+  const eligible = progress.filter((peer) => peer.isVoter && peer.memberId !== leaderId && isRecentlyActive(peer));
+  return (eligible.find(({ isCaughtUp }) => isCaughtUp) ?? eligible[0])?.memberId;
 }
 
 /** Plans the next step, or undefined when there is nothing to do or nothing that may be done now. `leaderId`: this member. */
@@ -45,22 +45,22 @@ export function planStep(
   leaderId: number,
 ): MemberStep | undefined {
   const byId = new Map(progress.map((peer) => [peer.memberId, peer]));
-  let arriving: MemberStep | undefined;
+  let joinStep: MemberStep | undefined;
   for (const record of records) {
     const { memberId, state } = record;
     const peer = byId.get(memberId);
     if (state === "removed") continue;
     if (state === "removing") {
-      const step = planLeaving(memberId, progress, leaderId, peer);
+      const step = planRemoval(memberId, progress, leaderId, peer);
       if (step !== undefined) return step;
     } else {
-      arriving ??= planArriving(record, progress, peer);
+      joinStep ??= planJoin(record, progress, peer);
     }
   }
-  return arriving;
+  return joinStep;
 }
 
-function planLeaving(
+function planRemoval(
   memberId: number,
   progress: readonly GroupProgress[],
   leaderId: number,
@@ -73,7 +73,7 @@ function planLeaving(
   return successor === undefined ? undefined : { kind: "handOver", memberId: successor };
 }
 
-function planArriving(
+function planJoin(
   { memberId, state, address }: MemberRecord,
   progress: readonly GroupProgress[],
   peer: GroupProgress | undefined,

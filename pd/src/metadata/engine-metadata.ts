@@ -61,15 +61,15 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
   const { memberId, expect, onChanged, onFatal } = options;
   const leadership = new LeadershipSignal();
   let hadRegion = false;
-  const noteRegion = (): void => {
-    const isThere = held.engine?.region(PD_GROUP) !== undefined;
-    const fault = held.engine?.faults().find(({ regionId }) => regionId === PD_GROUP)?.error;
-    if (hadRegion && !isClosing && (fault !== undefined || !isThere)) onFatal(fault ?? removed(memberId));
-    hadRegion ||= isThere;
+  const checkRegion = (): void => {
+    const exists = ref.engine?.region(PD_GROUP) !== undefined;
+    const fault = ref.engine?.faults().find(({ regionId }) => regionId === PD_GROUP)?.error;
+    if (hadRegion && !isClosing && (fault !== undefined || !exists)) onFatal(fault ?? removed(memberId));
+    hadRegion ||= exists;
     onChanged();
   };
   let isClosing = false;
-  const held: { engine?: StoreEngine } = {};
+  const ref: { engine?: StoreEngine } = {};
   const engine = await openStoreEngine({
     ...options,
     storeId: memberId,
@@ -80,9 +80,9 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
     onRegionLeadership: (regionId, isLeader) => {
       if (regionId === PD_GROUP) leadership.set(isLeader);
     },
-    onRegionChanged: noteRegion,
+    onRegionChanged: checkRegion,
   });
-  held.engine = engine;
+  ref.engine = engine;
   const fault = engine.faults().find(({ regionId }) => regionId === PD_GROUP)?.error;
   const wasRemoved = engine.wasDestroyed(PD_GROUP);
   if (fault !== undefined || wasRemoved || (expect === "known" && engine.region(PD_GROUP) === undefined)) {
@@ -110,7 +110,7 @@ function wholeKeyspace(memberId: number): InitialRegion {
   return { regionId: PD_GROUP, startKey: new Uint8Array(), endKey: new Uint8Array(), voters };
 }
 
-/** Remembers leadership until somebody listens. */
+/** Buffers the leadership state until a listener is registered. */
 class LeadershipSignal {
   isLeader = false;
   #listener: ((isLeader: boolean) => void) | undefined;

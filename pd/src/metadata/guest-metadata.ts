@@ -11,49 +11,49 @@ export const guestPrefix = (clusterId: number): string => `of/${clusterId.toStri
 
 /** Reaches no key of the host or of another guest, and nothing that belongs to PD's group as a whole. */
 export class GuestMetadata implements MetadataStore {
-  readonly #whole: MetadataStore;
+  readonly #parent: MetadataStore;
   readonly #prefix: string;
   #listener: ((isLeader: boolean) => void) | undefined;
   #lastWrite: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(whole: MetadataStore, clusterId: number) {
-    this.#whole = whole;
+  constructor(parent: MetadataStore, clusterId: number) {
+    this.#parent = parent;
     this.#prefix = guestPrefix(clusterId);
   }
 
   get isLeader(): boolean {
-    return !this.#isClosed && this.#whole.isLeader;
+    return !this.#isClosed && this.#parent.isLeader;
   }
 
   get leaderAddress(): string {
-    return this.#whole.leaderAddress;
+    return this.#parent.leaderAddress;
   }
 
   get group(): MemberGroup {
-    return this.#whole.group;
+    return this.#parent.group;
   }
 
   async confirmLeadership(): Promise<void> {
-    await this.#whole.confirmLeadership();
+    await this.#parent.confirmLeadership();
     this.#requireOpen();
   }
 
   async scan(prefix: string): Promise<readonly MetadataEntry[]> {
-    const entries = await this.#whole.scan(this.#prefix + prefix);
+    const entries = await this.#parent.scan(this.#prefix + prefix);
     return entries.map(({ key, value }) => ({ key: key.slice(this.#prefix.length), value }));
   }
 
   put(entries: readonly MetadataEntry[]): Promise<void> {
-    return this.#write(() => this.#whole.put(entries.map(({ key, value }) => ({ key: this.#prefix + key, value }))));
+    return this.#write(() => this.#parent.put(entries.map(({ key, value }) => ({ key: this.#prefix + key, value }))));
   }
 
   delete(keys: readonly string[]): Promise<void> {
-    return this.#write(() => this.#whole.delete(keys.map((key) => this.#prefix + key)));
+    return this.#write(() => this.#parent.delete(keys.map((key) => this.#prefix + key)));
   }
 
   compareAndPut(key: string, expect: Uint8Array | undefined, value: Uint8Array): Promise<boolean> {
-    return this.#write(() => this.#whole.compareAndPut(this.#prefix + key, expect, value));
+    return this.#write(() => this.#parent.compareAndPut(this.#prefix + key, expect, value));
   }
 
   async raiseFeatureLevel(): Promise<void> {

@@ -4,7 +4,7 @@
  */
 export { openEngineMetadata } from "./engine-metadata.js";
 export { GuestMetadata } from "./guest-metadata.js";
-export { IdSource } from "./id-source.js";
+export { IdAllocator } from "./id-allocator.js";
 export type { EngineMetadataOptions, EngineMetadataStore } from "./engine-metadata.js";
 export { FIRST_MEMBER, markReady, openMemberIdentity, setMemberId, verifyMemberIdentity } from "./member-identity.js";
 export type { MemberIdentity } from "./member-identity.js";

@@ -1,4 +1,4 @@
-/** The little that PD needs of a replicated key-value store for its own metadata. */
+/** The interface of the replicated key-value store that holds PD's metadata. */
 import type { MemberGroup } from "../members/index.js";
 
 /** One record. Keys are Latin-1 text. */
@@ -29,7 +29,7 @@ export interface MetadataStore {
   raiseFeatureLevel(level: number): Promise<void>;
   /** Calls back at once with the present state, then whenever leadership of this member begins or ends. Called once. */
   onLeadership(listener: (isLeader: boolean) => void): void;
-  /** Hands leadership to another member if one can take it; resolves when it is gone or after `timeoutMs`. */
+  /** Transfers leadership to another member if one can take it; resolves when it is gone or after `timeoutMs`. */
   transferLeadership(timeoutMs: number): Promise<void>;
   close(): Promise<void>;
 }

@@ -3,7 +3,7 @@ import { silentLogger } from "@rhea/common";
 import { VirtualTime } from "@rhea/testkit";
 import { sampleDescriptor } from "../testing/samples.js";
 import { regionToProto } from "../cluster/index.js";
-import { IdSource } from "./id-source.js";
+import { IdAllocator } from "./id-allocator.js";
 import { MemoryMetadata } from "./memory-metadata.js";
 import { Records } from "./records.js";
 import { WriteBehind } from "./write-behind.js";
@@ -26,10 +26,10 @@ describe("Records", () => {
   });
 });
 
-describe("IdSource", () => {
+describe("IdAllocator", () => {
   const open = async (metadata: MemoryMetadata) => {
     const records = new Records(metadata);
-    return new IdSource(records, (await records.load(0)).idEnd, silentLogger);
+    return new IdAllocator(records, (await records.load(0)).idEnd, silentLogger);
   };
 
   it("never gives an id out twice, over restarts and while it refills", async () => {
@@ -83,7 +83,7 @@ describe("WriteBehind", () => {
 describe("ids that are too high to count on", () => {
   it("are not taken from a rebuild, and not allocated", async () => {
     const records = new Records(new MemoryMetadata());
-    const ids = new IdSource(records, (await records.load(0)).idEnd, silentLogger);
+    const ids = new IdAllocator(records, (await records.load(0)).idEnd, silentLogger);
     await assert.rejects(ids.endAt(1.5 * 2 ** 63), { code: "OPERATION_REFUSED" });
     await ids.endAt(Number.MAX_SAFE_INTEGER);
     await assert.rejects(ids.allocate(1), { code: "OPERATION_REFUSED" });

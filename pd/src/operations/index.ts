@@ -4,10 +4,10 @@
  */
 export { isRequestedKind, operationFromProto, operationToProto, PRIORITY, REQUESTED_KINDS } from "./operation.js";
 export type { OperationKind, OperationView, Proposal, SchedulerKind } from "./operation.js";
-export { mergeObstacle, mergeOf, mergeStep } from "./merge-progress.js";
+export { mergeBlocker, mergeOf, mergeStep } from "./merge-progress.js";
 export { OperationTable } from "./operation-table.js";
 export type { Influence } from "./operation-table.js";
-export { isLivePeer, leaderCandidates, leaderRefusal, proveLiveMajority, proveRemoval } from "./safety.js";
+export { isLivePeer, leaderCandidates, leaderRefusal, checkLiveMajority, checkRemovalQuorum } from "./safety.js";
 export { hasCaughtUp } from "./step.js";
 export type { Step } from "./step.js";
 export { childrenOf, splitStep } from "./step.js";

@@ -1,9 +1,9 @@
 /** Tracks a merge operation. It compares key ranges, not versions, because a merge that the stores roll back also raises the version. Pure. */
 import {
-  borderOf,
+  sharedBoundary,
   describeRegion,
   descriptorOf,
-  keyspaceClaim,
+  keyspaceMergeBlocker,
   peerOnStore,
   rangeCovers,
   storeHealth,
@@ -40,14 +40,15 @@ export function mergeEnd(
   const source = view.regions.get(step.source.regionId);
   const cancel = (message: string) => ({ state: "cancelled", message }) as const;
   const isAsPlanned = source?.startKey === step.source.startKey && source.endKey === step.source.endKey;
-  if (!isAsPlanned || target === undefined || borderOf(source, target) === undefined)
+  if (!isAsPlanned || target === undefined || sharedBoundary(source, target) === undefined)
     return cancel(`region ${step.source.regionId} or ${step.target.regionId} was split or merged meanwhile`);
   // From here on the stores decide, and nothing else can be done to either region.
   if (source.mergingWith === target.regionId || target.mergingWith === source.regionId) return undefined;
   if (isAligned ? !areColocated(source, target) : target.confVer !== step.target.confVer)
     return cancel(`the members of region ${source.regionId} or ${target.regionId} changed meanwhile`);
-  const claim = keyspaceClaim(source, view.settings, nowMs) ?? keyspaceClaim(target, view.settings, nowMs);
-  if (claim !== undefined) return cancel(claim);
+  const blocker =
+    keyspaceMergeBlocker(source, view.settings, nowMs) ?? keyspaceMergeBlocker(target, view.settings, nowMs);
+  if (blocker !== undefined) return cancel(blocker);
   const need = repairNeed(source, view, nowMs) ?? repairNeed(target, view, nowMs);
   return need === undefined ? undefined : cancel(`repair comes first: ${need}`);
 }
@@ -64,17 +65,17 @@ function repairNeed({ regionId, peers }: RegionView, { stores, settings }: Clust
 }
 
 /** Why the region cannot be merged now; undefined if it can. `otherId`: the region that it is to merge with. */
-export function mergeObstacle(region: RegionView, otherId: number, view: ClusterView, nowMs: number) {
+export function mergeBlocker(region: RegionView, otherId: number, view: ClusterView, nowMs: number) {
   const name = describeRegion(region);
   if (region.leaderPeerId === 0) return `no leader has reported ${name}`;
   if (region.mergingWith === otherId) return undefined;
   if (region.mergingWith !== 0) return `${name} is merging with region ${region.mergingWith}`;
-  const late = region.peers.find(
+  const lagging = region.peers.find(
     (peer) =>
       !isLivePeer(region, peer, view, nowMs) ||
       (peer.peerId !== region.leaderPeerId && !hasCaughtUp(region, peer.peerId)),
   );
-  if (late !== undefined) return `peer ${late.peerId} of ${name} on store ${late.storeId} is down or behind`;
+  if (lagging !== undefined) return `peer ${lagging.peerId} of ${name} on store ${lagging.storeId} is down or behind`;
   return repairNeed(region, view, nowMs);
 }
 

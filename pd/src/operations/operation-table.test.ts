@@ -155,7 +155,7 @@ describe("OperationTable", () => {
           { peerId: 701, match: 10_000, caughtUp: true, snapshotBytes: 0 },
           { peerId: 704, match, caughtUp: false, snapshotBytes },
         ];
-        table.noteProgress(7, progress, NOW + minute * 60_000);
+        table.recordProgress(7, progress, NOW + minute * 60_000);
         table.tick(NOW + minute * 60_000);
         if (table.finished()[0]?.state === "timed-out") return minute;
       }
@@ -176,7 +176,7 @@ describe("OperationTable", () => {
     table.tick(NOW + 30_002);
     assert.equal(table.finished()[0]?.state, "expired");
     table.add(proposal(move, { kind: "make-up", origin: "checker" }), NOW);
-    cluster.stores.setIntent(4, { diskLost: true, diskLostReason: "test" });
+    cluster.stores.setDesiredState(4, { diskLost: true, diskLostReason: "test" });
     table.tick(NOW + 1);
     assert.match(table.finished()[0]!.message, /store 4 of the new peer is down/);
   });
@@ -186,7 +186,7 @@ describe("OperationTable", () => {
     table.add(proposal([{ kind: "transferLeader", storeId: 2, peerId: 702 }]), NOW);
     table.tick(NOW + 1);
     assert.deepEqual(table.finished().length, 0);
-    cluster.stores.setIntent(2, { diskLost: true, diskLostReason: "test" });
+    cluster.stores.setDesiredState(2, { diskLost: true, diskLostReason: "test" });
     table.tick(NOW + 2);
     assert.match(table.finished()[0]!.message, /store 2 of the next leader is down/);
   });
@@ -226,7 +226,7 @@ describe("OperationTable", () => {
     const result = (code: string) =>
       overWire(StepResult, { operationId, regionId: 7, error: { code, message: "no key", regionId: 7 } });
     table.command(cluster.regions.get(7)!, NOW);
-    table.hold(result("CONF_CHANGE_BUSY"), NOW + 1);
+    table.delayRetry(result("CONF_CHANGE_BUSY"), NOW + 1);
     table.onStepResult(result("CONF_CHANGE_BUSY"), NOW + 1);
     assert.equal(table.runningCount, 1);
     assert.equal(table.command(cluster.regions.get(7)!, NOW + 2), undefined, "not repeated at once");

@@ -17,7 +17,7 @@ interface OperationRecord extends Mutable<OperationView> {
   sentAtMs: number;
   /** No step is sent before this time, after a transient error. */
   heldUntilMs: number;
-  /** Since when the new peer is unresponsive although its store is up; 0 if it responds. */
+  /** Since when the new peer is unresponsive although its store is up; 0 if it responds. /debug/cluster shows this field by name. */
   deafSinceMs: number;
   /** Catch-up progress of the peer that the current step waits for. /debug/cluster shows this field by name. */
   headway?: CatchUpProgress;
@@ -43,7 +43,7 @@ export type AddOutcome =
 
 /** An operation expires if no leader reports its region for this long. */
 const EXPIRE_MS = 30_000;
-const FINISHED_KEPT = 1000;
+const MAX_FINISHED = 1000;
 /** After a failure the same kind is not tried again on the region for this long, doubling up to the maximum, ms. */
 const RETRY_BASE_MS = 5000;
 const RETRY_MAX_MS = 300_000;
@@ -51,13 +51,13 @@ const RETRY_MAX_MS = 300_000;
 const UNRESPONSIVE_MS = 30_000;
 /** How long a failure to add a peer on a store is remembered. */
 const ADD_FAILURE_TTL_MS = 3_600_000;
-/** Failures remembered of each sort. */
-const FAILURES_KEPT = 10_000;
+/** The size limit of each map of failures. */
+const MAX_FAILURE_ENTRIES = 10_000;
 /** A step is resent after the first delay following a transient error, and after the second without a response. */
-const HOLD_MS = 300;
+const RETRY_DELAY_MS = 300;
 const RESEND_MS = 2000;
-/** A step that was handed out and never seen done may still be carried out for this long after its operation ended, ms. */
-const STRAY_MS = 30_000;
+/** A step that was sent but never confirmed may still take effect for this long after its operation ended. */
+const UNCONFIRMED_ADD_MS = 30_000;
 const NO_IDS = "no ids are available right now";
 const NO_INFLUENCE: Influence = { regions: 0, leaders: 0, sizeScore: 0, incoming: 0 };
 
@@ -73,7 +73,7 @@ export class OperationTable {
   /** Region and store -> consecutive failures to add a peer there, and when they are forgotten. */
   readonly #addFailures = new Map<string, { untilMs: number; failures: number }>();
   /** Store -> until when an add-learner step of an ended operation may still take effect there. */
-  readonly #strayAdds = new Map<number, number>();
+  readonly #unconfirmedAdds = new Map<number, number>();
   #influence: Map<number, Mutable<Influence>> | undefined;
   readonly #view: ClusterView;
   readonly #takeIds: TakeIds;
@@ -88,12 +88,12 @@ export class OperationTable {
 
   /** The region's running operation. */
   of(regionId: number): OperationView | undefined {
-    return this.#holderOf(regionId);
+    return this.#operationOn(regionId);
   }
 
   /** The region whose leader gets the current step of this region's operation: itself, except at the end of a merge. */
   stepRecipient(regionId: number): RegionView | undefined {
-    const operation = this.#holderOf(regionId);
+    const operation = this.#operationOn(regionId);
     const step = operation?.steps[operation.currentStep];
     return this.#view.regions.get(step?.kind === "merge" ? step.target.regionId : (operation?.regionId ?? regionId));
   }
@@ -141,24 +141,25 @@ export class OperationTable {
 
   /** Whether a peer that PD does not know of yet may come to be on a store. */
   mayGainPeer(storeId: number, nowMs: number): boolean {
-    return this.influence(storeId).incoming > 0 || nowMs < (this.#strayAdds.get(storeId) ?? 0);
+    return this.influence(storeId).incoming > 0 || nowMs < (this.#unconfirmedAdds.get(storeId) ?? 0);
   }
 
   /** Makes an operation of a proposal. A less urgent one of the same region is replaced. */
   add(proposal: Proposal, nowMs: number): AddOutcome {
     const region = this.#view.regions.get(proposal.regionId);
     if (region === undefined) return { kind: "refused", reason: `region ${proposal.regionId} is unknown` };
-    const held = [proposal.regionId, mergeOf(proposal)?.target.regionId ?? 0];
-    const rivals = new Set(held.flatMap((regionId) => this.#holderOf(regionId) ?? []));
-    for (const present of rivals) {
+    const lockedRegionIds = [proposal.regionId, mergeOf(proposal)?.target.regionId ?? 0];
+    const conflicting = new Set(lockedRegionIds.flatMap((regionId) => this.#operationOn(regionId) ?? []));
+    for (const present of conflicting) {
       // An in-flight membership change would arrive anyway, and end the merge.
-      const spoils = mergeOf(proposal) !== undefined && present.steps.some(({ kind }) => kind !== "transferLeader");
-      if (present.priority < proposal.priority && !spoils) continue;
+      const breaksMerge =
+        mergeOf(proposal) !== undefined && present.steps.some(({ kind }) => kind !== "transferLeader");
+      if (present.priority < proposal.priority && !breaksMerge) continue;
       return { kind: "refused", reason: `operation ${present.operationId} (${present.kind}) is running on the region` };
     }
     const ids = this.#fillIds(proposal.steps);
     if (ids === undefined) return { kind: "refused", reason: NO_IDS };
-    for (const present of rivals)
+    for (const present of conflicting)
       this.#finish(present, "replaced", `by operation ${ids.operationId} (${proposal.kind})`, nowMs);
     const operation: OperationRecord = {
       ...proposal,
@@ -181,15 +182,15 @@ export class OperationTable {
     return { kind: "added", operation };
   }
 
-  /** Takes up an operation that an earlier PD leader persisted. */
+  /** Resumes an operation that an earlier PD leader persisted. */
   resume(operation: OperationView): void {
-    if (!this.#holderOf(operation.regionId) && !this.#holderOf(mergeOf(operation)?.target.regionId ?? 0))
+    if (!this.#operationOn(operation.regionId) && !this.#operationOn(mergeOf(operation)?.target.regionId ?? 0))
       this.#begin({ ...operation, sentAtMs: 0, heldUntilMs: 0, deafSinceMs: 0 });
   }
 
   /** Advances the region's operation to match its latest report, which may end the operation. */
   advance(region: RegionView, nowMs: number): void {
-    const operation = this.#holderOf(region.regionId);
+    const operation = this.#operationOn(region.regionId);
     if (operation === undefined || this.#endsByMerge(operation, nowMs) || operation.regionId !== region.regionId)
       return;
     const progress = progressOf(operation, region);
@@ -214,7 +215,7 @@ export class OperationTable {
   }
 
   /** Records the peers' replication progress. A step that waits for a peer times out relative to its last progress. */
-  noteProgress(regionId: number, progress: readonly PeerProgress[], nowMs: number): void {
+  recordProgress(regionId: number, progress: readonly PeerProgress[], nowMs: number): void {
     const operation = this.#running.get(regionId);
     const step = operation?.steps[operation.currentStep];
     if (operation === undefined || (step?.kind !== "addLearner" && step?.kind !== "promote")) return;
@@ -223,7 +224,7 @@ export class OperationTable {
 
   /** The step to send to the leader of an {@link OperationTable.stepRecipient} now, if it has an operation and nothing has to be waited for. */
   command(region: RegionView, nowMs: number): OperationStepInit | undefined {
-    const operation = this.#holderOf(region.regionId);
+    const operation = this.#operationOn(region.regionId);
     if (operation === undefined || nowMs < operation.heldUntilMs) return undefined;
     const command = nextCommand(operation, region, this.#view, nowMs);
     if (command.kind === "wait") {
@@ -245,17 +246,17 @@ export class OperationTable {
   due(nowMs: number): readonly number[] {
     const due: number[] = [];
     for (const { regionId, sentAtMs, heldUntilMs } of this.#running.values()) {
-      const isHeldOver = heldUntilMs > sentAtMs && nowMs >= heldUntilMs;
-      if (isHeldOver || nowMs - sentAtMs >= RESEND_MS) due.push(regionId);
+      const isRetryDue = heldUntilMs > sentAtMs && nowMs >= heldUntilMs;
+      if (isRetryDue || nowMs - sentAtMs >= RESEND_MS) due.push(regionId);
     }
     return due;
   }
 
   /** Delays a step that failed, so that the very next report does not trigger it again. */
-  hold(result: StepResult, nowMs: number): void {
-    const operation = this.#holderOf(result.regionId);
+  delayRetry(result: StepResult, nowMs: number): void {
+    const operation = this.#operationOn(result.regionId);
     if (operation?.operationId !== result.operationId || result.error === null || result.error.code === "") return;
-    operation.heldUntilMs = nowMs + HOLD_MS;
+    operation.heldUntilMs = nowMs + RETRY_DELAY_MS;
   }
 
   /**
@@ -263,7 +264,7 @@ export class OperationTable {
    * region report.
    */
   onStepResult(result: StepResult, nowMs: number): void {
-    const operation = this.#holderOf(result.regionId);
+    const operation = this.#operationOn(result.regionId);
     if (operation?.operationId !== result.operationId || result.error === null || result.error.code === "") return;
     const { code, message } = result.error;
     operation.message = `${code}: ${message}`;
@@ -295,11 +296,11 @@ export class OperationTable {
       ) {
         this.#finish(operation, "expired", `no leader reported for ${EXPIRE_MS / 1000} s`, nowMs);
       } else if (waitedMs > STEP_TIMEOUT_MS[step.kind]) {
-        const obstacle = operation.message === "" ? "" : `: ${operation.message}`;
+        const blocker = operation.message === "" ? "" : `: ${operation.message}`;
         this.#finish(
           operation,
           "timed-out",
-          `${describeStep(step)} took over ${STEP_TIMEOUT_MS[step.kind] / 1000} s${obstacle}`,
+          `${describeStep(step)} took over ${STEP_TIMEOUT_MS[step.kind] / 1000} s${blocker}`,
           nowMs,
         );
       } else if (step.kind === "addLearner" || step.kind === "promote") {
@@ -310,7 +311,7 @@ export class OperationTable {
     }
   }
 
-  #holderOf(regionId: number): OperationRecord | undefined {
+  #operationOn(regionId: number): OperationRecord | undefined {
     return this.#running.get(regionId) ?? this.#byTarget.get(regionId);
   }
 
@@ -374,42 +375,42 @@ export class OperationTable {
     total.count++;
     this.#totals.set(`${operation.kind}/${state}`, total);
     this.#finished.push(operation);
-    if (this.#finished.length > FINISHED_KEPT) this.#finished.shift();
-    this.#noteOutcome(operation, nowMs);
-    this.#noteAddFailure(operation, nowMs);
-    this.#noteStray(operation, nowMs);
+    if (this.#finished.length > MAX_FINISHED) this.#finished.shift();
+    this.#updateBackoff(operation, nowMs);
+    this.#recordAddFailure(operation, nowMs);
+    this.#recordUnconfirmedAdd(operation, nowMs);
     this.#onChange(operation);
   }
 
-  #noteStray({ regionId, steps, currentStep, sentAtMs }: OperationRecord, nowMs: number): void {
+  #recordUnconfirmedAdd({ regionId, steps, currentStep, sentAtMs }: OperationRecord, nowMs: number): void {
     const step = steps[currentStep];
     if (step?.kind !== "addLearner" || sentAtMs === 0) return;
     const isSeen = this.#view.regions.get(regionId)?.peers.some(({ peerId }) => peerId === step.peerId) === true;
-    if (!isSeen) this.#strayAdds.set(step.storeId, nowMs + STRAY_MS);
+    if (!isSeen) this.#unconfirmedAdds.set(step.storeId, nowMs + UNCONFIRMED_ADD_MS);
   }
 
-  #noteOutcome({ regionId, kind, state, origin }: OperationView, nowMs: number): void {
+  #updateBackoff({ regionId, kind, state, origin }: OperationView, nowMs: number): void {
     const key = `${regionId}/${kind}`;
     if (state === "succeeded") this.#retries.delete(key);
     const hasFailed = state === "timed-out" || state === "expired" || state === "failed";
     if (!hasFailed || (origin !== "checker" && origin !== "scheduler")) return;
     const failures = (this.#retries.get(key)?.failures ?? 0) + 1;
     const atMs = nowMs + Math.min(RETRY_BASE_MS * 2 ** (failures - 1), RETRY_MAX_MS);
-    remember(this.#retries, key, { failures, atMs });
+    setBounded(this.#retries, key, { failures, atMs });
   }
 
   /** Records a failure to add a peer, for any origin: placement then avoids that store for the region. */
-  #noteAddFailure({ regionId, steps, currentStep, state }: OperationView, nowMs: number): void {
+  #recordAddFailure({ regionId, steps, currentStep, state }: OperationView, nowMs: number): void {
     for (const step of steps.slice(0, currentStep)) {
       // A learner that is to stay one has succeeded once it has caught up.
-      const hasMadeIt = step.kind === "promote" || (step.kind === "addLearner" && state === "succeeded");
-      if (hasMadeIt) this.#addFailures.delete(`${regionId}/${step.storeId}`);
+      const wasAdded = step.kind === "promote" || (step.kind === "addLearner" && state === "succeeded");
+      if (wasAdded) this.#addFailures.delete(`${regionId}/${step.storeId}`);
     }
     const step = steps[currentStep];
     if (state !== "timed-out" && state !== "failed") return;
     if (step?.kind !== "addLearner" && step?.kind !== "promote") return;
     const failures = this.addFailures(regionId, step.storeId, nowMs) + 1;
-    remember(this.#addFailures, `${regionId}/${step.storeId}`, { failures, untilMs: nowMs + ADD_FAILURE_TTL_MS });
+    setBounded(this.#addFailures, `${regionId}/${step.storeId}`, { failures, untilMs: nowMs + ADD_FAILURE_TTL_MS });
   }
 
   #countKind({ kind, origin }: OperationView, change: 1 | -1): void {
@@ -458,11 +459,11 @@ export class OperationTable {
 }
 
 /** Sets the newest entry and forgets the oldest one if there are too many. */
-function remember<Value>(map: Map<string, Value>, key: string, value: Value): void {
+function setBounded<Value>(map: Map<string, Value>, key: string, value: Value): void {
   map.delete(key);
   map.set(key, value);
   const oldest = map.keys().next();
-  if (map.size > FAILURES_KEPT && oldest.done !== true) map.delete(oldest.value);
+  if (map.size > MAX_FAILURE_ENTRIES && oldest.done !== true) map.delete(oldest.value);
 }
 
 function addInfluence(step: Step, region: RegionView, of: (storeId: number) => Mutable<Influence>): void {

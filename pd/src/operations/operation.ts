@@ -18,7 +18,7 @@ export type OperationKind =
   | "merge"
   // a split for a store that creates a keyspace
   | "place-keyspace"
-  // checkers
+  // checkers: "make-up" adds a missing replica, and "better-place" moves one to a better location (failure domain)
   | "make-up"
   | "replace-down-peer"
   | "rebuild-peer"

@@ -1,9 +1,9 @@
 /** Derives an operation's progress and next step from its region's latest heartbeat. Called by the operation table. Pure. */
 import { describeRegion, isolationRefusal, peerById, type ClusterView, type RegionView } from "../cluster/index.js";
-import { mergeObstacle, mergeStep } from "./merge-progress.js";
+import { mergeBlocker, mergeStep } from "./merge-progress.js";
 import type { OperationView } from "./operation.js";
 import { hasCaughtUp, changedMembership, isStepDone, type Step } from "./step.js";
-import { leaderCandidates, leaderRefusal, provePromotion, proveRemoval } from "./safety.js";
+import { leaderCandidates, leaderRefusal, checkPromotionQuorum, checkRemovalQuorum } from "./safety.js";
 
 /** Where the region's report puts an operation. */
 export type Progress =
@@ -54,7 +54,7 @@ export function nextCommand(
       const source = view.regions.get(step.source.regionId);
       if (source === undefined) return { kind: "wait", reason: `region ${step.source.regionId} is gone` };
       const reason =
-        mergeObstacle(source, region.regionId, view, nowMs) ?? mergeObstacle(region, source.regionId, view, nowMs);
+        mergeBlocker(source, region.regionId, view, nowMs) ?? mergeBlocker(region, source.regionId, view, nowMs);
       return reason === undefined ? { kind: "send", step: mergeStep(source, region) } : { kind: "wait", reason };
     }
     case "addLearner":
@@ -65,10 +65,10 @@ export function nextCommand(
       if (!hasCaughtUp(region, step.peerId)) return { kind: "wait", reason: `peer ${step.peerId} has not caught up` };
       // Labels and settings may have changed while it caught up.
       const leaving = operation.steps.flatMap((other) => (other.kind === "removePeer" ? [other.peerId] : []));
-      const barred = isolationRefusal(region, step.storeId, leaving, view);
-      if (barred !== undefined) return { kind: "wait", reason: `store ${step.storeId} is ${barred}` };
-      const proof = provePromotion(region, step.peerId, view, nowMs);
-      return proof.holds ? { kind: "send", step } : { kind: "wait", reason: proof.reason };
+      const violation = isolationRefusal(region, step.storeId, leaving, view);
+      if (violation !== undefined) return { kind: "wait", reason: `store ${step.storeId} is ${violation}` };
+      const quorum = checkPromotionQuorum(region, step.peerId, view, nowMs);
+      return quorum.isSafe ? { kind: "send", step } : { kind: "wait", reason: quorum.reason };
     }
     case "transferLeader": {
       const peer = peerById(region, step.peerId);
@@ -77,8 +77,8 @@ export function nextCommand(
       return refusal === undefined ? { kind: "send", step } : { kind: "wait", reason: refusal };
     }
     case "removePeer": {
-      const proof = proveRemoval(region, step.peerId, view, nowMs);
-      if (!proof.holds) return { kind: "wait", reason: proof.reason };
+      const quorum = checkRemovalQuorum(region, step.peerId, view, nowMs);
+      if (!quorum.isSafe) return { kind: "wait", reason: quorum.reason };
       if (region.leaderPeerId !== step.peerId) return { kind: "send", step };
       const successor = leaderCandidates(region, view, nowMs)[0];
       if (successor === undefined)

@@ -12,8 +12,8 @@ import {
 } from "../cluster/index.js";
 
 /** The result of a quorum check, with the counts as text. */
-export type Proof =
-  { readonly holds: true; readonly fact: string } | { readonly holds: false; readonly reason: string };
+export type QuorumCheck =
+  { readonly isSafe: true; readonly rationale: string } | { readonly isSafe: false; readonly reason: string };
 
 /** Whether a peer can be counted on: its store answers, its leader is in contact with it, it has its data and no fault. */
 export function isLivePeer(region: RegionView, peer: RegionPeer, view: ClusterView, nowMs: number): boolean {
@@ -26,38 +26,45 @@ export function isLivePeer(region: RegionView, peer: RegionPeer, view: ClusterVi
   );
 }
 
-/** Proves that the voters other than `peerId` keep a live majority of themselves. Removing a learner always holds. */
-export function proveRemoval(region: RegionView, peerId: number, view: ClusterView, nowMs: number): Proof {
+/** Checks that the voters other than `peerId` have a live quorum. Removing a learner is always safe. */
+export function checkRemovalQuorum(region: RegionView, peerId: number, view: ClusterView, nowMs: number): QuorumCheck {
   const voters = votersOf(region);
   const rest = voters.filter((peer) => peer.peerId !== peerId);
-  if (rest.length === voters.length) return { holds: true, fact: `peer ${peerId} does not vote` };
-  return proveQuorum(region, rest, `without peer ${peerId}`, view, nowMs);
+  if (rest.length === voters.length) return { isSafe: true, rationale: `peer ${peerId} does not vote` };
+  return checkQuorum(region, rest, `without peer ${peerId}`, view, nowMs);
 }
 
-/** Proves that the voters as they are have a live majority: without one nothing can be committed. */
-export function proveLiveMajority(region: RegionView, view: ClusterView, nowMs: number): Proof {
-  return proveQuorum(region, votersOf(region), "as it is", view, nowMs);
+/** Checks that the current voters have a live quorum, without which nothing can commit. */
+export function checkLiveMajority(region: RegionView, view: ClusterView, nowMs: number): QuorumCheck {
+  return checkQuorum(region, votersOf(region), "as it is", view, nowMs);
 }
 
-/** Proves that the voters and the learner `peerId` together have a live majority. */
-export function provePromotion(region: RegionView, peerId: number, view: ClusterView, nowMs: number): Proof {
+/** Checks that the voters and the learner `peerId` together have a live quorum. */
+export function checkPromotionQuorum(
+  region: RegionView,
+  peerId: number,
+  view: ClusterView,
+  nowMs: number,
+): QuorumCheck {
   const learner = peerById(region, peerId);
-  if (learner === undefined) return { holds: false, reason: `peer ${peerId} is not a member` };
+  if (learner === undefined) return { isSafe: false, reason: `peer ${peerId} is not a member` };
   const voters = votersOf(region).filter((peer) => peer.peerId !== peerId);
-  return proveQuorum(region, [...voters, learner], `with peer ${peerId}`, view, nowMs);
+  return checkQuorum(region, [...voters, learner], `with peer ${peerId}`, view, nowMs);
 }
 
-function proveQuorum(
+function checkQuorum(
   region: RegionView,
   voters: readonly RegionPeer[],
   change: string,
   view: ClusterView,
   nowMs: number,
-): Proof {
+): QuorumCheck {
   const live = voters.filter((peer) => isLivePeer(region, peer, view, nowMs)).length;
   const needed = Math.floor(voters.length / 2) + 1;
   const counted = `${change} ${live} of ${voters.length} voters are live, ${needed} needed`;
-  return voters.length > 0 && live >= needed ? { holds: true, fact: counted } : { holds: false, reason: counted };
+  return voters.length > 0 && live >= needed
+    ? { isSafe: true, rationale: counted }
+    : { isSafe: false, reason: counted };
 }
 
 /** Why `peer` cannot take the region's leadership, or undefined if it can. */

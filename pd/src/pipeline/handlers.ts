@@ -4,7 +4,7 @@ import { peerById, regionFromProto, type Cluster, type RegionDescriptor, type Re
 import type { OperationTable } from "../operations/index.js";
 import type { HeartbeatHandler, RegionReport } from "./pipeline.js";
 
-export interface HandlerPorts {
+export interface HandlerDependencies {
   readonly cluster: Cluster;
   readonly operations: OperationTable;
   /** Queues a region to be persisted, and evicted ones to be deleted. */
@@ -15,24 +15,24 @@ export interface HandlerPorts {
   /** Tells a store that its peer is no member any more, with the region as the proof. */
   readonly sendDestroy: (storeId: number, region: RegionDescriptor, peerId: number) => void;
   /** Removes and returns the suspected orphan peers: those that a store has but the region did not list. */
-  readonly takeClaims: (region: RegionView) => readonly { readonly storeId: number; readonly peerId: number }[];
+  readonly takeOrphanPeers: (region: RegionView) => readonly { readonly storeId: number; readonly peerId: number }[];
 }
 
-export function builtInHandlers(ports: HandlerPorts): readonly HeartbeatHandler[] {
+export function builtInHandlers(dependencies: HandlerDependencies): readonly HeartbeatHandler[] {
   return [
-    validate(ports),
-    persist(ports),
-    regionCache(ports),
-    statistics(ports),
-    heldPeers(ports),
-    operations(ports),
-    checkers(ports),
-    answer(ports),
+    validate(dependencies),
+    persist(dependencies),
+    regionCache(dependencies),
+    statistics(dependencies),
+    orphanPeers(dependencies),
+    operations(dependencies),
+    checkers(dependencies),
+    respond(dependencies),
   ];
 }
 
 /** Refuses reports that are malformed or older than what is stored. A stale leader that is no member is told so. */
-function validate({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
+function validate({ cluster, sendDestroy }: HandlerDependencies): HeartbeatHandler {
   return {
     name: "validate",
     isRequired: true,
@@ -65,7 +65,7 @@ function validate({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
 }
 
 /** Queues changes of range, epoch and peers; statistics are never persisted. */
-function persist({ saveRegion }: HandlerPorts): HeartbeatHandler {
+function persist({ saveRegion }: HandlerDependencies): HeartbeatHandler {
   return {
     name: "persist",
     handle(report) {
@@ -76,7 +76,7 @@ function persist({ saveRegion }: HandlerPorts): HeartbeatHandler {
 }
 
 /** Updates the region map, and tells stores to destroy the peers that have left. */
-function regionCache({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
+function regionCache({ cluster, sendDestroy }: HandlerDependencies): HeartbeatHandler {
   return {
     name: "region-cache",
     isRequired: true,
@@ -87,7 +87,7 @@ function regionCache({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
         const known = cluster.regions.get(regionId);
         const before = known?.peers ?? [];
         for (const older of known === undefined ? report.evicts : [known])
-          cluster.splitGroups.note(older, newer, report.nowMs);
+          cluster.splitGroups.record(older, newer, report.nowMs);
         cluster.regions.put(newer);
         for (const peer of before) {
           if (peerById(newer, peer.peerId) === undefined) sendDestroy(peer.storeId, newer, peer.peerId);
@@ -100,7 +100,7 @@ function regionCache({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
 }
 
 /** Records the leader and its statistics. */
-function statistics({ cluster }: HandlerPorts): HeartbeatHandler {
+function statistics({ cluster }: HandlerDependencies): HeartbeatHandler {
   return {
     name: "statistics",
     isRequired: true,
@@ -110,7 +110,7 @@ function statistics({ cluster }: HandlerPorts): HeartbeatHandler {
       // A former leader's last report may have a newer epoch than its successor's first: accept the epoch, but not the leader.
       if (stats.term < region.term) return `term ${stats.term} is older than ${region.term}`;
       cluster.regions.report(region.regionId, reportFields(stats, report));
-      cluster.heat.note(region, cluster.settings.hotRegionLoad);
+      cluster.regionLoad.record(region, cluster.settings.hotRegionLoad);
       return undefined;
     },
   };
@@ -149,16 +149,16 @@ function caughtUp(stats: RegionStats): readonly number[] {
  * Tells stores to destroy orphan peers. The store listed the peer well before this report, and a leader reports a membership change at once, so a newly
  * added peer would be in the report.
  */
-function heldPeers({ takeClaims, sendDestroy, operations }: HandlerPorts): HeartbeatHandler {
+function orphanPeers({ takeOrphanPeers, sendDestroy, operations }: HandlerDependencies): HeartbeatHandler {
   return {
     name: "held-peers",
     handle({ region }) {
       if (region === undefined) return undefined;
-      for (const { storeId, peerId } of takeClaims(region)) {
-        const isComing = operations
+      for (const { storeId, peerId } of takeOrphanPeers(region)) {
+        const isBeingAdded = operations
           .of(region.regionId)
           ?.steps.some((step) => "peerId" in step && step.peerId === peerId && step.kind !== "removePeer");
-        if (peerById(region, peerId) === undefined && isComing !== true) sendDestroy(storeId, region, peerId);
+        if (peerById(region, peerId) === undefined && isBeingAdded !== true) sendDestroy(storeId, region, peerId);
       }
       return undefined;
     },
@@ -166,38 +166,38 @@ function heldPeers({ takeClaims, sendDestroy, operations }: HandlerPorts): Heart
 }
 
 /** Advances the region's operation. */
-function operations(ports: HandlerPorts): HeartbeatHandler {
+function operations(dependencies: HandlerDependencies): HeartbeatHandler {
   return {
     name: "operations",
     handle({ region, stats, nowMs }) {
       if (region === undefined) return undefined;
-      ports.operations.advance(region, nowMs);
-      ports.operations.noteProgress(region.regionId, stats.progress, nowMs);
+      dependencies.operations.advance(region, nowMs);
+      dependencies.operations.recordProgress(region.regionId, stats.progress, nowMs);
       return undefined;
     },
   };
 }
 
 /** Asks what the region needs. */
-function checkers(ports: HandlerPorts): HeartbeatHandler {
+function checkers(dependencies: HandlerDependencies): HeartbeatHandler {
   return {
     name: "checkers",
     handle({ region }) {
-      if (region !== undefined && ports.operations.of(region.regionId) === undefined) ports.check(region);
+      if (region !== undefined && dependencies.operations.of(region.regionId) === undefined) dependencies.check(region);
       return undefined;
     },
   };
 }
 
 /** Sends the leader the step that is due; it is repeated with every report until the report shows it done. */
-function answer(ports: HandlerPorts): HeartbeatHandler {
+function respond(dependencies: HandlerDependencies): HeartbeatHandler {
   return {
     name: "answer",
     handle({ region, nowMs }) {
-      const stepRecipient = region === undefined ? undefined : ports.operations.stepRecipient(region.regionId);
+      const stepRecipient = region === undefined ? undefined : dependencies.operations.stepRecipient(region.regionId);
       if (stepRecipient === undefined || stepRecipient.leaderStoreId === 0) return undefined;
-      const step = ports.operations.command(stepRecipient, nowMs);
-      if (step !== undefined) ports.sendStep(stepRecipient.leaderStoreId, step);
+      const step = dependencies.operations.command(stepRecipient, nowMs);
+      if (step !== undefined) dependencies.sendStep(stepRecipient.leaderStoreId, step);
       return undefined;
     },
   };

@@ -20,7 +20,7 @@ function setUp() {
     check: () => undefined,
     sendStep: () => undefined,
     sendDestroy: (storeId, region, peerId) => destroyed.push(`${storeId}: ${peerId} by confVer ${region.confVer}`),
-    takeClaims: () => claims.splice(0),
+    takeOrphanPeers: () => claims.splice(0),
   });
   for (const handler of handlers) pipeline.registerHandler(handler);
   const report = (descriptor: RegionDescriptor, storeId: number, term = 6) => {

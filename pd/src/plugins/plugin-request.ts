@@ -5,7 +5,7 @@ import { describeRegion, isBusyStore, isLiveStore, isVoter, peerOnStore, type Re
 import { PRIORITY, type Proposal } from "../operations/index.js";
 import {
   isHealthyRegion,
-  neighboursOf,
+  isolationStoreIds,
   planRequest,
   sharedByPeer,
   sharedDomains,
@@ -56,7 +56,7 @@ export function parsePluginRequest(output: unknown): OperationRequest {
 }
 
 /** Whether plugins may change the region: it has a live leader and needs no repair. */
-export function isOpenToPlugins(region: RegionView, context: ScheduleContext): boolean {
+export function isEligibleForPlugins(region: RegionView, context: ScheduleContext): boolean {
   const { view, nowMs } = context;
   return isLiveStore(view.stores.get(region.leaderStoreId), nowMs, view.settings) && isHealthyRegion(region, context);
 }
@@ -79,7 +79,7 @@ export function planPluginRequest(
 }
 
 function refusalOf(request: OperationRequest, region: RegionView, context: ScheduleContext): string | undefined {
-  if (!isOpenToPlugins(region, context)) return "it is not fully healthy";
+  if (!isEligibleForPlugins(region, context)) return "it is not fully healthy";
   if (isBusyStore(context.view.stores.get(request.storeId)) && request.storeId !== region.leaderStoreId)
     return `store ${request.storeId} is busy`;
   if (request.kind !== "replace-peer") return undefined;
@@ -90,7 +90,7 @@ function refusalOf(request: OperationRequest, region: RegionView, context: Sched
   if (target === undefined) return `store ${storeId} is unknown to PD`;
   if (peerOnStore(region, storeId) !== undefined || context.view.pins.has(storeId, region))
     return `store ${storeId} has a peer of it, or is kept for a pinned learner`;
-  const staying = neighboursOf(region, "voter", [leaving.peerId]);
+  const staying = isolationStoreIds(region, "voter", [leaving.peerId]);
   const isWorse = sharedDomains(target, staying, context) > sharedByPeer(region, leaving, context);
   return isWorse ? `on store ${storeId} its voters would share more failure domains` : undefined;
 }

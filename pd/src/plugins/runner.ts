@@ -6,7 +6,7 @@ import type { HeartbeatPipeline, RegionReport } from "../pipeline/index.js";
 import type { ScheduleContext } from "../schedule/index.js";
 import { thrownText, type Plugins } from "./plugin.js";
 import { viewFor } from "./plugin-view.js";
-import { isOpenToPlugins, planPluginRequest, parsePluginRequest } from "./plugin-request.js";
+import { isEligibleForPlugins, planPluginRequest, parsePluginRequest } from "./plugin-request.js";
 
 /** Requests taken from one scheduler per tick, since a generator may never end. */
 const MAX_REQUESTS = 64;
@@ -58,7 +58,7 @@ export class PluginRunner {
   /** Runs the checkers on a healthy region without an operation. The first request that starts wins. */
   check(region: RegionView, context: ScheduleContext, start: Start): OperationView | undefined {
     const { checkers } = this.#plugins;
-    if (checkers.length === 0 || !this.#isFree(region.regionId, context) || !isOpenToPlugins(region, context))
+    if (checkers.length === 0 || !this.#isFree(region.regionId, context) || !isEligibleForPlugins(region, context))
       return undefined;
     for (const { name, run } of checkers) {
       const cluster = viewFor(this.#clusterId, context);

@@ -202,8 +202,8 @@ describe("PD's members", () => {
   story("take the log level of the cluster over, followers too, and again after a restart", async () => {
     const { leader } = await group.settled(3);
     await group.askLeader(PdMethods.SetClusterConfig, { header, config: { logLevel: "debug" } });
-    const isTaken = () => (["a", "b", "c"].every((name) => group.levels.get(name) === "debug") ? true : undefined);
-    await group.until("the level everywhere", isTaken);
+    const isAccepted = () => (["a", "b", "c"].every((name) => group.levels.get(name) === "debug") ? true : undefined);
+    await group.until("the level everywhere", isAccepted);
     await assert.rejects(group.askLeader(PdMethods.SetClusterConfig, { header, config: { logLevel: "loud" } }), {
       code: "INVALID_ARGUMENT",
     });
@@ -211,7 +211,7 @@ describe("PD's members", () => {
     await group.stop(follower);
     group.levels.delete(follower);
     await group.start(follower, { join: true });
-    await group.until("the level after a restart", isTaken);
+    await group.until("the level after a restart", isAccepted);
   });
 
   story("refuse a known name with an empty directory, and a member that was removed while it was away", async () => {

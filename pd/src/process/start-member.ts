@@ -81,7 +81,7 @@ export interface RunningPd {
   readonly statusAddress: string;
   /** Resolves when it leads, or is a voter in contact with the leader. Rejects when it is closed before. */
   readonly ready: Promise<void>;
-  /** Hands leadership over, refuses new calls, makes everything durable, stops. */
+  /** Transfers leadership, refuses new calls, makes everything durable, stops. */
   close(): Promise<void>;
 }
 
@@ -97,17 +97,17 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
   for (const directory of [dataDir, `${dataDir}/snapshots`]) await prepareDirectory(dependencies.env.disk, directory);
   return withClosers(async (closers) => {
     let pd: Pd | undefined = undefined;
-    const claimed = await claim(config, dependencies, closers, () => pd);
-    const metadata = await openMetadata(config, dependencies, claimed, closers, () => pd?.noteChange());
-    const { member, announcer, address } = await serve(config, dependencies, claimed, metadata, closers);
+    const locked = await lockDirectory(config, dependencies, closers, () => pd);
+    const metadata = await openMetadata(config, dependencies, locked, closers, () => pd?.onGroupChange());
+    const { member, announcer, address } = await serve(config, dependencies, locked, metadata, closers);
     pd = member;
     announcer.announce();
     const ready = member.untilReady();
     ready.catch(() => undefined); // callers that await it still get the error
     return {
-      clusterId: claimed.identity.clusterId,
+      clusterId: locked.identity.clusterId,
       address,
-      statusAddress: claimed.statusAddress,
+      statusAddress: locked.statusAddress,
       ready,
       close: async () => {
         const coordinators = [member.leading, ...member.guests.map(({ coordinator }) => coordinator)];
@@ -122,26 +122,26 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
 }
 
 /** A locked directory, and whose it is. */
-interface Claimed {
+interface LockedDirectory {
   readonly kv: KvEngine;
   readonly identity: MemberIdentity;
   readonly registry: MemberRegistry;
   readonly statusAddress: string;
 }
 
-async function claim(
+async function lockDirectory(
   config: MemberConfig,
   dependencies: MemberDependencies,
   closers: Closers,
   serving: () => Pd | undefined,
-): Promise<Claimed> {
+): Promise<LockedDirectory> {
   const { disk, rng, logger } = dependencies.env;
   const { name, dataDir, clusterId, copyOf = [] } = config;
   // First of all: this takes the lock on the directory.
   const kv = closers.keep(await dependencies.openKv(`${dataDir}/data`));
-  const place = { disk, rng, directory: dataDir, name, clusterId, copyOf };
+  const identityOptions = { disk, rng, directory: dataDir, name, clusterId, copyOf };
   const found = await openMemberIdentity({
-    ...place,
+    ...identityOptions,
     joins: config.join.length > 0,
     isExpected: config.isExpected,
     reinitializes: config.beginsWithoutRecords === true,
@@ -151,7 +151,7 @@ async function claim(
   await registry.load();
   closers.add(() => registry.flush());
   const identity = await idOf(found, config, registry, dependencies.env);
-  requireWanted(registry, identity.memberId);
+  requireNotRemoved(registry, identity.memberId);
   return { kv, identity, registry, statusAddress: status.address };
 }
 
@@ -159,7 +159,7 @@ async function claim(
 async function openMetadata(
   { dataDir, raft }: MemberConfig,
   { env, onFatal }: MemberDependencies,
-  { kv, identity, registry }: Claimed,
+  { kv, identity, registry }: LockedDirectory,
   closers: Closers,
   onChanged: () => void,
 ): Promise<EngineMetadataStore> {
@@ -169,7 +169,7 @@ async function openMetadata(
   );
   let isMarked = identity.isReady;
   let metadata: EngineMetadataStore | undefined = undefined;
-  const noteChange = (): void => {
+  const onGroupChange = (): void => {
     onChanged();
     if (isMarked || metadata?.group.isLoaded !== true) return;
     isMarked = true;
@@ -192,11 +192,11 @@ async function openMetadata(
     resolveRaft: (id) => registry.resolveRaft(id),
     storeName: (id) => registry.get(id)?.name,
     raft,
-    onChanged: noteChange,
+    onChanged: onGroupChange,
     onFatal: (error) => watch.fail(error),
   });
   closers.keep(metadata);
-  noteChange();
+  onGroupChange();
   return metadata;
 }
 
@@ -204,7 +204,7 @@ async function openMetadata(
 async function serve(
   config: MemberConfig,
   { env, plugins, onFatal, onLogLevel, checkAuthorities }: MemberDependencies,
-  { identity, registry }: Claimed,
+  { identity, registry }: LockedDirectory,
   metadata: EngineMetadataStore,
   closers: Closers,
 ) {
@@ -288,7 +288,7 @@ async function idOf(
   return setMemberId(env.disk, dataDir, identity, { clusterId, memberId });
 }
 
-function requireWanted(registry: MemberRegistry, memberId: number): void {
+function requireNotRemoved(registry: MemberRegistry, memberId: number): void {
   if (registry.get(memberId)?.state !== "removed") return;
   throw new RheaError(
     "STALE_IDENTITY",

@@ -3,16 +3,16 @@ import { sampleIdentity } from "../testing/samples.js";
 import { findLossEvidence, classifyStore, type PdState } from "./evidence.js";
 
 const store = (storeId: number, uuid = `u${storeId}`) => sampleIdentity(storeId, { uuid, address: "a:1" });
-const knows = (more: Partial<PdState> = {}): PdState => ({
+const knownStores = (more: Partial<PdState> = {}): PdState => ({
   isBootstrapped: true,
   wasRebuilt: false,
   nextId: 100,
   knownUuid: "u5",
-  holders: 3,
+  storesWithPeers: 3,
   foreignStores: 0,
   ...more,
 });
-const empty = { isBootstrapped: false, nextId: 2, knownUuid: undefined, holders: 0 };
+const empty = { isBootstrapped: false, nextId: 2, knownUuid: undefined, storesWithPeers: 0 };
 
 describe("whose records are at fault when a store comes", () => {
   const rows: [string, { id?: number; uuid?: string; hasHistory: boolean }, Partial<PdState>, string][] = [
@@ -24,7 +24,12 @@ describe("whose records are at fault when a store comes", () => {
     ["an empty store that a working PD does not know", { hasHistory: false }, { knownUuid: undefined }, "fine"],
     ["one store of another cluster at a PD with three", { uuid: "x", hasHistory: true }, {}, "foreign"],
     ["as many unknown stores with data as PD has", { uuid: "x", hasHistory: true }, { foreignStores: 2 }, "lost"],
-    ["old stores after a new one was first at an empty PD", { uuid: "x", hasHistory: true }, { holders: 1 }, "lost"],
+    [
+      "old stores after a new one was first at an empty PD",
+      { uuid: "x", hasHistory: true },
+      { storesWithPeers: 1 },
+      "lost",
+    ],
     [
       "a store that was away during the rebuild",
       { hasHistory: true },
@@ -40,7 +45,7 @@ describe("whose records are at fault when a store comes", () => {
   ];
   for (const [name, { id = 5, uuid, hasHistory }, state, expected] of rows) {
     it(`${name}: ${expected}`, () => {
-      assert.equal(classifyStore(store(id, uuid), hasHistory, knows(state)).kind, expected);
+      assert.equal(classifyStore(store(id, uuid), hasHistory, knownStores(state)).kind, expected);
     });
   }
 

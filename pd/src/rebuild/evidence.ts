@@ -13,7 +13,7 @@ export interface PdState {
   /** The uuid of the store that PD has under this id; undefined if it has none. */
   readonly knownUuid: string | undefined;
   /** Stores with a peer of some region, by PD's map. */
-  readonly holders: number;
+  readonly storesWithPeers: number;
   /** Other unknown stores with data that have tried to register with this leader. */
   readonly foreignStores: number;
 }
@@ -28,7 +28,7 @@ const FINE: Classification = { kind: "fine" };
  * not stop a healthy PD, so a bootstrapped PD needs as many unknown stores as it has stores with regions.
  */
 export function classifyStore(store: StoreIdentity, hasHistory: boolean, state: PdState): Classification {
-  const { isBootstrapped, wasRebuilt, nextId, knownUuid, holders, foreignStores } = state;
+  const { isBootstrapped, wasRebuilt, nextId, knownUuid, storesWithPeers, foreignStores } = state;
   const who = `store ${store.storeId} (${store.name})`;
   const wasAllocated = store.storeId < nextId;
   const isKnown = knownUuid === store.uuid;
@@ -39,7 +39,7 @@ export function classifyStore(store: StoreIdentity, hasHistory: boolean, state: 
   if (isKnown || !hasHistory) return FINE;
   if (wasRebuilt) return wasAllocated ? FINE : { kind: "lost", why: `${who} holds data and has an id above all known` };
   const why = `${who} holds data, and PD has never known it`;
-  return { kind: foreignStores + 1 >= holders ? "lost" : "foreign", why };
+  return { kind: foreignStores + 1 >= storesWithPeers ? "lost" : "foreign", why };
 }
 
 /**

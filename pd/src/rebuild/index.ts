@@ -1,9 +1,9 @@
 /**
  * rebuild: recovery of PD's metadata after it was lost or rolled back: detection (evidence), the stores' reports, and the state reconstructed from them
- * (survey). Nothing is written here; the service does that once an administrator confirms.
+ * (rebuild-plan). Nothing is written here; the service does that once an administrator confirms.
  */
 export { findLossEvidence, classifyStore } from "./evidence.js";
-export { surveyToProto } from "./survey-to-proto.js";
-export { ID_MARGIN, isIncomplete, makeSurvey } from "./survey.js";
-export type { Survey } from "./survey.js";
+export { rebuildPlanToProto } from "./rebuild-plan-to-proto.js";
+export { ID_MARGIN, isIncomplete, planRebuild } from "./rebuild-plan.js";
+export type { RebuildPlan } from "./rebuild-plan.js";
 export { StoreReports } from "./store-reports.js";

@@ -18,7 +18,7 @@ export interface StoreReport {
   /** Pairs of regions that it has reported as merging with each other. */
   readonly merges?: ReadonlyMap<number, number>;
   /** The other stores that it knows. */
-  readonly knows: readonly StoreIdentity[];
+  readonly knownStores: readonly StoreIdentity[];
   /** The cluster's feature level, as far as it knows; 0: it did not say. */
   readonly featureLevel: number;
   /** It holds or ever held a region. */
@@ -38,7 +38,7 @@ interface Reporter extends StoreReport {
   held: readonly HeldPeer[];
   readonly led: Map<number, RegionDescriptor>;
   readonly merges: Map<number, number>;
-  knows: readonly StoreIdentity[];
+  knownStores: readonly StoreIdentity[];
   featureLevel: number;
   hasHistory: boolean;
   learners?: StoreLearners;
@@ -57,7 +57,7 @@ export class StoreReports {
       held: [],
       led: new Map(),
       merges: new Map(),
-      knows: [],
+      knownStores: [],
       featureLevel: 0,
       hasHistory: false,
     };
@@ -80,7 +80,7 @@ export class StoreReports {
     reporter.featureLevel = Math.max(reporter.featureLevel, message.featureLevel);
     reporter.hasHistory ||= message.hasHistory || message.heldPeers.length > 0;
     if (message.learners !== null) reporter.learners = message.learners;
-    if (message.knownStores.length > 0) reporter.knows = message.knownStores.map(identityFromProto);
+    if (message.knownStores.length > 0) reporter.knownStores = message.knownStores.map(identityFromProto);
     for (const { region, mergingWith } of message.regions) {
       if (region !== null && mergingWith !== 0) reporter.merges.set(region.regionId, mergingWith);
       if (region?.epoch !== null && region !== null) reporter.led.set(region.regionId, regionFromProto(region));

@@ -15,7 +15,14 @@ import {
 import { leaderCandidates, type OperationKind, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { addPeerSteps, isHealthyRegion, removePeerStep } from "./move-steps.js";
-import { neighboursOf, placementRefusal, roleOf, AMPLE_SPACE_RATIO, sharedDomains, usedRatio } from "./placement.js";
+import {
+  isolationStoreIds,
+  placementRefusal,
+  roleOf,
+  AMPLE_SPACE_RATIO,
+  sharedDomains,
+  usedRatio,
+} from "./placement.js";
 
 /** Stores on one file system measure it at different moments. */
 const SAME_RATIO = 0.01;
@@ -46,13 +53,17 @@ export function storesWithSpace(context: ScheduleContext, open = peerTargets(con
 }
 
 /** Whether an operation of this kind may begin on the region. */
-export function isFree({ regionId, leaderPeerId }: RegionView, kind: OperationKind, context: ScheduleContext): boolean {
+export function isSchedulable(
+  { regionId, leaderPeerId }: RegionView,
+  kind: OperationKind,
+  context: ScheduleContext,
+): boolean {
   return leaderPeerId !== 0 && !context.isBusy(regionId) && !context.isInBackoff(regionId, kind);
 }
 
 /** Returns a test for regions that are still being scattered, which balancing skips. */
 export function scattering({ view, nowMs }: ScheduleContext): (region: RegionView) => boolean {
-  const splitGroups = view.settings.scatterLimit === 0 ? [] : view.splitGroups.open(nowMs);
+  const splitGroups = view.settings.scatterLimit === 0 ? [] : view.splitGroups.pending(nowMs);
   return (region) => splitGroups.some((group) => rangesOverlap(group, region));
 }
 
@@ -68,7 +79,12 @@ export function movablePeer(region: RegionView, storeId: number, context: Schedu
 }
 
 /** Whether the peer may go to `target`: never to a filling disk that is fuller, nor into a worse spread over failure domains, of the voters or of all peers. */
-export function mayGoTo(region: RegionView, peer: RegionPeer, target: StoreView, context: ScheduleContext): boolean {
+export function canMovePeerTo(
+  region: RegionView,
+  peer: RegionPeer,
+  target: StoreView,
+  context: ScheduleContext,
+): boolean {
   const { view } = context;
   const source = view.stores.get(peer.storeId);
   if (source === undefined || peerOnStore(region, target.storeId) !== undefined) return false;
@@ -78,7 +94,7 @@ export function mayGoTo(region: RegionView, peer: RegionPeer, target: StoreView,
   )
     return false;
   const spreadsAsWell = [roleOf(peer), "learner" as const].every((role) => {
-    const others = neighboursOf(region, role, [peer.peerId]);
+    const others = isolationStoreIds(region, role, [peer.peerId]);
     return sharedDomains(target, others, context) <= sharedDomains(source, others, context);
   });
   if (!spreadsAsWell || view.pins.has(target.storeId, region)) return false;

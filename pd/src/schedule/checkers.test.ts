@@ -21,9 +21,9 @@ const target = (proposal: Proposal | undefined) => {
 };
 const kinds = (proposal: Proposal | undefined) => proposal?.steps.map(({ kind }) => kind);
 const loseDisk = (cluster: Cluster, storeId: number) =>
-  cluster.stores.setIntent(storeId, { diskLost: true, diskLostReason: "test" });
+  cluster.stores.setDesiredState(storeId, { diskLost: true, diskLostReason: "test" });
 const drain = (cluster: Cluster, storeId: number) =>
-  cluster.stores.setIntent(storeId, { lifecycle: "draining", drainTotal: 1, drainOrigin: "user" });
+  cluster.stores.setDesiredState(storeId, { lifecycle: "draining", drainTotal: 1, drainOrigin: "user" });
 
 describe("checkers", () => {
   it("propose nothing for a region in full health", () => {
@@ -152,7 +152,7 @@ describe("checkers", () => {
   it("replace a peer on a tombstone even under an operator: it has forgotten that store", () => {
     const cluster = sampleCluster(4, { repair: "operator" });
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2], [3]));
-    cluster.stores.setIntent(3, { lifecycle: "tombstone" });
+    cluster.stores.setDesiredState(3, { lifecycle: "tombstone" });
     assert.deepEqual(check(cluster)?.steps, [{ kind: "removePeer", storeId: 3, peerId: 703 }]);
   });
 
@@ -162,7 +162,7 @@ describe("checkers", () => {
     cluster.stores.setConnected(2, false);
     drain(cluster, 4);
     assert.notDeepEqual(check(cluster)?.steps, [{ kind: "removePeer", storeId: 2, peerId: 702 }]);
-    cluster.stores.setIntent(4, { lifecycle: "up" });
+    cluster.stores.setDesiredState(4, { lifecycle: "up" });
     assert.equal(check(cluster), undefined);
     for (const storeId of [1, 3, 4]) cluster.stores.recordHeartbeat(storeId, null, NOW + 20_001);
     assert.deepEqual(check(cluster, NOW + 20_001)?.steps, [{ kind: "removePeer", storeId: 2, peerId: 702 }]);
@@ -219,7 +219,7 @@ describe("checkers", () => {
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3, 4]));
     loseDisk(cluster, 2);
     assert.deepEqual(check(cluster)?.steps, [{ kind: "removePeer", storeId: 2, peerId: 702 }]);
-    cluster.stores.setIntent(2, { diskLost: false, diskLostReason: "" });
+    cluster.stores.setDesiredState(2, { diskLost: false, diskLostReason: "" });
     const step = check(cluster)?.steps[0];
     assert.ok(step?.kind === "removePeer" && step.storeId !== 1);
   });

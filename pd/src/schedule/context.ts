@@ -22,7 +22,7 @@ export interface ScheduleContext {
   /** What the region's running operation has yet to do. */
   stepsLeft(regionId: number): readonly Step[];
   /** Up to 64 of a set of regions; the next call with this name gives the next ones. */
-  someOf(name: string, regionIds: ReadonlySet<number>): Iterable<number>;
+  nextBatch(name: string, regionIds: ReadonlySet<number>): Iterable<number>;
   /** Whether `operationLimit` allows one more of this kind: if not, the search for a store can be spared. */
   hasCapacity(kind: OperationKind): boolean;
   /** Whether this kind failed on the region so recently that it should wait. */
@@ -48,14 +48,14 @@ export function contextOf(
       const operation = operations.of(regionId);
       return operation?.steps.slice(operation.currentStep) ?? [];
     },
-    someOf: (name, regionIds) => (cursors ?? new RegionCursors()).next(name, regionIds, BATCH_SIZE),
+    nextBatch: (name, regionIds) => (cursors ?? new RegionCursors()).next(name, regionIds, BATCH_SIZE),
     hasCapacity: (kind) => operations.countOf(kind) < view.settings.operationLimit,
     isInBackoff: (regionId, kind) => operations.isInBackoff(regionId, kind, nowMs),
     addFailures: (regionId, storeId) => operations.addFailures(regionId, storeId, nowMs),
   };
 }
 
-/** Looks at one region and proposes at most one operation. */
+/** Examines one region and proposes at most one operation. */
 export type Checker = (
   region: RegionView,
   context: ScheduleContext,
@@ -64,11 +64,11 @@ export type Checker = (
 /** What a scheduler wants done to one region. */
 export type Move = Omit<Proposal, "kind" | "origin">;
 
-/** Looks at the whole cluster. */
+/** Proposes moves across the whole cluster. */
 export interface ClusterScheduler {
   readonly kind: SchedulerKind;
   /** It only balances, so it runs with exponential backoff while it finds nothing to do. */
-  readonly canWait: boolean;
+  readonly backsOffWhenIdle: boolean;
   /** How many of its operations may run at once; 0 switches it off. `operationLimit` caps it. */
   limit(settings: ClusterSettings): number;
   /** Yields moves, best first, until the caller stops at the limit. A yielded region is busy from then on. */

@@ -17,18 +17,18 @@ export interface DrainStatus {
   readonly blocked: string;
 }
 
-/** Counts what is left and names the obstacle, if there is one. `blocker`: why the store may have peers that PD does not know of, see {@link unknownPeerRisk}. */
+/** Computes the drain's progress and its blocker, if there is one. `blocker`: why the store may have peers that PD does not know of, see {@link unknownPeerRisk}. */
 export function drainStatus(store: StoreView, view: ClusterView, blocker: () => string, nowMs: number): DrainStatus {
   if (store.lifecycle !== "draining") return { drainedRatio: store.lifecycle === "tombstone" ? 1 : 0, blocked: "" };
   const left = view.regions.usage(store.storeId).regionIds.size;
   const drainedRatio = left === 0 ? 1 : Math.max(0, 1 - left / Math.max(store.drainTotal, left));
-  return { drainedRatio, blocked: left === 0 ? blocker() : obstacleOf(store, view, nowMs) };
+  return { drainedRatio, blocked: left === 0 ? blocker() : drainBlocker(store, view, nowMs) };
 }
 
 /**
  * Why a store without known peers may still have one; empty if it cannot. The record of a region that has not reported to this PD leader may be stale.
  * - `mayGainPeer`: a step that adds a peer there may be in flight.
- * - `hasBegun`: the cluster is bootstrapped.
+ * - `wasBootstrapped`: the cluster is bootstrapped.
  * - `hasWaited`: regions that have not reported by now may never have a leader again. `isForced` then trusts their records.
  * A key range without any record cannot be forced, because the store may have its last copy.
  */
@@ -37,20 +37,20 @@ export function unknownPeerRisk(
   { regions, stores }: ClusterView,
   options: {
     readonly mayGainPeer: boolean;
-    readonly hasBegun: boolean;
+    readonly wasBootstrapped: boolean;
     readonly hasWaited: boolean;
     readonly isForced: boolean;
   },
 ): string {
-  const { mayGainPeer, hasBegun, hasWaited, isForced } = options;
+  const { mayGainPeer, wasBootstrapped, hasWaited, isForced } = options;
   if (mayGainPeer) return "a step that adds a peer here may still be under way";
-  if (regions.size === 0) return hasBegun ? "no region has been reported yet: any may have a peer here" : "";
-  const unheard = regions.size - regions.reportedCount;
-  if (unheard > 0 && !(isForced && hasWaited)) {
-    return `${unheard} of ${regions.size} regions have not been reported since this PD became leader: one may have a peer here`;
+  if (regions.size === 0) return wasBootstrapped ? "no region has been reported yet: any may have a peer here" : "";
+  const unreported = regions.size - regions.reportedCount;
+  if (unreported > 0 && !(isForced && hasWaited)) {
+    return `${unreported} of ${regions.size} regions have not been reported since this PD became leader: one may have a peer here`;
   }
   const hole = regions.findHole();
-  if (hole === undefined || (hasWaited && holdsNothing(stores.get(storeId)))) return "";
+  if (hole === undefined || (hasWaited && isEmptyStore(stores.get(storeId)))) return "";
   const show = (key: string) => (key === "" ? "the end" : JSON.stringify(key));
   return `no leader has reported the range from ${JSON.stringify(hole.startKey)} to ${show(hole.endKey)} yet: the last copy may be here (rheactl regions, rheactl kept)`;
 }
@@ -73,7 +73,7 @@ export function neededVoteRisk(
     return isGone ? "" : "it has only just lost its connection: a removed peer here may still be needed for its vote";
   }
   if (stats?.peers === null) return "";
-  if (stats === undefined || departuresAtStats !== regions.departures(storeId)) {
+  if (stats === undefined || departuresAtStats !== regions.peerRemovals(storeId)) {
     return "it has not reported its peers since one was removed";
   }
   const { count } = stats.peers;
@@ -81,12 +81,12 @@ export function neededVoteRisk(
 }
 
 /** Whether the store reports no peers and no retained data, or its disk is lost. */
-function holdsNothing(store: StoreView | undefined): boolean {
+function isEmptyStore(store: StoreView | undefined): boolean {
   return store?.diskLost === true || store?.stats?.isEmpty === true;
 }
 
 /** What keeps a store with regions from losing them. */
-function obstacleOf(store: StoreView, view: ClusterView, nowMs: number): string {
+function drainBlocker(store: StoreView, view: ClusterView, nowMs: number): string {
   if (view.settings.schedulingPaused) return "scheduling is paused";
   const live = (other: StoreView) => isLiveStore(other, nowMs, view.settings);
   const stores = view.stores.all().filter((other) => other.lifecycle === "up" && other !== store && live(other)).length;

@@ -1,5 +1,5 @@
 /**
- * schedule: decides what should be done, and does nothing: checkers look at one region, schedulers at the whole cluster, requests come
+ * schedule: decides what should be done, and does nothing: checkers examine one region, schedulers the whole cluster, requests come
  * through the API. All are pure: a view of the cluster and the time in, proposals with reasons out. Called by the service.
  */
 export { Admission, limitOf } from "./admission.js";
@@ -9,7 +9,7 @@ export { planKeyspaceSplit, placementOf } from "./keyspace-splits.js";
 export { planLoadSplit } from "./load-split.js";
 export { isHealthyRegion } from "./move-steps.js";
 export { pinChanges, type PinChange } from "./pin-changes.js";
-export { neighboursOf, sharedByPeer, sharedDomains } from "./placement.js";
+export { isolationStoreIds, sharedByPeer, sharedDomains } from "./placement.js";
 export { isSameRequest, planRequest, unknownRegion } from "./requests.js";
 export type { OperationRequest } from "./requests.js";
 export { RegionCursors } from "./region-cursors.js";

@@ -6,7 +6,7 @@ import type { KeyspaceUsage } from "@rhea/proto";
 import { isLiveStore, keyspaceOf, peerOnStore, type RegionView, type StoreView } from "../cluster/index.js";
 import type { ScheduleContext } from "./context.js";
 import { Distribution } from "./distribution.js";
-import { placesAfter } from "./places-after.js";
+import { projectedPlacement } from "./projected-placement.js";
 
 // The ratios are shares of a store's limit for indexes.
 /** Balancing fills a store up to here, where no keyspace refuses puts yet. */
@@ -53,7 +53,7 @@ export class KeyspaceLoads {
     this.#usage = mergeReports(live);
     const placed = [...this.#usage.values()].flatMap((usage) => {
       const region = regions.get(usage.regionId);
-      return region === undefined ? [] : [{ usage, ...placesAfter(region, context.stepsLeft(usage.regionId)) }];
+      return region === undefined ? [] : [{ usage, ...projectedPlacement(region, context.stepsLeft(usage.regionId)) }];
     });
     for (const { storeId, stats } of placed.length === 0 ? [] : live) {
       const loaded = new Map(stats?.keyspaces.map(({ regionId, indexBytes }) => [regionId, indexBytes]));
@@ -78,10 +78,10 @@ export class KeyspaceLoads {
 
     const followsLoad = settings.hotReadLimit + settings.hotWriteLimit > 0;
     const threads = new Map((followsLoad ? serving : []).map(({ storeId }) => [storeId, 1]));
-    const held = weigh(({ readLoad, writeLoad }) => writeLoad + readLoad / settings.replicas, "replicas");
-    const led = weigh(({ readLoad, writeLoad }) => writeLoad + readLoad, "leader");
-    this.replicaLoad = new Distribution(threads, held, settings.hotRegionLoad / 2);
-    this.leaderLoad = new Distribution(threads, led, settings.hotRegionLoad / 4);
+    const replicaWeights = weigh(({ readLoad, writeLoad }) => writeLoad + readLoad / settings.replicas, "replicas");
+    const leaderWeights = weigh(({ readLoad, writeLoad }) => writeLoad + readLoad, "leader");
+    this.replicaLoad = new Distribution(threads, replicaWeights, settings.hotRegionLoad / 2);
+    this.leaderLoad = new Distribution(threads, leaderWeights, settings.hotRegionLoad / 4);
   }
 
   /** Whether the store's heap can hold the region's index. True if either size is unknown. */
@@ -94,7 +94,8 @@ export class KeyspaceLoads {
 
   /** Negative if the first store is the better place for a new replica, 0 if neither is. */
   compare(region: RegionView, oneId: number, otherId: number): number {
-    const by = (spread: Distribution) => spread.rank(region.regionId, oneId) - spread.rank(region.regionId, otherId);
+    const by = (distribution: Distribution) =>
+      distribution.rank(region.regionId, oneId) - distribution.rank(region.regionId, otherId);
     const byFreeHeap = Number(this.fits(region, otherId)) - Number(this.fits(region, oneId));
     return byFreeHeap || by(this.memory) || by(this.replicaLoad);
   }
@@ -103,13 +104,13 @@ export class KeyspaceLoads {
   allows(kind: "lead" | "write", region: RegionView, fromId: number, toId: number): boolean {
     if (!this.#usage.has(region.regionId)) return true;
     if (kind === "write" && !this.fits(region, toId)) return false;
-    return this.#affectedBy(kind).every((spread) => spread.allows(region.regionId, fromId, toId));
+    return this.#affectedBy(kind).every((distribution) => distribution.allows(region.regionId, fromId, toId));
   }
 
   recordMove(kind: "lead" | "write", { regionId }: RegionView, fromId: number, toId: number): void {
     const usage = this.#usage.get(regionId);
     if (usage === undefined) return;
-    for (const spread of this.#affectedBy(kind)) spread.move(regionId, fromId, toId);
+    for (const distribution of this.#affectedBy(kind)) distribution.move(regionId, fromId, toId);
     if (kind === "write") this.#indexBytes.set(toId, (this.#indexBytes.get(toId) ?? 0) + usage.indexBytes);
   }
 

@@ -33,8 +33,8 @@ const words = (proposal: Proposal | undefined) =>
   proposal?.steps.map((step) => `${step.kind} ${"storeId" in step ? step.storeId : ""}`).join(", ");
 const next = (cluster: Cluster, more: Partial<ScheduleContext> = {}) =>
   words(checkRegion(cluster.regions.get(7)!, { ...sampleContext(cluster), ...more }));
-const lose = (cluster: Cluster, storeId: number) => cluster.stores.setIntent(storeId, { diskLost: true });
-const drain = (cluster: Cluster, storeId: number) => cluster.stores.setIntent(storeId, { lifecycle: "draining" });
+const lose = (cluster: Cluster, storeId: number) => cluster.stores.setDesiredState(storeId, { diskLost: true });
+const drain = (cluster: Cluster, storeId: number) => cluster.stores.setDesiredState(storeId, { lifecycle: "draining" });
 const inZones = (cluster: Cluster, zones: string) =>
   zones.split(" ").forEach((zone, i) => addSampleStore(cluster, i + 1, { labels: { zone } }));
 

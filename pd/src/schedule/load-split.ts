@@ -1,7 +1,7 @@
 /** Load-based splitting: decides whether to split a region that a store reports as hot (docs/internals/regions.md). Pure. */
 import { toLatin1 } from "@rhea/common";
 import { LIMITS, loadOf, type HotRange } from "@rhea/proto";
-import { describeRegion, isAmongKeyspaces, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";
+import { describeRegion, isInKeyspaceRange, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";
 import type { ClusterView, RegionView, StoreView } from "../cluster/index.js";
 import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
@@ -19,7 +19,7 @@ export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleC
   const key = toLatin1(hot.splitKey);
   if (region?.version !== hot.version || !divides(key, region) || peerOnStore(region, storeId) === undefined)
     return "it has changed since";
-  if (isAmongKeyspaces(key)) return "its key is in the range of the keyspaces";
+  if (isInKeyspaceRange(key)) return "its key is in the range of the keyspaces";
   if (
     region.leaderPeerId === 0 ||
     isJoint(region) ||
@@ -29,12 +29,12 @@ export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleC
     return "it is busy";
 
   // Two regions cost more than one. That pays only if a part can go to a store which then still has less to do than this one has now.
-  const own = Math.max(keysPerSecond, servedBy(view.stores.get(storeId)));
-  const least = leastServed(storeId, context);
+  const own = Math.max(keysPerSecond, storeLoad(view.stores.get(storeId)));
+  const least = minOtherLoad(storeId, context);
   if (least + keysPerSecond / 2 >= own) return `no store serves much less than the ${own} keys/s of store ${storeId}`;
-  const crowded = region.peers.find((peer) => smallRegionsOn(peer.storeId, view) >= loadSplitMaxRegions);
-  if (crowded !== undefined)
-    return `store ${crowded.storeId} has the ${loadSplitMaxRegions} small regions that are allowed`;
+  const atLimit = region.peers.find((peer) => smallRegionsOn(peer.storeId, view) >= loadSplitMaxRegions);
+  if (atLimit !== undefined)
+    return `store ${atLimit.storeId} has the ${loadSplitMaxRegions} small regions that are allowed`;
 
   const served = `served ${keysPerSecond} keys/s on store ${storeId} for ${loadSplitAfterMs / 1000} s, ${loadSplitKeysPerSecond} allowed`;
   const where = `splitting where ${hot.percentBelow} % of the load is below`;
@@ -53,7 +53,7 @@ function divides(key: string, { startKey, endKey }: RegionView): boolean {
 }
 
 /** Keys per second by the store's last statistics. */
-function servedBy(store: StoreView | undefined): number {
+function storeLoad(store: StoreView | undefined): number {
   if (store?.stats === undefined) return 0;
   const { keysRead, keysWritten, bytesRead, bytesWritten, intervalStart, intervalEnd } = store.stats;
   const load = loadOf(keysRead + keysWritten, bytesRead + bytesWritten);
@@ -61,11 +61,11 @@ function servedBy(store: StoreView | undefined): number {
 }
 
 /** The lowest load among the other stores that could take load; Infinity if there is none. */
-function leastServed(storeId: number, { view, nowMs }: ScheduleContext): number {
+function minOtherLoad(storeId: number, { view, nowMs }: ScheduleContext): number {
   let least = Infinity;
   for (const store of view.stores.all()) {
     const mayTake = store.lifecycle === "up" && store.stats !== undefined && isLiveStore(store, nowMs, view.settings);
-    if (mayTake && store.storeId !== storeId) least = Math.min(least, servedBy(store));
+    if (mayTake && store.storeId !== storeId) least = Math.min(least, storeLoad(store));
   }
   return least;
 }

@@ -1,17 +1,17 @@
 /** Plans a merge: the source region's peers move to the target's stores, and the target then absorbs it. Pure. */
 import { MERGE_LEVEL } from "@rhea/proto";
 import {
-  borderOf,
+  sharedBoundary,
   describeRegion,
   isJoint,
   isolationRefusal,
   isVoter,
-  keyspaceClaim,
+  keyspaceMergeBlocker,
   peerOnStore,
   type RegionPeer,
   type RegionView,
 } from "../cluster/index.js";
-import { mergeObstacle, mergeStep, type Step } from "../operations/index.js";
+import { mergeBlocker, mergeStep, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { addPeerSteps, addVoterSteps, removePeerStep, type MovePlan } from "./move-steps.js";
 import { mebibytes, placementRefusal, sharedDomains } from "./placement.js";
@@ -43,15 +43,16 @@ export function planRequestedMerge(source: RegionView, target: RegionView | unde
   }
   const neighbours = adjacentRegions(source, context);
   if (target === undefined) return planBestMerge(source, neighbours, context);
-  if (borderOf(source, target) !== undefined) return planMergeInto(source, target, context);
+  if (sharedBoundary(source, target) !== undefined) return planMergeInto(source, target, context);
   const known = neighbours.map(({ regionId }) => regionId).join(" and ") || "none";
   return none(`region ${target.regionId} is not its neighbour (its neighbours: ${known})`);
 }
 
 function planMergeInto(source: RegionView, target: RegionView, context: ScheduleContext): MovePlan {
   const { view, nowMs } = context;
-  const claim = keyspaceClaim(source, view.settings, nowMs) ?? keyspaceClaim(target, view.settings, nowMs);
-  if (claim !== undefined) return none(claim);
+  const keyspaceBlocker =
+    keyspaceMergeBlocker(source, view.settings, nowMs) ?? keyspaceMergeBlocker(target, view.settings, nowMs);
+  if (keyspaceBlocker !== undefined) return none(keyspaceBlocker);
   const { regionMaxBytes, regionMaxKeys } = view.settings;
   const [bytes, keys] = [
     source.approximateSize + target.approximateSize,
@@ -62,9 +63,9 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
     const limits = `regionMaxBytes is ${regionMaxBytes}, regionMaxKeys ${regionMaxKeys}`;
     return none(`with region ${target.regionId} it would have ${size}, and be split again (${limits})`);
   }
-  const obstacle =
-    mergeObstacle(source, target.regionId, view, nowMs) ?? mergeObstacle(target, source.regionId, view, nowMs);
-  if (obstacle !== undefined) return none(obstacle);
+  const blocker =
+    mergeBlocker(source, target.regionId, view, nowMs) ?? mergeBlocker(target, source.regionId, view, nowMs);
+  if (blocker !== undefined) return none(blocker);
   if (isJoint(source) || isJoint(target)) return none("a change of members is under way");
   // Else a learner that was added manually would be removed, or get keys that nobody wanted there.
   const pinned = [...view.pins.storesOf(source), ...view.pins.storesOf(target)];
@@ -76,14 +77,14 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
   const steps = alignmentSteps(source, target, context);
   for (const step of steps) {
     // Its voters end up on the same stores as the target's.
-    const barred = step.kind === "promote" ? isolationRefusal(target, step.storeId, [], view) : undefined;
-    if (step.kind === "promote" && barred !== undefined) return none(`store ${step.storeId} is ${barred}`);
+    const violation = step.kind === "promote" ? isolationRefusal(target, step.storeId, [], view) : undefined;
+    if (step.kind === "promote" && violation !== undefined) return none(`store ${step.storeId} is ${violation}`);
     const store = step.kind === "addLearner" && step.peerId === 0 ? view.stores.get(step.storeId) : undefined;
     const refusal = store && placementRefusal(store, context);
     if (store && refusal !== undefined) return none(`store ${store.storeId} can take no peer: ${refusal}`);
   }
-  const fact = `merging into ${describeRegion(target)}, together ${size}`;
-  return { kind: "steps", steps: [...steps, mergeStep(source, target)], fact };
+  const rationale = `merging into ${describeRegion(target)}, together ${size}`;
+  return { kind: "steps", steps: [...steps, mergeStep(source, target)], rationale };
 }
 
 /** Adds each voter's replacement before removing it. A voter is never demoted: it is removed, and a learner is added. */
@@ -99,17 +100,17 @@ function alignmentSteps(source: RegionView, target: RegionView, context: Schedul
   const wanted = target.peers.filter(isVoter);
   for (const { storeId } of wanted.filter((peer) => !votesOn(source, peer.storeId))) {
     steps.push(...addVoterSteps(storeId, peerOnStore(source, storeId)?.peerId));
-    const going = ++voters > wanted.length ? leaving.splice(nearestTo(storeId, leaving, context), 1) : [];
-    voters -= going.length;
-    steps.push(...going.map(removePeerStep));
+    const removed = ++voters > wanted.length ? leaving.splice(nearestTo(storeId, leaving, context), 1) : [];
+    voters -= removed.length;
+    steps.push(...removed.map(removePeerStep));
   }
   steps.push(...leaving.map(removePeerStep));
   for (const { storeId } of target.peers.filter((peer) => !isVoter(peer))) {
     const present = peerOnStore(source, storeId);
     if (present === undefined || isVoter(present)) steps.push(...addPeerSteps("learner", storeId));
   }
-  const spare = source.peers.filter((peer) => !isVoter(peer) && peerOnStore(target, peer.storeId) === undefined);
-  return [...steps, ...spare.map(removePeerStep)];
+  const surplus = source.peers.filter((peer) => !isVoter(peer) && peerOnStore(target, peer.storeId) === undefined);
+  return [...steps, ...surplus.map(removePeerStep)];
 }
 
 /**

@@ -7,15 +7,15 @@ import {
   isolationRefusal,
   isVoter,
   learnersOf,
-  spareLearners,
-  voterBeside,
+  surplusLearners,
+  voterInSameDomain,
   votersOf,
   type RegionPeer,
   type RegionView,
 } from "../cluster/index.js";
 import { hasCaughtUp, isLivePeer, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
-import { chooseStore, hasFreeStore, neighboursOf, sharedByPeer, type Role } from "./placement.js";
+import { chooseStore, hasFreeStore, isolationStoreIds, sharedByPeer, type Role } from "./placement.js";
 
 /** Adds a voter on a store; `peerId` 0 makes a new peer, else the existing learner is promoted. */
 export function addVoterSteps(storeId: number, peerId = 0): readonly Step[] {
@@ -61,7 +61,7 @@ export function usableLearner(
     return isLiveStore(store, nowMs, view.settings) && store.faults.get(region.regionId)?.peerId !== peer.peerId;
   });
   if (usable.length === 0) return undefined;
-  const voters = neighboursOf(region, "voter", leavingIds);
+  const voters = isolationStoreIds(region, "voter", leavingIds);
   const lags = ({ peerId }: RegionPeer) => Number(!hasCaughtUp(region, peerId));
   const shared = (peer: RegionPeer) => sharedByPeer(region, peer, context, voters);
   usable.sort((a, b) => lags(a) - lags(b) || shared(a) - shared(b));
@@ -71,22 +71,22 @@ export function usableLearner(
 
 /** Whether balancing may move the region: it has the desired voters, no surplus learner, and only live peers. */
 export function isHealthyRegion(region: RegionView, { view, nowMs }: ScheduleContext): boolean {
-  if (votersOf(region).length !== view.settings.replicas || spareLearners(region, view) > 0) return false;
+  if (votersOf(region).length !== view.settings.replicas || surplusLearners(region, view) > 0) return false;
   return region.peers.every((peer) => isLivePeer(region, peer, view, nowMs));
 }
 
 /** Whether a live voter is alone in its domain while two others share one, as after a move that was interrupted: then one of those is the surplus. */
-export function isKeptForIsolation(region: RegionView, voter: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
-  const isDoubled = ({ storeId }: RegionPeer): boolean => {
+export function isNeededForIsolation(region: RegionView, voter: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
+  const sharesDomain = ({ storeId }: RegionPeer): boolean => {
     const store = view.stores.get(storeId);
-    return store !== undefined && voterBeside(region, store, [], view) !== undefined;
+    return store !== undefined && voterInSameDomain(region, store, [], view) !== undefined;
   };
-  return votersOf(region).some(isDoubled) && !isDoubled(voter) && isLivePeer(region, voter, view, nowMs);
+  return votersOf(region).some(sharesDomain) && !sharesDomain(voter) && isLivePeer(region, voter, view, nowMs);
 }
 
-/** Steps and the fact behind them, or why it cannot be done now. */
+/** The steps with their rationale, or why the move is not possible now. */
 export type MovePlan =
-  | { readonly kind: "steps"; readonly steps: readonly Step[]; readonly fact: string }
+  | { readonly kind: "steps"; readonly steps: readonly Step[]; readonly rationale: string }
   | { readonly kind: "none"; readonly reason: string };
 
 /**
@@ -96,41 +96,46 @@ export type MovePlan =
 export function planReplacement(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
   const wanted = context.view.settings.replicas;
   const voters = region.peers.filter(isVoter);
-  if (!isVoter(leaving)) return planLearnerExit(region, leaving, context);
+  if (!isVoter(leaving)) return planLearnerRemoval(region, leaving, context);
   const healthy = voters.filter(
     (peer) => peer.peerId !== leaving.peerId && isLivePeer(region, peer, context.view, context.nowMs),
   ).length;
-  if (healthy >= wanted && !isKeptForIsolation(region, leaving, context)) {
+  if (healthy >= wanted && !isNeededForIsolation(region, leaving, context)) {
     return {
       kind: "steps",
       steps: [removePeerStep(leaving)],
-      fact: `${healthy} other voters are live, ${wanted} wanted`,
+      rationale: `${healthy} other voters are live, ${wanted} wanted`,
     };
   }
   const learner = usableLearner(region, context, leaving);
-  if (learner !== undefined && !isWorthACopy(region, leaving, learner, context)) {
+  if (learner !== undefined && !prefersNewPeer(region, leaving, learner, context)) {
     const steps = [...addVoterSteps(learner.storeId, learner.peerId), removePeerStep(leaving)];
-    return { kind: "steps", steps, fact: `learner ${learner.peerId} on store ${learner.storeId} takes its place` };
+    return { kind: "steps", steps, rationale: `learner ${learner.peerId} on store ${learner.storeId} takes its place` };
   }
   return planMove(region, leaving, context);
 }
 
 /** While the leaving voter is live, copying a new voter to a better location is preferred to promoting a read replica. */
-function isWorthACopy(region: RegionView, leaving: RegionPeer, learner: RegionPeer, context: ScheduleContext): boolean {
+function prefersNewPeer(
+  region: RegionView,
+  leaving: RegionPeer,
+  learner: RegionPeer,
+  context: ScheduleContext,
+): boolean {
   const { view, nowMs } = context;
-  if (spareLearners(region, view) > 0 || !isLivePeer(region, leaving, view, nowMs)) return false;
+  if (surplusLearners(region, view) > 0 || !isLivePeer(region, leaving, view, nowMs)) return false;
   const placement = chooseStore(region, [leaving.peerId], context);
-  const shared = sharedByPeer(region, learner, context, neighboursOf(region, "voter", [leaving.peerId]));
+  const shared = sharedByPeer(region, learner, context, isolationStoreIds(region, "voter", [leaving.peerId]));
   return placement.kind === "found" && placement.shared < shared;
 }
 
 /** A learner that the setting needs serves until another has caught up, if there is a store for one. Nothing waits for any other learner. */
-function planLearnerExit(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
+function planLearnerRemoval(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
   const { view, nowMs } = context;
-  const isNeeded = spareLearners(region, view) <= 0 && learnersOf(region).length <= view.settings.learners;
+  const isNeeded = surplusLearners(region, view) <= 0 && learnersOf(region).length <= view.settings.learners;
   if (isNeeded && isLivePeer(region, leaving, view, nowMs) && hasFreeStore(region, context))
     return planMove(region, leaving, context, "learner");
-  return { kind: "steps", steps: [removePeerStep(leaving)], fact: `peer ${leaving.peerId} is a learner` };
+  return { kind: "steps", steps: [removePeerStep(leaving)], rationale: `peer ${leaving.peerId} is a learner` };
 }
 
 /** A new peer on the best store takes the place of a peer. */
@@ -143,5 +148,5 @@ export function planMove(
   const placement = chooseStore(region, [leaving.peerId], context, role);
   if (placement.kind === "none") return placement;
   const steps = [...addPeerSteps(role, placement.store.storeId), removePeerStep(leaving)];
-  return { kind: "steps", steps, fact: `its place goes to ${placement.fact}` };
+  return { kind: "steps", steps, rationale: `its place goes to ${placement.rationale}` };
 }

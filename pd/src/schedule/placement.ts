@@ -25,11 +25,11 @@ const FULL_BYTES = 1024 ** 3;
 /** Below this disk usage, stores are ranked by data size alone. */
 export const AMPLE_SPACE_RATIO = 0.7;
 /** Stores named in a reason. */
-const SHOWN_REFUSALS = 8;
+const MAX_LISTED_REFUSALS = 8;
 
 /** A store for a new peer and the numbers that chose it, or why there is none. */
 export type Placement =
-  | { readonly kind: "found"; readonly store: StoreView; readonly shared: number; readonly fact: string }
+  | { readonly kind: "found"; readonly store: StoreView; readonly shared: number; readonly rationale: string }
   | { readonly kind: "none"; readonly reason: string };
 
 /** Why the store may get no new peer now, or undefined if it may. */
@@ -77,7 +77,11 @@ export type Role = "voter" | "learner";
 export const roleOf = (peer: RegionPeer): Role => (isVoter(peer) ? "voter" : "learner");
 
 /** The stores that a peer should be isolated from. For a voter only other voters count, since learners do not affect the quorum. */
-export function neighboursOf(region: RegionView, role: Role, leavingPeerIds: readonly number[]): readonly number[] {
+export function isolationStoreIds(
+  region: RegionView,
+  role: Role,
+  leavingPeerIds: readonly number[],
+): readonly number[] {
   return region.peers
     .filter((peer) => !leavingPeerIds.includes(peer.peerId) && (role === "learner" || isVoter(peer)))
     .map(({ storeId }) => storeId);
@@ -94,21 +98,22 @@ export function chooseStore(
   context: ScheduleContext,
   role: Role = "voter",
 ): Placement {
-  const staying = neighboursOf(region, role, leavingPeerIds);
-  const barred = (storeId: number) =>
+  const staying = isolationStoreIds(region, role, leavingPeerIds);
+  const violation = (storeId: number) =>
     role === "voter" ? isolationRefusal(region, storeId, leavingPeerIds, context.view) : undefined;
-  const isAllowed = (storeId: number) => barred(storeId) === undefined;
+  const isAllowed = (storeId: number) => violation(storeId) === undefined;
   const keyspace = keyspacePlacement(region, context);
   const refusals: string[] = [];
   let best:
-    { store: StoreView; addFailures: number; shared: number; filling: number; busy: number; score: number } | undefined;
+    | { store: StoreView; addFailures: number; shared: number; diskPressure: number; busy: number; score: number }
+    | undefined;
   let candidates = 0;
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
-    const isKept = context.view.pins.has(store.storeId, region) && hasFreeStore(region, context, isAllowed);
-    const refusal = isKept
+    const isReserved = context.view.pins.has(store.storeId, region) && hasFreeStore(region, context, isAllowed);
+    const refusal = isReserved
       ? "kept for a pinned learner"
-      : (placementRefusal(store, context) ?? barred(store.storeId) ?? keyspace.refusal(store.storeId));
+      : (placementRefusal(store, context) ?? violation(store.storeId) ?? keyspace.refusal(store.storeId));
     if (refusal !== undefined) {
       refusals.push(`store ${store.storeId} is ${refusal}`);
       continue;
@@ -117,31 +122,31 @@ export function chooseStore(
     const shared = sharedDomains(store, staying, context);
     const score = storeScore(store.storeId, context);
     const addFailures = context.addFailures(region.regionId, store.storeId);
-    const filling = Math.max(0, Math.ceil((usedRatio(store, context) - AMPLE_SPACE_RATIO) * 10));
+    const diskPressure = Math.max(0, Math.ceil((usedRatio(store, context) - AMPLE_SPACE_RATIO) * 10));
     const busy = Number(isBusyStore(store));
     const order =
       best &&
       (addFailures - best.addFailures ||
         shared - best.shared ||
-        filling - best.filling ||
+        diskPressure - best.diskPressure ||
         busy - best.busy ||
         keyspace.compare(store.storeId, best.store.storeId) ||
         score - best.score);
-    if (order === undefined || order < 0) best = { store, addFailures, shared, filling, busy, score };
+    if (order === undefined || order < 0) best = { store, addFailures, shared, diskPressure, busy, score };
   }
   if (best === undefined) {
-    const more = refusals.length > SHOWN_REFUSALS ? `, and ${refusals.length - SHOWN_REFUSALS} more` : "";
+    const more = refusals.length > MAX_LISTED_REFUSALS ? `, and ${refusals.length - MAX_LISTED_REFUSALS} more` : "";
     const reason =
-      refusals.length === 0 ? "every store has a peer of it" : refusals.slice(0, SHOWN_REFUSALS).join(", ") + more;
+      refusals.length === 0 ? "every store has a peer of it" : refusals.slice(0, MAX_LISTED_REFUSALS).join(", ") + more;
     return { kind: "none", reason: `no store for a new peer: ${reason}` };
   }
   const { regionIds } = context.view.regions.usage(best.store.storeId);
-  const facts = `${regionIds.size} regions, ${mebibytes(best.score)}, ${best.shared} shared failure domains`;
+  const details = `${regionIds.size} regions, ${mebibytes(best.score)}, ${best.shared} shared failure domains`;
   return {
     kind: "found",
     store: best.store,
     shared: best.shared,
-    fact: `store ${best.store.storeId} (${facts}; best of ${candidates})`,
+    rationale: `store ${best.store.storeId} (${details}; best of ${candidates})`,
   };
 }
 
@@ -189,7 +194,7 @@ export function sharedByPeer(
   region: RegionView,
   peer: RegionPeer,
   context: ScheduleContext,
-  neighbours = neighboursOf(region, roleOf(peer), [peer.peerId]),
+  neighbours = isolationStoreIds(region, roleOf(peer), [peer.peerId]),
 ): number {
   const store = context.view.stores.get(peer.storeId);
   return store === undefined ? 0 : sharedDomains(store, neighbours, context);
@@ -197,14 +202,14 @@ export function sharedByPeer(
 
 function sharedBy(one: StoreView, other: StoreView, labels: readonly string[]): number {
   let shared = 0;
-  let worth = 10 ** labels.length;
+  let weight = 10 ** labels.length;
   for (const label of labels) {
-    worth /= 10;
+    weight /= 10;
     const value = one.labels[label];
     const otherValue = other.labels[label];
     if (value === undefined || otherValue === undefined) continue;
     if (value !== otherValue) break;
-    shared += worth;
+    shared += weight;
   }
   return shared;
 }

@@ -2,19 +2,19 @@
 
 export class RegionCursors {
   /** By purpose and store. An iterator of a set sees what is added and removed meanwhile. */
-  readonly #places = new Map<string, { readonly ids: ReadonlySet<number>; rest: Iterator<number, undefined> }>();
+  readonly #cursors = new Map<string, { readonly ids: ReadonlySet<number>; iterator: Iterator<number, undefined> }>();
 
   /** Yields up to `count` of `ids`, continuing where the last call of this name stopped; a set that small is yielded whole, from its start. */
   *next(name: string, ids: ReadonlySet<number>, count: number): Generator<number> {
     if (ids.size <= count) {
-      this.#places.delete(name);
+      this.#cursors.delete(name);
       yield* [...ids];
       return;
     }
-    let place = this.#places.get(name);
-    if (place?.ids !== ids) this.#places.set(name, (place = { ids, rest: ids.values() }));
+    let cursor = this.#cursors.get(name);
+    if (cursor?.ids !== ids) this.#cursors.set(name, (cursor = { ids, iterator: ids.values() }));
     for (let left = count; left > 0; left--) {
-      const id = place.rest.next().value ?? (place.rest = ids.values()).next().value;
+      const id = cursor.iterator.next().value ?? (cursor.iterator = ids.values()).next().value;
       if (id === undefined) return;
       yield id;
     }

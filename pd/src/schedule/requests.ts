@@ -3,14 +3,14 @@ import { RheaError } from "@rhea/common";
 import { SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
 import {
   describeRegion,
-  isAmongKeyspaces,
+  isInKeyspaceRange,
   isolationRefusal,
   isVoter,
   keyspaceOf,
   LEARNERS_LEVEL,
   peerById,
   peerOnStore,
-  spareLearners,
+  surplusLearners,
   votersOf,
   type ClusterView,
   type RegionView,
@@ -20,8 +20,8 @@ import {
   leaderRefusal,
   mergeOf,
   PRIORITY,
-  proveLiveMajority,
-  proveRemoval,
+  checkLiveMajority,
+  checkRemovalQuorum,
   REQUESTED_KINDS,
   splitStep,
   type OperationKind,
@@ -56,7 +56,7 @@ export interface OperationRequest {
 export type RequestOutcome =
   | { readonly kind: "propose"; readonly proposal: Proposal }
   /** `pins`: all that is left to do. */
-  | { readonly kind: "done"; readonly fact: string; readonly pins?: readonly PinChange[] };
+  | { readonly kind: "done"; readonly rationale: string; readonly pins?: readonly PinChange[] };
 
 /** Throws OPERATION_REFUSED, NOT_FOUND, INVALID_ARGUMENT or KEY_NOT_IN_REGION. */
 export function planRequest(request: OperationRequest, context: ScheduleContext): RequestOutcome {
@@ -64,7 +64,7 @@ export function planRequest(request: OperationRequest, context: ScheduleContext)
   if (region === undefined) {
     const successor = context.view.regions.history.mergedInto(request.regionId);
     if (request.kind === "merge" && successor !== undefined && [0, successor].includes(request.targetRegionId ?? 0))
-      return { kind: "done", fact: `it was merged into region ${successor}` };
+      return { kind: "done", rationale: `it was merged into region ${successor}` };
     throw unknownRegion(request.regionId, context.view);
   }
   const outcome = planKind(request, region, context);
@@ -109,9 +109,9 @@ function planKind(request: OperationRequest, region: RegionView, context: Schedu
   }
 }
 
-function propose(request: OperationRequest, steps: readonly Step[], fact: string): RequestOutcome {
+function propose(request: OperationRequest, steps: readonly Step[], rationale: string): RequestOutcome {
   const { regionId, kind, origin } = request;
-  const reason = request.reason === "" ? fact : `${request.reason}: ${fact}`;
+  const reason = request.reason === "" ? rationale : `${request.reason}: ${rationale}`;
   return { kind: "propose", proposal: { regionId, kind, steps, origin, priority: PRIORITY.requested, reason } };
 }
 
@@ -132,7 +132,7 @@ function planAdd(request: OperationRequest, region: RegionView, context: Schedul
       );
     const placement = chooseStore(region, [], context);
     if (placement.kind === "none") refuse(region, placement.reason);
-    return propose(request, addVoterSteps(placement.store.storeId), `adding a peer on ${placement.fact}`);
+    return propose(request, addVoterSteps(placement.store.storeId), `adding a peer on ${placement.rationale}`);
   }
   return proposeOn(request, region, [], `adding a peer on store ${request.storeId}`, context);
 }
@@ -149,7 +149,7 @@ function planAddLearner(request: OperationRequest, region: RegionView, context: 
   }
   const steps = learnerSteps(region, storeId, context);
   if (peerOnStore(region, storeId) !== undefined && pins.has(storeId, region))
-    return { kind: "done", fact: `store ${storeId} has a pinned learner of the region` };
+    return { kind: "done", rationale: `store ${storeId} has a pinned learner of the region` };
   requireLiveMajority(region, context);
   return propose(request, steps, `pinning a learner on store ${storeId}`);
 }
@@ -176,10 +176,10 @@ function requireCapacity(region: RegionView, storeId: number, context: ScheduleC
 function doneWithoutPin(
   { regionId }: RegionView,
   storeId: number,
-  fact: string,
+  rationale: string,
   { view }: ScheduleContext,
 ): RequestOutcome {
-  return { kind: "done", fact, pins: changePin(regionId, storeId, false, view) };
+  return { kind: "done", rationale, pins: changePin(regionId, storeId, false, view) };
 }
 
 /** Adds a voter on the store that was named, then continues with `after`. Done if it is a voter and nothing follows. */
@@ -187,7 +187,7 @@ function proposeOn(
   request: OperationRequest,
   region: RegionView,
   after: readonly Step[],
-  fact: string,
+  rationale: string,
   context: ScheduleContext,
 ): RequestOutcome {
   const present = peerOnStore(region, request.storeId);
@@ -199,15 +199,15 @@ function proposeOn(
         `store ${present.storeId} has voter ${present.peerId} of the region`,
         context,
       );
-    return propose(request, after, fact);
+    return propose(request, after, rationale);
   }
   const leavingIds = after.flatMap((step) => (step.kind === "removePeer" ? [step.peerId] : []));
-  const barred = isolationRefusal(region, request.storeId, leavingIds, context.view);
-  if (barred !== undefined) refuse(region, `store ${request.storeId} is ${barred}`);
+  const violation = isolationRefusal(region, request.storeId, leavingIds, context.view);
+  if (violation !== undefined) refuse(region, `store ${request.storeId} is ${violation}`);
   if (present !== undefined)
-    return propose(request, [...addVoterSteps(present.storeId, present.peerId), ...after], fact);
+    return propose(request, [...addVoterSteps(present.storeId, present.peerId), ...after], rationale);
   requireCapacity(region, request.storeId, context);
-  return propose(request, [...addVoterSteps(request.storeId), ...after], fact);
+  return propose(request, [...addVoterSteps(request.storeId), ...after], rationale);
 }
 
 function planRemove(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
@@ -215,12 +215,12 @@ function planRemove(request: OperationRequest, region: RegionView, context: Sche
   if (peer === undefined)
     return doneWithoutPin(region, request.peerId === 0 ? request.storeId : 0, "the region has no such peer", context);
   if (isVoter(peer) && votersOf(region).length === 1) refuse(region, `peer ${peer.peerId} is its only voter`);
-  const proof = proveRemoval(region, peer.peerId, context.view, context.nowMs);
-  if (!proof.holds) refuse(region, proof.reason);
+  const quorum = checkRemovalQuorum(region, peer.peerId, context.view, context.nowMs);
+  if (!quorum.isSafe) refuse(region, quorum.reason);
   return propose(
     request,
     [removePeerStep(peer)],
-    `removing peer ${peer.peerId} from store ${peer.storeId}, ${proof.fact}`,
+    `removing peer ${peer.peerId} from store ${peer.storeId}, ${quorum.rationale}`,
   );
 }
 
@@ -231,14 +231,14 @@ function planReplace(request: OperationRequest, region: RegionView, context: Sch
   if (storeId === fromStoreId)
     throw new RheaError("INVALID_ARGUMENT", `replace-peer: store ${storeId} is both source and target`);
   const leaving = peerOnStore(region, fromStoreId);
-  if (leaving === undefined) return { kind: "done", fact: `store ${fromStoreId} has no peer of the region` };
+  if (leaving === undefined) return { kind: "done", rationale: `store ${fromStoreId} has no peer of the region` };
   requireLiveMajority(region, context);
-  const fact = `replacing peer ${leaving.peerId} of store ${fromStoreId}`;
+  const rationale = `replacing peer ${leaving.peerId} of store ${fromStoreId}`;
   const isReadReplica =
-    !isVoter(leaving) && (context.view.pins.has(fromStoreId, region) || spareLearners(region, context.view) <= 0);
+    !isVoter(leaving) && (context.view.pins.has(fromStoreId, region) || surplusLearners(region, context.view) <= 0);
   if (isReadReplica && storeId !== 0) {
     const steps = [...learnerSteps(region, storeId, context), removePeerStep(leaving)];
-    return propose(request, steps, `${fact} with a learner on store ${storeId}`);
+    return propose(request, steps, `${rationale} with a learner on store ${storeId}`);
   }
   const hasSurplus =
     votersOf(region).length > context.view.settings.replicas ||
@@ -248,26 +248,26 @@ function planReplace(request: OperationRequest, region: RegionView, context: Sch
     refuse(region, `store ${storeId} has voter ${present.peerId} already, so the region would lose a voter`);
   }
   if (storeId !== 0 && !hasSurplus)
-    return proposeOn(request, region, [removePeerStep(leaving)], `${fact} with one on store ${storeId}`, context);
+    return proposeOn(request, region, [removePeerStep(leaving)], `${rationale} with one on store ${storeId}`, context);
   // A learner that goes while voters are missing is not just removed: a voter elsewhere takes its place.
   const plan =
     isVoter(leaving) || hasSurplus || isReadReplica
       ? planReplacement(region, leaving, context)
       : planMove(region, leaving, context);
   if (plan.kind === "none") refuse(region, plan.reason);
-  return propose(request, plan.steps, `${fact}: ${plan.fact}`);
+  return propose(request, plan.steps, `${rationale}: ${plan.rationale}`);
 }
 
 /** Without a live majority nothing can be committed: the request could only hang. */
 function requireLiveMajority(region: RegionView, context: ScheduleContext): void {
-  const proof = proveLiveMajority(region, context.view, context.nowMs);
-  if (!proof.holds) refuse(region, proof.reason);
+  const quorum = checkLiveMajority(region, context.view, context.nowMs);
+  if (!quorum.isSafe) refuse(region, quorum.reason);
 }
 
 function planTransfer(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
   const peer = request.peerId !== 0 ? peerById(region, request.peerId) : peerOnStore(region, request.storeId);
   if (peer === undefined) refuse(region, `store ${request.storeId} has no peer of it`);
-  if (peer.peerId === region.leaderPeerId) return { kind: "done", fact: `peer ${peer.peerId} leads the region` };
+  if (peer.peerId === region.leaderPeerId) return { kind: "done", rationale: `peer ${peer.peerId} leads the region` };
   const refusal = leaderRefusal(region, peer, context.view, context.nowMs);
   if (refusal !== undefined) refuse(region, `cannot lead: ${refusal}`);
   const step: Step = { kind: "transferLeader", storeId: peer.storeId, peerId: peer.peerId };
@@ -283,12 +283,12 @@ function planSplit(request: OperationRequest, region: RegionView, { view }: Sche
   if (request.splitKey === "") return propose(request, [splitStep([])], "splitting near the middle");
   // After a split, the parent may be reported before its children.
   const keys = splitKeysOf(request).filter((key) => region.endKey !== key && view.regions.find(key)?.startKey !== key);
-  if (keys.length === 0) return { kind: "done", fact: "a region starts at this key" };
+  if (keys.length === 0) return { kind: "done", rationale: "a region starts at this key" };
   if (keys.some((key) => key <= region.startKey || (region.endKey !== "" && key > region.endKey))) {
     const message = `${describeRegion(region)} does not hold the split key: choose a key in it, or name no region in rheactl split`;
     throw new RheaError("KEY_NOT_IN_REGION", message, { details: { regionId: region.regionId } });
   }
-  if (keys.some(isAmongKeyspaces))
+  if (keys.some(isInKeyspaceRange))
     refuse(
       region,
       "keys that begin with \\xff\\xffetcd/ are where keyspaces lie, and only PD splits there: choose another key",
@@ -308,7 +308,7 @@ function planMerge(request: OperationRequest, region: RegionView, context: Sched
   if (target === undefined && targetRegionId !== 0) throw unknownRegion(targetRegionId, context.view);
   const plan = planRequestedMerge(region, target, context);
   if (plan.kind === "none") refuse(region, plan.reason);
-  return propose(request, plan.steps, plan.fact);
+  return propose(request, plan.steps, plan.rationale);
 }
 
 export function isSameRequest(request: OperationRequest, running: Proposal): boolean {

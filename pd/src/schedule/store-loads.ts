@@ -4,7 +4,7 @@ import type { Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { KeyspaceLoads } from "./keyspace-loads.js";
 import { acceptsLeaders } from "./placement.js";
-import { placesAfter } from "./places-after.js";
+import { projectedPlacement } from "./projected-placement.js";
 
 /** `lead`: the reads and writes of the regions that a store leads. `write`: the writes of all its peers. */
 export type LoadKind = "lead" | "write";
@@ -19,9 +19,9 @@ export class StoreLoads {
   constructor(context: ScheduleContext) {
     this.#context = context;
     this.keyspaces = new KeyspaceLoads(context);
-    const { regions, heat, stores, settings } = context.view;
+    const { regions, regionLoad, stores, settings } = context.view;
     if (settings.hotReadLimit + settings.hotWriteLimit === 0) return;
-    for (const regionId of heat.regionIds()) {
+    for (const regionId of regionLoad.regionIds()) {
       const region = regions.get(regionId);
       if (region !== undefined) this.#count(region, context.stepsLeft(regionId));
     }
@@ -40,8 +40,8 @@ export class StoreLoads {
   }
 
   ofRegion(kind: LoadKind, { regionId }: RegionView): number {
-    const heat = this.#context.view.heat.of(regionId, this.#context.nowMs);
-    return heat === undefined ? 0 : heat.write + (kind === "lead" ? heat.read : 0);
+    const regionLoad = this.#context.view.regionLoad.of(regionId, this.#context.nowMs);
+    return regionLoad === undefined ? 0 : regionLoad.write + (kind === "lead" ? regionLoad.read : 0);
   }
 
   /** Whether the region has half the load of a hot one: what hovers around the limit is not handed back and forth. */
@@ -51,23 +51,23 @@ export class StoreLoads {
 
   /** Whether a move for another reason than load leaves the target no busier than the source was, or than the mean, and keeps keyspaces balanced. */
   allows(kind: LoadKind, region: RegionView, fromId: number, toId: number): boolean {
-    return this.keyspaces.allows(kind, region, fromId, toId) && this.#allowsHeat(kind, region, fromId, toId);
+    return this.keyspaces.allows(kind, region, fromId, toId) && this.#allowsLoad(kind, region, fromId, toId);
   }
 
-  #allowsHeat(kind: LoadKind, region: RegionView, fromId: number, toId: number): boolean {
+  #allowsLoad(kind: LoadKind, region: RegionView, fromId: number, toId: number): boolean {
     if (!this.isWarm(kind, region)) return true;
     return this.of(kind, toId) + this.ofRegion(kind, region) <= Math.max(this.of(kind, fromId), this.#means[kind]);
   }
 
   /** As {@link StoreLoads.allows}, for a peer. A warm leader's peer stays, because its next leader would not be chosen by load. */
   allowsPeer(region: RegionView, fromId: number, toId: number): boolean {
-    return this.keyspaces.allows("write", region, fromId, toId) && this.allowsRelief(region, fromId, toId);
+    return this.keyspaces.allows("write", region, fromId, toId) && this.allowsLowSpaceMove(region, fromId, toId);
   }
 
   /** As {@link StoreLoads.allowsPeer}, for a peer on a filling disk, which matters more than the balance of keyspaces. */
-  allowsRelief(region: RegionView, fromId: number, toId: number): boolean {
+  allowsLowSpaceMove(region: RegionView, fromId: number, toId: number): boolean {
     if (region.leaderStoreId === fromId && this.isWarm("lead", region)) return false;
-    return this.keyspaces.fits(region, toId) && this.#allowsHeat("write", region, fromId, toId);
+    return this.keyspaces.fits(region, toId) && this.#allowsLoad("write", region, fromId, toId);
   }
 
   recordMove(kind: LoadKind, region: RegionView, fromId: number, toId: number): void {
@@ -78,7 +78,7 @@ export class StoreLoads {
   }
 
   #count(region: RegionView, steps: readonly Step[]): void {
-    const { leaderId, storeIds } = placesAfter(region, steps);
+    const { leaderId, storeIds } = projectedPlacement(region, steps);
     this.#add("lead", leaderId, this.ofRegion("lead", region));
     const write = this.ofRegion("write", region);
     for (const storeId of storeIds) this.#add("write", storeId, write);

@@ -9,22 +9,22 @@ import { PdMethods, type PdGuestRecord, type PdHeader } from "@rhea/proto";
 const MAX_TEXT_LENGTH = 4_096;
 
 /** The clusters that a member knows of. */
-export interface Served {
+export interface ServedClusters {
   readonly hostId: number;
   /** Undefined: it is not admitted. */
   guest(clusterId: number): Promise<PdGuestRecord | undefined>;
 }
 
 /** Every request to PD. */
-export interface Addressed {
+export interface RequestWithHeader {
   readonly header: PdHeader | null;
 }
 
 /** Returns the id of the cluster that a request is for. Throws CLUSTER_MISMATCH unless that is served here, and the caller belongs to it. */
 export async function requireCluster(
-  { header }: Addressed,
+  { header }: RequestWithHeader,
   caller: Caller | undefined,
-  served: Served,
+  served: ServedClusters,
 ): Promise<number> {
   const { hostId } = served;
   const named = header?.clusterId ?? 0;
@@ -69,16 +69,17 @@ function requireShortTexts(path: string, request: Partial<Record<"origin" | "rea
  * Wraps a server so that every unary call is checked. Only ClusterInfo accepts cluster id 0, for discovery: it means the cluster of the caller's
  * certificate, or else the host.
  */
-export function guardCluster(server: RpcServer, served: Served): Pick<RpcServer, "unary"> {
+export function guardCluster(server: RpcServer, served: ServedClusters): Pick<RpcServer, "unary"> {
   return {
     unary: (method, handler) => {
       server.unary(method, async (received, context) => {
         const { caller } = context;
-        const isDiscovery = method.path === PdMethods.ClusterInfo.path && !(received as Addressed).header?.clusterId;
+        const isDiscovery =
+          method.path === PdMethods.ClusterInfo.path && !(received as RequestWithHeader).header?.clusterId;
         const request = isDiscovery
           ? { ...received, header: { clusterId: (caller?.clusterId ?? 0) || served.hostId } }
           : received;
-        const clusterId = await requireCluster(request as Addressed, caller, served);
+        const clusterId = await requireCluster(request as RequestWithHeader, caller, served);
         if (clusterId !== served.hostId && method.isForGuests !== true) {
           const why = `cluster ${clusterId} is a guest: only cluster ${served.hostId}, to which PD belongs, may call it`;
           throw new RheaError("PERMISSION_DENIED", `${method.path}: ${why}`);

@@ -6,7 +6,7 @@ import { RheaError, rateLimitedLogger, type Logger, type TimerHandle } from "@rh
 import type { ErrorInit } from "@rhea/proto";
 import { createCluster, sanitizeOverrides, mergeSettings, regionFromProto, type Cluster } from "../cluster/index.js";
 import { MemberReconciler } from "../members/index.js";
-import { IdSource, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
+import { IdAllocator, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
 import { childrenOf, OperationTable, type OperationView } from "../operations/index.js";
 import { PluginRunner } from "../plugins/index.js";
 import { pinChanges } from "../schedule/index.js";
@@ -17,7 +17,7 @@ import { FeatureLevel } from "./feature-level.js";
 import { HeartbeatProcessor } from "./heartbeat-processor.js";
 import { KeyspacePlacer } from "./keyspace-placer.js";
 import { Planner } from "./planner.js";
-import { RecordsLoss } from "./records-loss.js";
+import { MetadataLoss } from "./metadata-loss.js";
 import { RestoreGate } from "./restore-gate.js";
 import { SessionTable } from "./sessions.js";
 import { StoreManager } from "./store-manager.js";
@@ -51,12 +51,12 @@ export class Coordinator {
   readonly heartbeats: HeartbeatProcessor;
   readonly storeManager: StoreManager;
   readonly config: ConfigManager;
-  readonly ids: IdSource;
+  readonly ids: IdAllocator;
   readonly timestamps: TimestampOracle;
   readonly records: Records;
   readonly writeBehind: WriteBehind;
   readonly members: MemberReconciler;
-  readonly loss: RecordsLoss;
+  readonly loss: MetadataLoss;
   readonly restoreGate: RestoreGate;
   readonly clusterId: number;
   readonly logger: Logger;
@@ -81,7 +81,7 @@ export class Coordinator {
     this.cluster = createCluster(mergeSettings(options.settings, overrides), persisted.featureLevel);
     this.config = new ConfigManager(this, options.settings, overrides);
     this.storeManager = new StoreManager(this);
-    this.ids = new IdSource(records, persisted.idEnd, logger);
+    this.ids = new IdAllocator(records, persisted.idEnd, logger);
     const onWindow = (endMs: number) => this.sessions.broadcastTimestampsEnd(endMs);
     this.timestamps = new TimestampOracle({ metadata: records.metadata, clock: options.clock, scheduler, onWindow });
     this.writeBehind = new WriteBehind(records, scheduler, logger);
@@ -97,7 +97,7 @@ export class Coordinator {
       logger,
     );
     this.members = options.hostMembers ?? createMemberReconciler(this, options);
-    this.loss = new RecordsLoss({
+    this.loss = new MetadataLoss({
       clusterId: this.clusterId,
       cluster: this.cluster,
       records,
@@ -107,7 +107,7 @@ export class Coordinator {
       isBootstrapped: () => this.isBootstrapped,
       wallMs: () => options.clock.wallMs(),
       featureLevel: () => this.featureLevel(),
-      raiseReplicaCounts: (survey) => this.config.raiseReplicaCounts(survey),
+      raiseReplicaCounts: (plan) => this.config.raiseReplicaCounts(plan),
       wasRebuilt: persisted.bootstrap?.firstRegion === null,
       onChanged: options.onRecordsReplaced,
     });
@@ -125,7 +125,7 @@ export class Coordinator {
       operations: this.operations,
       logger,
       leadingSinceMs: nowMs,
-      isHeld: () => this.loss.holdsScheduling,
+      isBlocked: () => this.loss.blocksScheduling,
       dispatch: (regionId) => this.dispatch(regionId),
     });
     this.heartbeats = new HeartbeatProcessor(this, options.extraHandlers, reportLogger);
@@ -202,7 +202,7 @@ export class Coordinator {
     const { regions } = this.cluster;
     if (isRequested && kind === "split" && state === "succeeded") {
       for (const { splitKey } of operation.steps.flatMap(childrenOf))
-        regions.history.noteManualSplit(splitKey || (regions.get(regionId)?.endKey ?? ""), operation.finishedAtMs);
+        regions.history.recordManualSplit(splitKey || (regions.get(regionId)?.endKey ?? ""), operation.finishedAtMs);
     }
     this.logger.log("info", `operation ${state}`, { operationId, regionId, kind, origin, message: operation.message });
     this.requestPlanning();
@@ -232,18 +232,18 @@ export class Coordinator {
     const nowMs = this.nowMs();
     this.members.step();
     this.keyspaces.wake();
-    if (this.loss.isOpen) return;
-    this.loss.noteProgress();
+    if (this.loss.isLost) return;
+    this.loss.recordProgress();
     this.operations.tick(nowMs);
     for (const regionId of this.operations.due(nowMs)) this.dispatch(regionId);
     this.storeManager.tick(nowMs);
     this.planner.tick(nowMs);
-    void this.#level.consider(this.#supportedLevels());
+    void this.#level.maybeRaise(this.#supportedLevels());
   }
 
   /** Raises the feature level without waiting for the next tick. Rejects with UNAVAILABLE if it could not be saved. */
   async raiseLevel(): Promise<void> {
-    await this.#level.consider(this.#supportedLevels());
+    await this.#level.maybeRaise(this.#supportedLevels());
     if (this.featureLevel() < Math.min(...this.#supportedLevels()))
       throw new RheaError("UNAVAILABLE", "PD has not saved the cluster's feature level yet: retry");
   }

@@ -31,7 +31,7 @@ export class FeatureLevel {
   }
 
   /** Raises the level to the least of `supported` if that is higher; none: nothing. Resolves when the raise in progress has succeeded or failed. */
-  consider(supported: readonly number[]): Promise<void> {
+  maybeRaise(supported: readonly number[]): Promise<void> {
     const least = Math.max(1, Math.min(...supported));
     if (supported.length > 0 && least > this.#activeLevel && this.#raisingTo === 0) this.#raising = this.#raise(least);
     return this.#raising;

@@ -70,7 +70,7 @@ export class Guest {
         persisted,
         group: metadata.group,
         hostMembers: host.members,
-        scheduler: this.#contained(metadata),
+        scheduler: this.#guardedScheduler(metadata),
         logger: this.#logger,
         onRecordsReplaced: () => {
           if (this.#metadata === metadata) void this.start();
@@ -109,9 +109,9 @@ export class Guest {
   }
 
   /** A scheduler whose callbacks' exceptions fail only this guest. */
-  #contained(attempt: GuestMetadata): Scheduler {
+  #guardedScheduler(attempt: GuestMetadata): Scheduler {
     const { scheduler } = this.#options;
-    const contain = (run: () => void) => (): void => {
+    const guard = (run: () => void) => (): void => {
       try {
         run();
       } catch (thrown) {
@@ -119,8 +119,8 @@ export class Guest {
       }
     };
     return {
-      setTimer: (delayMs, run) => scheduler.setTimer(delayMs, contain(run)),
-      nextTurn: (run) => scheduler.nextTurn(contain(run)),
+      setTimer: (delayMs, run) => scheduler.setTimer(delayMs, guard(run)),
+      nextTurn: (run) => scheduler.nextTurn(guard(run)),
     };
   }
 }

@@ -193,7 +193,7 @@ export class Guests {
 
 function stateOf(coordinator: Coordinator | undefined, problem: string): string {
   if (coordinator === undefined) return problem === "" ? "loading" : "failed";
-  return coordinator.loss.isOpen ? "records-lost" : coordinator.isBootstrapped ? "serving" : "new";
+  return coordinator.loss.isLost ? "records-lost" : coordinator.isBootstrapped ? "serving" : "new";
 }
 
 /** Throws OPERATION_REFUSED while stores of the guest run, or may. */
@@ -210,11 +210,11 @@ function requireStopped({ clusterId, coordinator, problem }: Guest): void {
 function awaitsStores(coordinator: Coordinator): boolean {
   const { cluster, loss, leadingSinceMs } = coordinator;
   if (coordinator.nowMs() - leadingSinceMs > cluster.settings.disconnectedAfterMs) return false;
-  return loss.isOpen || cluster.stores.all().some(({ lifecycle, stats }) => lifecycle !== "tombstone" && !stats);
+  return loss.isLost || cluster.stores.all().some(({ lifecycle, stats }) => lifecycle !== "tombstone" && !stats);
 }
 
 function connectedStores({ loss, sessions }: Coordinator): number {
-  return loss.isOpen ? loss.storeReports.stores().length : sessions.size;
+  return loss.isLost ? loss.storeReports.stores().length : sessions.size;
 }
 
 /** A guest that has data begins with lost metadata: else an empty store that comes first would begin a second cluster over it. */

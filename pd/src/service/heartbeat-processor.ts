@@ -16,10 +16,10 @@ import type { OperationTable } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline } from "../pipeline/index.js";
 import type { PluginRunner } from "../plugins/index.js";
 import type { CoordinatorOptions } from "./coordinator-options.js";
-import { HeldPeerClaims } from "./held-peer-claims.js";
+import { OrphanPeerTracker } from "./orphan-peers.js";
 import type { KeyspacePlacer } from "./keyspace-placer.js";
 import type { Planner } from "./planner.js";
-import type { RecordsLoss } from "./records-loss.js";
+import type { MetadataLoss } from "./metadata-loss.js";
 import type { SessionTable, Listener, SessionStream } from "./sessions.js";
 import type { StoreManager } from "./store-manager.js";
 
@@ -33,7 +33,7 @@ interface Dependencies {
   readonly plugins: PluginRunner;
   readonly writeBehind: WriteBehind;
   readonly members: MemberReconciler;
-  readonly loss: RecordsLoss;
+  readonly loss: MetadataLoss;
   readonly logger: Logger;
   readonly storeManager: StoreManager;
   nowMs(): number;
@@ -46,7 +46,7 @@ export class HeartbeatProcessor {
   readonly pipeline: HeartbeatPipeline;
   /** All region reports, and those that the pipeline rejected. */
   readonly counters = { reports: 0, refused: 0 };
-  readonly #claims = new HeldPeerClaims();
+  readonly #orphanPeers = new OrphanPeerTracker();
   #isClosed = false;
 
   /** `failureLogger` should be rate-limited: a handler may fail on every report. */
@@ -98,24 +98,24 @@ export class HeartbeatProcessor {
     if (this.#isClosed) return;
     const nowMs = this.#pd.nowMs();
     const store = this.#pd.cluster.stores.get(storeId);
-    if (store === undefined || this.#pd.loss.isShownBy(storeId, message)) return;
+    if (store === undefined || this.#pd.loss.detectFromHeartbeat(storeId, message)) return;
     const hadStats = store.stats !== undefined;
     this.#pd.cluster.stores.recordHeartbeat(
       storeId,
       message.stats,
       nowMs,
-      this.#pd.cluster.regions.departures(storeId),
+      this.#pd.cluster.regions.peerRemovals(storeId),
     );
     if (store.lifecycle === "tombstone") return;
-    for (const result of message.stepResults) this.#pd.operations.hold(result, nowMs);
+    for (const result of message.stepResults) this.#pd.operations.delayRetry(result, nowMs);
     for (const stats of message.regions) this.onRegionReport(storeId, stats, nowMs);
     for (const result of message.stepResults) this.#pd.operations.onStepResult(result, nowMs);
     for (const hot of message.hotRanges) this.#pd.planner.splitHot(hot, storeId, nowMs);
     if (message.regions.length > 0) this.#pd.keyspaces.wake();
-    if (message.fullRound) this.#noteHeldPeers(storeId, message);
+    if (message.fullRound) this.#trackOrphanPeers(storeId, message);
     if (message.stats === null) return;
     if (!hadStats) this.#pd.requestPlanning();
-    this.#pd.cluster.regions.noteFollowerReads(message.stats, nowMs);
+    this.#pd.cluster.regions.recordFollowerReads(message.stats, nowMs);
     for (const { regionId } of message.stats.faults) {
       const region = this.#pd.cluster.regions.get(regionId);
       if (region !== undefined && this.#pd.planner.check(region, nowMs) !== undefined) this.#pd.dispatch(regionId);
@@ -150,7 +150,7 @@ export class HeartbeatProcessor {
       check: (region) => this.#pd.planner.check(region, this.#pd.nowMs()),
       sendStep: (storeId, step) => this.#pd.sessions.sendStep(storeId, step),
       sendDestroy: (storeId, region, peerId) => {
-        if (this.#pd.loss.holdsScheduling) return;
+        if (this.#pd.loss.blocksScheduling) return;
         const { regionId, confVer, version, peers } = region;
         const proof = { confVer, version, members: peers.map((peer) => peer.peerId).join() };
         this.#pd.logger.log("info", "a store is told that its peer is not a member", {
@@ -161,7 +161,7 @@ export class HeartbeatProcessor {
         });
         this.#pd.sessions.sendDestroy(storeId, { region: regionToProto(region), peerId });
       },
-      takeClaims: (region) => this.#claims.take(region.regionId, this.#pd.nowMs()),
+      takeOrphanPeers: (region) => this.#orphanPeers.take(region.regionId, this.#pd.nowMs()),
     });
     for (const handler of handlers) this.pipeline.registerHandler(handler);
     for (const { handler, before } of extraHandlers) this.pipeline.registerHandler(handler, before);
@@ -172,17 +172,17 @@ export class HeartbeatProcessor {
     this.#pd.planner.wake();
     for (const { regionId } of evicted) {
       this.#pd.writeBehind.removeRegion(regionId);
-      this.#claims.take(regionId, Infinity); // no report will settle them
+      this.#orphanPeers.take(regionId, Infinity); // no report will settle them
     }
     this.#pd.writeBehind.saveRegion(region);
   }
 
   /** Remembers peers that the store has but their region no longer lists, as candidates for destruction. */
-  #noteHeldPeers(storeId: number, { heldPeers }: StoreToPd): void {
+  #trackOrphanPeers(storeId: number, { heldPeers }: StoreToPd): void {
     for (const { regionId, peerId, confVer } of heldPeers) {
       const region = this.#pd.cluster.regions.get(regionId);
       if (region !== undefined && confVer < region.confVer && peerById(region, peerId) === undefined) {
-        this.#claims.add(regionId, storeId, peerId, this.#pd.nowMs());
+        this.#orphanPeers.add(regionId, storeId, peerId, this.#pd.nowMs());
       }
     }
   }

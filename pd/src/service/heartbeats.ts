@@ -3,13 +3,13 @@ import { RheaError, requireOwnName, type RpcStream } from "@rhea/common";
 import type { PdToStoreInit, StoreToPd } from "@rhea/proto";
 import { identityFromProto, type StoreIdentity } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
-import { requireCluster, type Served } from "./cluster-guard.js";
+import { requireCluster, type ServedClusters } from "./cluster-guard.js";
 import type { Listener } from "./sessions.js";
 
 /** Serves one stream. `leading` throws PD_NOT_LEADER where this member does not lead. `onThrown`: a coordinator has thrown on a message. */
 export function serveHeartbeats(
   stream: RpcStream<StoreToPd, PdToStoreInit>,
-  served: Served,
+  served: ServedClusters,
   leading: (clusterId: number) => Coordinator,
   onThrown: (coordinator: Coordinator, thrown: unknown) => void,
 ): void {
@@ -35,7 +35,7 @@ export function serveHeartbeats(
     const coordinator = (serving = leading(clusterId));
     // Before the store counts as connected, so that a rebuild includes its timestamp floor. The metadata may also be stale undetected.
     if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
-    if (coordinator.loss.isOpen) {
+    if (coordinator.loss.isLost) {
       if (!mayBegin(coordinator)) return;
       // It registered before the loss was detected, so it sent no rebuild report: make it reconnect.
       if (first.featureLevel === 0) coordinator.loss.requireRecords();

@@ -36,7 +36,7 @@ describe("requireAdmissible", () => {
     assert.equal(admit({ incarnation: 0 }), "STALE_IDENTITY");
     assert.equal(admit({ uuid: "other", incarnation: 2 }), "STALE_IDENTITY");
     assert.equal(admit({ name: "other", incarnation: 2 }), "STALE_IDENTITY");
-    const bury = (cluster: Cluster) => cluster.stores.setIntent(1, { lifecycle: "tombstone" });
+    const bury = (cluster: Cluster) => cluster.stores.setDesiredState(1, { lifecycle: "tombstone" });
     assert.equal(admit({ incarnation: 2 }, bury), "STALE_IDENTITY");
   });
 
@@ -78,7 +78,7 @@ describe("requireAdmissible", () => {
     const fresh = { storeId: 9, uuid: "u9", address: "new:1" };
     assert.equal(admit(fresh), "DISK_LOST");
     assert.equal(
-      admit(fresh, (cluster) => cluster.stores.setIntent(1, { diskLost: true, diskLostReason: "test" })),
+      admit(fresh, (cluster) => cluster.stores.setDesiredState(1, { diskLost: true, diskLostReason: "test" })),
       "admitted",
     );
     assert.equal(admit({ ...fresh, name: "s9" }), "admitted");
@@ -89,7 +89,7 @@ describe("requireAdmissible", () => {
     assert.equal(admit(fresh), "ALREADY_EXISTS");
     assert.equal(admit({ ...fresh, address: "new:1", raftAddress: "s2:1" }), "ALREADY_EXISTS");
     assert.equal(
-      admit(fresh, (cluster) => cluster.stores.setIntent(2, { diskLost: true, diskLostReason: "test" })),
+      admit(fresh, (cluster) => cluster.stores.setDesiredState(2, { diskLost: true, diskLostReason: "test" })),
       "admitted",
     );
     assert.equal(admit({ incarnation: 2, address: "s2:1" }), "ALREADY_EXISTS");

@@ -56,8 +56,8 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEn
     throw stale(`another process with incarnation ${known.incarnation} exists: is the data directory a copy?`);
   }
   const { logFrame } = known;
-  const heard = { incarnation: known.incarnation, boot: bootMark(incarnationOf(known).bootNonce) };
-  const logEnd = logEndAfter({ ...incarnationOf(identity), logEnd: ownLogEnd }, heard);
+  const lastBoot = { incarnation: known.incarnation, boot: bootMark(incarnationOf(known).bootNonce) };
+  const logEnd = logEndAfter({ ...incarnationOf(identity), logEnd: ownLogEnd }, lastBoot);
   if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame) {
     const log = `its log ends before frame ${logEnd} after ${logFrame} was durable`;
     throw stale(`${log}: its disk is stale; restore its latest disk, or replace the store under a new name`);

@@ -9,9 +9,9 @@ import type { OperationTable } from "../operations/index.js";
 import { planKeyspaceSplit, placementOf } from "../schedule/index.js";
 
 /** A call returns at the first check after this long. Checks run on every tick, so that is within a second. */
-const HOLD_MS = 500;
+const LONG_POLL_MS = 500;
 /** More calls than this are answered at once, and come again. */
-const MAX_HELD = 4096;
+const MAX_PENDING = 4096;
 /** A split that a store has refused is not asked of it again for this long, ms. */
 const REFUSED_MS = 5000;
 
@@ -19,12 +19,12 @@ const REFUSED_MS = 5000;
 interface Dependencies {
   readonly cluster: Cluster;
   readonly operations: OperationTable;
-  readonly loss: { readonly holdsScheduling: boolean };
+  readonly loss: { readonly blocksScheduling: boolean };
   nowMs(): number;
   dispatch(regionId: number): void;
 }
 
-interface HeldCall {
+interface PendingCall {
   readonly name: string;
   readonly untilMs: number;
   readonly resolve: (regionId: number) => void;
@@ -33,7 +33,7 @@ interface HeldCall {
 export class KeyspacePlacer {
   readonly #pd: Dependencies;
   readonly #scheduler: Scheduler;
-  readonly #held = new Set<HeldCall>();
+  readonly #pending = new Set<PendingCall>();
   #isCheckScheduled = false;
 
   constructor(pd: Dependencies, scheduler: Scheduler) {
@@ -44,16 +44,16 @@ export class KeyspacePlacer {
   /** The id of the keyspace's region, or 0 if it has none with a leader yet. Rejects with INVALID_ARGUMENT, VERSION_UNSUPPORTED or OPERATION_REFUSED. */
   async place(name: string): Promise<number> {
     this.#requirePlaceable(name);
-    if (this.#held.size >= MAX_HELD) return 0;
+    if (this.#pending.size >= MAX_PENDING) return 0;
     return new Promise((resolve) => {
-      this.#held.add({ name, untilMs: this.#pd.nowMs() + HOLD_MS, resolve });
+      this.#pending.add({ name, untilMs: this.#pd.nowMs() + LONG_POLL_MS, resolve });
       this.wake();
     });
   }
 
   /** Regions may have changed, or time has passed. */
   wake(): void {
-    if (this.#held.size === 0 || this.#isCheckScheduled) return;
+    if (this.#pending.size === 0 || this.#isCheckScheduled) return;
     this.#isCheckScheduled = true;
     this.#scheduler.nextTurn(() => {
       this.#isCheckScheduled = false;
@@ -62,7 +62,7 @@ export class KeyspacePlacer {
   }
 
   close(): void {
-    for (const call of this.#held) this.#respond(call, 0);
+    for (const call of this.#pending) this.#respond(call, 0);
   }
 
   #requirePlaceable(name: string): void {
@@ -75,7 +75,7 @@ export class KeyspacePlacer {
     }
     const refuse = (why: string) => new RheaError("OPERATION_REFUSED", `keyspace ${name} cannot be placed: ${why}`);
     const placement = placementOf(name, cluster);
-    if (placement.kind !== "placed" && loss.holdsScheduling)
+    if (placement.kind !== "placed" && loss.blocksScheduling)
       throw refuse(
         "PD's records were rebuilt and some regions have not been reported yet: bring their stores back first",
       );
@@ -90,19 +90,19 @@ export class KeyspacePlacer {
     const { cluster, operations } = this.#pd;
     const nowMs = this.#pd.nowMs();
     const wanted = new Map<RegionView, Set<string>>();
-    for (const call of this.#held) {
+    for (const call of this.#pending) {
       const placement = placementOf(call.name, cluster);
-      if (placement.kind === "within" && isSteady(placement.region))
+      if (placement.kind === "within" && isStable(placement.region))
         wanted.set(placement.region, (wanted.get(placement.region) ?? new Set<string>()).add(call.name));
       if (placement.kind === "placed") {
         // It may be left from a deleted keyspace: no merge begins now, and one that the stores have not begun ends.
-        cluster.regions.noteWanted(placement.region.regionId, nowMs);
+        cluster.regions.resetIdleTime(placement.region.regionId, nowMs);
         operations.advance(placement.region, nowMs);
       }
-      if (placement.kind === "placed" && isSteady(placement.region)) this.#respond(call, placement.region.regionId);
+      if (placement.kind === "placed" && isStable(placement.region)) this.#respond(call, placement.region.regionId);
       else if (nowMs >= call.untilMs) this.#respond(call, 0);
     }
-    if (wanted.size > 0 && !this.#pd.loss.holdsScheduling) this.#split(wanted, nowMs);
+    if (wanted.size > 0 && !this.#pd.loss.blocksScheduling) this.#split(wanted, nowMs);
   }
 
   /** Like an API request, the split bypasses the scheduling limits and replaces PD's own operations. */
@@ -120,13 +120,13 @@ export class KeyspacePlacer {
     }
   }
 
-  #respond(call: HeldCall, regionId: number): void {
-    this.#held.delete(call);
+  #respond(call: PendingCall, regionId: number): void {
+    this.#pending.delete(call);
     call.resolve(regionId);
   }
 }
 
 /** Else the stores would refuse a split, and a keyspace's first entry might not be taken. */
-function isSteady(region: RegionView): boolean {
+function isStable(region: RegionView): boolean {
   return region.leaderPeerId !== 0 && region.mergingWith === 0 && !isJoint(region);
 }

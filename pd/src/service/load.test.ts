@@ -61,7 +61,7 @@ describe("hot regions", function () {
     await sim.time.advance(30_000);
     sim.traffic.clear();
     await sim.time.advance(240_000);
-    assert.deepEqual([...sim.leading.cluster.heat.regionIds()], [], "what has gone quiet is forgotten");
+    assert.deepEqual([...sim.leading.cluster.regionLoad.regionIds()], [], "what has gone quiet is forgotten");
     heatOneStore(sim, { read: 150 });
     await sim.time.advance(120_000);
     sim.traffic.clear();
@@ -95,7 +95,7 @@ describe("the pieces of a split", function () {
     assert.ok(Math.max(...sim.peersOf(pieces)) <= 3 && Math.max(...sim.leadersOf(pieces)) <= 2);
     assert.ok(spread(sim.leadersOf()) <= 1 && sim.isHealthy());
     assert.match(reasons(sim, "scatter-region").join(), /store \d+ has \d+ of the 10 pieces of a split, store \d+ 0/);
-    assert.deepEqual(sim.leading.cluster.splitGroups.open(sim.time.nowMs), []);
+    assert.deepEqual(sim.leading.cluster.splitGroups.pending(sim.time.nowMs), []);
   });
 
   it("stay together while that is switched off", async () => {
@@ -118,7 +118,7 @@ describe("the pieces of a split", function () {
         const regionId = at === 0 ? parent!.regionId : firstId + at;
         return { ...parent!, regionId, startKey: cuts[at]!, endKey: cuts[at + 1]!, version: 3 };
       });
-      const open = () => sim.leading.cluster.splitGroups.open(sim.time.nowMs);
+      const open = () => sim.leading.cluster.splitGroups.pending(sim.time.nowMs);
       for (const at of [0, 1, 2]) sim.report(pieces[(first + at) % 3]!);
       assert.deepEqual(
         open().map(({ startKey, endKey }) => [startKey, endKey]),

@@ -50,9 +50,9 @@ export function announceMember(
   }
   const announcement = { memberId, name, address, raftAddress, incarnation, version, featureLevel };
   if (leading !== undefined) {
-    const proven = { ...announcement, uuid: toHex(request.uuid) };
-    requireAuthority(leading, proven, onUnknownMember);
-    leading.members.announce(proven);
+    const withUuid = { ...announcement, uuid: toHex(request.uuid) };
+    requireAuthority(leading, withUuid, onUnknownMember);
+    leading.members.announce(withUuid);
   }
   // Only the leader can accept an unknown member.
   if (known !== undefined || leading !== undefined)
@@ -68,9 +68,9 @@ function requireAuthority(
 ): void {
   const { members, loss, isBootstrapped } = leading;
   if (members.knows(announcement)) return;
-  const isBeginner = members.present().length <= 1 && (loss.isOpen || !isBootstrapped);
-  if (isBeginner) onUnknownMember(announcement.address);
-  if (!isBeginner && !loss.isOpen) return;
+  const isFreshPd = members.present().length <= 1 && (loss.isLost || !isBootstrapped);
+  if (isFreshPd) onUnknownMember(announcement.address);
+  if (!isFreshPd && !loss.isLost) return;
   throw new RheaError(
     "CLUSTER_MISMATCH",
     `PD has no records here and cannot tell whether member ${announcement.memberId} (${announcement.name}) belongs to it`,

@@ -227,9 +227,9 @@ describe("a region that was merged away", () => {
     await sim.time.advance(50);
     await sim.wipePd();
     await sim.reconnect();
-    assert.equal(sim.leading.loss.survey().regions.length, 3);
+    assert.equal(sim.leading.loss.plan().regions.length, 3);
     await sim.time.advance(1000);
-    const { conflicts, regions } = sim.leading.loss.survey();
+    const { conflicts, regions } = sim.leading.loss.plan();
     assert.deepEqual([conflicts, regions.length], [[], 2]);
   });
 });

@@ -28,7 +28,7 @@ export async function addOperation(
   message: AddOperationRequest,
 ): Promise<AddOperationResponseInit> {
   const request = parseRequest(message);
-  if (coordinator.loss.holdsScheduling) {
+  if (coordinator.loss.blocksScheduling) {
     throw new RheaError(
       "OPERATION_REFUSED",
       `region ${request.regionId}: PD's records were rebuilt and some regions have not been reported yet: bring their stores back first`,
@@ -44,7 +44,7 @@ export async function addOperation(
   const outcome = planRequest(request, planner.context(nowMs));
   if (outcome.kind === "done") {
     coordinator.config.setPins(outcome.pins ?? []);
-    const operation = doneOperation(request, outcome.fact, coordinator, nowMs);
+    const operation = doneOperation(request, outcome.rationale, coordinator, nowMs);
     // A pin that this or an earlier call changed must not come back with PD's next leader.
     if (coordinator.writeBehind.hasPins) await coordinator.writeBehind.flush();
     return { operation, alreadyDone: true };
@@ -85,7 +85,12 @@ function parseSplitKeys({ splitKey, furtherSplitKeys }: AddOperationRequest) {
 }
 
 /** The finished operation that did it, or one that never had to run. */
-function doneOperation(request: OperationRequest, fact: string, { operations, cluster }: Coordinator, nowMs: number) {
+function doneOperation(
+  request: OperationRequest,
+  rationale: string,
+  { operations, cluster }: Coordinator,
+  nowMs: number,
+) {
   const earlier = operations
     .finished()
     .find(
@@ -101,7 +106,7 @@ function doneOperation(request: OperationRequest, fact: string, { operations, cl
     origin: request.origin,
     reason: request.reason,
     state: "succeeded",
-    message: `nothing to do: ${fact}`,
+    message: `nothing to do: ${rationale}`,
     epoch: { confVer: region?.confVer ?? 0, version: region?.version ?? 0 },
   };
 }

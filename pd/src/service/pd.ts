@@ -18,7 +18,7 @@ import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
 import { reinitializeStore } from "./reinitialize.js";
 import { allocId, bootstrap, putStore, setClusterConfig } from "./cluster-api.js";
-import { guardCluster, requireCluster, type Addressed } from "./cluster-guard.js";
+import { guardCluster, requireCluster, type RequestWithHeader } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";
 import type { Guest } from "./guest.js";
 import { Guests } from "./guests.js";
@@ -85,7 +85,7 @@ export interface Pd {
   /** Resolves when this member is ready for the first time, or rejects when it is closed first. */
   untilReady(): Promise<void>;
   /** Rechecks readiness after a change of the leader or configuration. */
-  noteChange(): void;
+  onGroupChange(): void;
   /** Stops leading and writes what is queued. The metadata store stays open: it is the caller's. */
   close(): Promise<void>;
 }
@@ -158,7 +158,7 @@ class PdMember implements Pd {
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
 
-  noteChange(): void {
+  onGroupChange(): void {
     if (this.#waiting.length > 0 && this.readiness.isReady)
       for (const { resolve } of this.#waiting.splice(0)) resolve();
   }
@@ -183,13 +183,13 @@ class PdMember implements Pd {
     }
   }
 
-  serve(bare: RpcServer): void {
+  serve(unguarded: RpcServer): void {
     const { registry, clock, clusterId, awaitRestore } = this.#options;
     const served = { hostId: clusterId, guest: (id: number) => this.#guestRecord(id) };
-    const server = guardCluster(bare, served);
+    const server = guardCluster(unguarded, served);
     const m = PdMethods;
     const leading = (id: number) => this.#requireLeading(id);
-    const onThrown = (coordinator: Coordinator, thrown: unknown) => this.#contain(coordinator, thrown);
+    const onThrown = (coordinator: Coordinator, thrown: unknown) => this.#onCoordinatorError(coordinator, thrown);
     server.unary(m.ClusterInfo, (request, { caller }) =>
       this.#handleAlways(request, (pd) => this.#clusterInfo(pd, caller?.role)),
     );
@@ -208,8 +208,8 @@ class PdMember implements Pd {
     server.unary(m.PutStore, (request) =>
       this.#withConfirmedRefusal(request, () => this.#handle(request, (pd) => putStore(pd, request))),
     );
-    bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, served, leading, onThrown));
-    bare.stream(m.Timestamps, (stream) =>
+    unguarded.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, served, leading, onThrown));
+    unguarded.stream(m.Timestamps, (stream) =>
       serveTimestamps(stream, async (request, isWanted) => {
         await requireCluster(request, stream.caller, served);
         return this.#handle(request, (pd) => takeTimestamps(pd, request.count, isWanted));
@@ -240,12 +240,12 @@ class PdMember implements Pd {
     server.unary(m.RemoveMember, (request) => this.#handleAlways(request, (pd) => removeMember(pd, request)));
     server.unary(m.TransferPdLeader, (request) => this.#handleAlways(request, (pd) => transferPdLeader(pd, request)));
     server.unary(m.AnnounceMember, (request) => {
-      const place = {
+      const context = {
         registry,
         leading: this.#leading,
         onUnknownMember: (address: string) => (this.#unknownMember = address),
       };
-      return this.#withConfirmedRefusal(request, () => announceMember(place, request));
+      return this.#withConfirmedRefusal(request, () => announceMember(context, request));
     });
   }
 
@@ -257,7 +257,7 @@ class PdMember implements Pd {
   }
 
   /** Answers with the guests, after a change of them. */
-  #onGuests(request: Addressed, change?: (guests: Guests) => Promise<void>): Promise<GuestsResponseInit> {
+  #onGuests(request: RequestWithHeader, change?: (guests: Guests) => Promise<void>): Promise<GuestsResponseInit> {
     return this.#handleAlways(request, async () => {
       const guests = this.#guests;
       if (guests === undefined) throw this.#notLeader();
@@ -272,14 +272,14 @@ class PdMember implements Pd {
   }
 
   /** What a guest's coordinator throws ends that coordinator. The host's ends the process: PD's members depend on it. */
-  #contain(coordinator: Coordinator, thrown: unknown): void {
+  #onCoordinatorError(coordinator: Coordinator, thrown: unknown): void {
     if (coordinator.clusterId === this.#options.clusterId) throw thrown;
     const guest = this.#guests?.get(coordinator.clusterId);
     if (guest?.coordinator === coordinator) guest.fail(thrown);
   }
 
   /** Refusing an identity stops that process, and a deposed leader may have stale records. So leadership is confirmed before refusing. */
-  async #withConfirmedRefusal<T>(request: Addressed, admit: () => T | Promise<T>): Promise<T> {
+  async #withConfirmedRefusal<T>(request: RequestWithHeader, admit: () => T | Promise<T>): Promise<T> {
     const { metadata } = this.#options;
     const serving = () => this.#coordinatorOf(request.header?.clusterId ?? 0);
     const leading = serving();
@@ -294,7 +294,7 @@ class PdMember implements Pd {
   }
 
   /** As {@link PdMember.#handleAlways}, by a PD that has its records; else PD_RECORDS_LOST. */
-  #handle<T>(request: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
+  #handle<T>(request: RequestWithHeader, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
     return this.#handleAlways(request, async (coordinator) => {
       coordinator.loss.requireRecords();
       const response = await work(coordinator);
@@ -304,7 +304,10 @@ class PdMember implements Pd {
   }
 
   /** Runs a handler on the request's coordinator, even if the metadata is lost. Losing leadership meanwhile gives PD_NOT_LEADER. */
-  async #handleAlways<T>({ header }: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
+  async #handleAlways<T>(
+    { header }: RequestWithHeader,
+    work: (coordinator: Coordinator) => T | Promise<T>,
+  ): Promise<T> {
     try {
       return await work(this.#requireLeading(header?.clusterId ?? 0));
     } catch (thrown) {
@@ -393,7 +396,7 @@ class PdMember implements Pd {
       await metadata.confirmLeadership();
       const loaded = await records.load(clock.monotonicMs());
       const guests = await records.guests();
-      const loss = this.#lossAtFirst(loaded);
+      const loss = this.#initialLoss(loaded);
       if (loss !== undefined) await records.saveLoss(loss);
       const persisted = loss === undefined ? loaded : { ...loaded, loss };
       if (leaderEpoch !== this.#leaderEpoch) return;
@@ -427,7 +430,7 @@ class PdMember implements Pd {
       this.#guests = new Guests({ ...this.#options, extraHandlers, host: this.#leading }, guests);
       logger.log("info", "PD leads", { stores: persisted.stores.length, regions: persisted.regions.length });
       this.#leading.members.step();
-      this.noteChange();
+      this.onGroupChange();
     } catch (thrown) {
       if (leaderEpoch !== this.#leaderEpoch) return;
       const error = RheaError.from(thrown);
@@ -436,8 +439,9 @@ class PdMember implements Pd {
     }
   }
 
-  #lossAtFirst({ bootstrap: begun, loss }: PersistedState): PdLoss | undefined {
-    if (this.#options.beginsWithoutRecords !== true || begun !== undefined || loss !== undefined) return undefined;
+  #initialLoss({ bootstrap: bootstrapRecord, loss }: PersistedState): PdLoss | undefined {
+    if (this.#options.beginsWithoutRecords !== true || bootstrapRecord !== undefined || loss !== undefined)
+      return undefined;
     const since = Math.floor(this.#options.clock.wallMs());
     return {
       since,
@@ -459,12 +463,13 @@ class PdMember implements Pd {
   /** What every member takes from the records as applied here: where the others are, the guests' CAs, and the log level. */
   async #pollRecords(): Promise<void> {
     const { metadata, registry, self, onLogLevel, announce, probeMember } = this.#options;
-    this.noteChange();
+    this.onGroupChange();
     if (this.#unknownMember !== "") probeMember?.(this.#unknownMember);
     this.#unknownMember = "";
     // An unreachable member may have lost its disk and founded a second PD. The announcement tells it that this one exists.
-    const isOneUnheard = this.#leading?.members.list().some(({ healthy }) => !healthy) === true;
-    if (metadata.group.leaderId === 0 || (isOneUnheard && this.#polls++ % POLLS_PER_ANNOUNCEMENT === 0)) announce?.();
+    const hasUnreachableMember = this.#leading?.members.list().some(({ healthy }) => !healthy) === true;
+    if (metadata.group.leaderId === 0 || (hasUnreachableMember && this.#polls++ % POLLS_PER_ANNOUNCEMENT === 0))
+      announce?.();
     if (!metadata.group.isLoaded) return;
     const records = new Records(metadata);
     const members = await records.members();

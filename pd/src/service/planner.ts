@@ -36,7 +36,7 @@ export interface PlannerOptions {
   /** Monotonic ms at which this PD began to lead. */
   readonly leadingSinceMs: number;
   /** Nothing may be started now, whatever the settings say. */
-  readonly isHeld: () => boolean;
+  readonly isBlocked: () => boolean;
   /** Sends the first step of an operation that was not made while its region reported. */
   readonly dispatch: (regionId: number) => void;
 }
@@ -97,7 +97,7 @@ export class Planner {
       if (store.lifecycle === "tombstone") continue;
       const isLost = storeHealth(store, nowMs, cluster.settings) === "down";
       if (store.lifecycle !== "draining" && !isLost) continue;
-      for (const regionId of context.someOf(
+      for (const regionId of context.nextBatch(
         `urgent/${store.storeId}`,
         cluster.regions.usage(store.storeId).regionIds,
       )) {
@@ -118,13 +118,13 @@ export class Planner {
 
   /** Continues the region patrol, then runs the schedulers. */
   tick(nowMs: number): void {
-    const { heat, settings } = this.#options.cluster;
-    heat.prune(settings.hotRegionLoad, nowMs);
+    const { regionLoad, settings } = this.#options.cluster;
+    regionLoad.prune(settings.hotRegionLoad, nowMs);
     if (this.#isPaused()) return;
     this.#checkUrgent(nowMs);
     this.#patrol(PATROL, nowMs);
     if (this.#isWarm(nowMs)) this.#balance(nowMs);
-    if (this.#isWarm(nowMs)) this.#askPlugins(nowMs);
+    if (this.#isWarm(nowMs)) this.#runPlugins(nowMs);
   }
 
   /** Checks the next regions in key order, wrapping around at the end. */
@@ -135,7 +135,7 @@ export class Planner {
   }
 
   #isPaused(): boolean {
-    return this.#options.cluster.settings.schedulingPaused || this.#options.isHeld();
+    return this.#options.cluster.settings.schedulingPaused || this.#options.isBlocked();
   }
 
   #isWarm(nowMs: number): boolean {
@@ -150,7 +150,7 @@ export class Planner {
       const capacity = limitOf(scheduler.kind, cluster.settings) - operations.countOf(scheduler.kind);
       if (capacity <= 0 || (backoff !== undefined && nowMs < backoff.untilMs)) continue;
       const proposals = proposeBalance(scheduler, this.context(nowMs), capacity);
-      if (proposals.length === 0 && scheduler.canWait) {
+      if (proposals.length === 0 && scheduler.backsOffWhenIdle) {
         const delayMs = backoff === undefined ? BACKOFF_BASE_MS : Math.min(backoff.delayMs * 2, BACKOFF_MAX_MS);
         this.#backoffs.set(scheduler, { untilMs: nowMs + delayMs, delayMs });
       }
@@ -161,7 +161,7 @@ export class Planner {
     }
   }
 
-  #askPlugins(nowMs: number): void {
+  #runPlugins(nowMs: number): void {
     const { plugins, dispatch } = this.#options;
     const started = plugins.schedule(this.context(nowMs), (proposed) => this.#start(proposed, nowMs));
     for (const { regionId } of started) dispatch(regionId);

@@ -8,7 +8,7 @@ import {
   type RecoveryAckInit,
 } from "@rhea/proto";
 import { identityFromProto, pinsFromProto, storeToPublicProto, type StoreIdentity } from "../cluster/index.js";
-import { ID_MARGIN, type Survey } from "../rebuild/index.js";
+import { ID_MARGIN, type RebuildPlan } from "../rebuild/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { undoRetirement } from "./stale-store.js";
 import { RECONNECT_MS } from "./region-health.js";
@@ -41,7 +41,7 @@ export function locateStores(coordinator: Coordinator): LocateStoresResponseInit
   return {
     stores: [...latest.values()].map((store) => storeToPublicProto(store, stateOf(store))),
     connected: connected.map(({ storeId }) => storeId),
-    recordsLost: loss.isOpen,
+    recordsLost: loss.isLost,
     membersLevel: coordinator.membersLevel(),
   };
 }
@@ -75,19 +75,26 @@ export async function commitRecovery(
     }));
   }
   await coordinator.writeBehind.flush();
-  const survey: Survey = {
-    stores: survivors.map((store) => ({ store, isHeard: true, isTaken: true, peers: 0, leaders: 0, problem: "" })),
+  const plan: RebuildPlan = {
+    stores: survivors.map((store) => ({
+      store,
+      hasReported: true,
+      isAccepted: true,
+      peers: 0,
+      leaders: 0,
+      problem: "",
+    })),
     regions: [],
     gaps: [],
     conflicts: [],
     nextId: Math.max(request.highestId, coordinator.ids.next) + ID_MARGIN,
-    hasBegun: true,
+    wasBootstrapped: true,
     replicas: request.replicas,
     learners: Math.max(0, ...request.learners.map(({ perRegion }) => perRegion)),
     pins: new Map(request.learners.map((learners) => [learners.storeId, pinsFromProto(learners)])),
     featureLevel: request.featureLevel,
   };
-  await (loss.isOpen ? loss.rebuild(survey) : loss.forgetRegions(survey));
+  await (loss.isLost ? loss.rebuild(plan) : loss.forgetRegions(plan));
   return {};
 }
 

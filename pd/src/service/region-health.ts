@@ -3,7 +3,7 @@ import type { FollowerReads, FollowerReadsInit, RegionHealthInit, StoreStats } f
 import {
   isolationProblem,
   pinnedLearners,
-  spareLearners,
+  surplusLearners,
   storeHealth,
   votersOf,
   wantedLearners,
@@ -28,7 +28,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
   const live = voters.filter((peer) => !downPeerIds.includes(peer.peerId)).length;
   const { reportedAtMs, pendingPeerIds, approximateSize, approximateKeys } = region;
   const { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead } = region;
-  const isComplete = voters.length === view.settings.replicas && spareLearners(region, view) <= 0;
+  const isComplete = voters.length === view.settings.replicas && surplusLearners(region, view) <= 0;
   return {
     regionId: region.regionId,
     downPeerIds,
@@ -47,7 +47,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
   };
 }
 
-/** Made when somebody asks, so that a heartbeat pays nothing for it. */
+/** Built lazily, so that it adds no cost to heartbeats. */
 const READS_BY_REGION = new WeakMap<StoreStats, ReadonlyMap<number, FollowerReads>>();
 
 function followerReads(regionId: number, storeId: number, view: ClusterView, nowMs: number): FollowerReadsInit[] {

@@ -9,7 +9,7 @@ import {
   type StoreIdentity,
   type StoreView,
 } from "../cluster/index.js";
-import { isLivePeer, proveRemoval } from "../operations/index.js";
+import { isLivePeer, checkRemovalQuorum } from "../operations/index.js";
 import { unknownPeerRisk } from "../schedule/index.js";
 import { DRAIN_ORIGIN, retireStaleStore } from "./stale-store.js";
 import type { Coordinator } from "./coordinator.js";
@@ -29,13 +29,13 @@ export async function reinitializeStore(
   const { cluster, sessions } = coordinator;
   let waitsFor: string | undefined;
   await coordinator.storeManager.changeStore(storeId, (known) => {
-    requireOwnDecision(identity, known, sessions.get(storeId)?.bootNonce);
+    requireSoleProcess(identity, known, sessions.get(storeId)?.bootNonce);
     waitsFor = whyNeeded(known, cluster, coordinator.nowMs());
     // While its data is needed, the store stays up for `rheactl recover`, unless its replacement has begun.
     if (cluster.settings.repair === "operator" && (waitsFor === "" || known.lifecycle === "draining"))
       throw refusal(storeId, "the operator replaces stores in this cluster");
-    const wasTold = known.diskLost && known.drainOrigin === DRAIN_ORIGIN;
-    if (waitsFor !== "" || wasTold) return undefined;
+    const isRetired = known.diskLost && known.drainOrigin === DRAIN_ORIGIN;
+    if (waitsFor !== "" || isRetired) return undefined;
     coordinator.logger.log("warn", "store with a stale disk starts over under a new id", { storeId, name });
     return retireStaleStore(cluster.regions.usage(storeId).regionIds.size);
   });
@@ -51,7 +51,7 @@ function refusal(storeId: number, why: string): RheaError {
 }
 
 /** Throws if the store is a tombstone, or another process is running on its current disk. */
-function requireOwnDecision(identity: StoreIdentity, known: StoreView, connected: string | undefined): void {
+function requireSoleProcess(identity: StoreIdentity, known: StoreView, connected: string | undefined): void {
   const { storeId, name, uuid, bootNonce } = identity;
   if (known.uuid !== uuid || known.name !== name) throw refusal(storeId, "its identity is not the registered one");
   if (known.lifecycle === "tombstone") throw refusal(storeId, "it was removed from the cluster for good");
@@ -63,8 +63,8 @@ function requireOwnDecision(identity: StoreIdentity, known: StoreView, connected
 function whyNeeded({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, nowMs: number): string {
   // A process with the current disk may be reconnecting. If it arrives later, the decision is reverted.
   if (nowMs - lastHeartbeatMs < RECONNECT_MS) return `PD heard from store ${storeId} a moment ago`;
-  const never = { mayGainPeer: false, hasBegun: true, hasWaited: false, isForced: false };
-  const blocker = unknownPeerRisk(storeId, view, never);
+  const riskOptions = { mayGainPeer: false, wasBootstrapped: true, hasWaited: false, isForced: false };
+  const blocker = unknownPeerRisk(storeId, view, riskOptions);
   if (blocker !== "") return blocker;
   for (const regionId of view.regions.usage(storeId).regionIds) {
     const region = view.regions.get(regionId);
@@ -73,8 +73,8 @@ function whyNeeded({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, n
     const leader = region.peers.find(({ peerId }) => peerId === region.leaderPeerId);
     if (region.reportedAtMs < 0 || leader === undefined || leader === own || !isLivePeer(region, leader, view, nowMs))
       return `${describeRegion(region)} has no live leader elsewhere`;
-    const proof = proveRemoval(region, own.peerId, view, nowMs);
-    if (!proof.holds) return `${describeRegion(region)}: ${proof.reason}`;
+    const quorum = checkRemovalQuorum(region, own.peerId, view, nowMs);
+    if (!quorum.isSafe) return `${describeRegion(region)}: ${quorum.reason}`;
   }
   return "";
 }

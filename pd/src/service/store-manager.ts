@@ -7,17 +7,17 @@ import {
   storeToProto,
   type Cluster,
   type StoreIdentity,
-  type StoreIntent,
+  type DesiredStoreState,
   type StoreView,
 } from "../cluster/index.js";
-import type { IdSource, WriteBehind, Records } from "../metadata/index.js";
+import type { IdAllocator, WriteBehind, Records } from "../metadata/index.js";
 import type { OperationTable } from "../operations/index.js";
 import { unknownPeerRisk, neededVoteRisk } from "../schedule/index.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
 import { undoRetirement } from "./stale-store.js";
-import type { RecordsLoss } from "./records-loss.js";
+import type { MetadataLoss } from "./metadata-loss.js";
 import type { SessionTable } from "./sessions.js";
-import { StoreChanges } from "./store-changes.js";
+import { StoreUpdateQueue } from "./store-update-queue.js";
 import type { ConfigManager } from "./config-manager.js";
 
 /** Minimum interval between two writes of a store's log position. */
@@ -28,10 +28,10 @@ interface Dependencies {
   readonly cluster: Cluster;
   readonly operations: OperationTable;
   readonly sessions: SessionTable;
-  readonly ids: IdSource;
+  readonly ids: IdAllocator;
   readonly records: Records;
   readonly writeBehind: WriteBehind;
-  readonly loss: RecordsLoss;
+  readonly loss: MetadataLoss;
   readonly logger: Logger;
   readonly config: ConfigManager;
   readonly leadingSinceMs: number;
@@ -43,7 +43,7 @@ interface Dependencies {
 export class StoreManager {
   readonly #pd: Dependencies;
   readonly #savedFrames = new Map<number, { readonly logFrame: number; readonly atMs: number }>();
-  readonly #storeChanges = new StoreChanges();
+  readonly #updateQueue = new StoreUpdateQueue();
   readonly #tombstoning = new Set<number>();
   /** Stores whose record is newer in memory than on disk. */
   readonly #unsaved = new Set<number>();
@@ -53,8 +53,8 @@ export class StoreManager {
   }
 
   /**
-   * Registers or reoverrides a store; durable when it resolves. `hasHistory`: it holds or ever held a region. Throws what {@link requireAdmissible} and
-   * {@link RecordsLoss.admit} throw.
+   * Registers or updates a store; durable when it resolves. `hasHistory`: it holds or ever held a region. Throws what {@link requireAdmissible} and
+   * {@link MetadataLoss.admit} throw.
    */
   async putStore(identity: StoreIdentity, hasHistory = false, logEnd = 0): Promise<void> {
     const { stores } = this.#pd.cluster;
@@ -71,7 +71,7 @@ export class StoreManager {
       const change = undoRetirement(known) ?? (isNewStart ? { diskLost: false, diskLostReason: "" } : undefined);
       if (change !== undefined) {
         this.#pd.logger.log("warn", "store reported as lost came back with its identity", { storeId: known.storeId });
-        stores.setIntent(known.storeId, change);
+        stores.setDesiredState(known.storeId, change);
         this.#unsaved.add(known.storeId);
       }
     }
@@ -87,13 +87,13 @@ export class StoreManager {
    * Changes a store's record, first on disk, then in memory, after all earlier changes of that store. `decide` sees the store at that time and
    * returns the change ({} persists the record as it is), or undefined for none; it may throw.
    */
-  changeStore(storeId: number, decide: (store: StoreView) => StoreIntent | undefined): Promise<void> {
-    return this.#storeChanges.run(storeId, async () => {
+  changeStore(storeId: number, decide: (store: StoreView) => DesiredStoreState | undefined): Promise<void> {
+    return this.#updateQueue.run(storeId, async () => {
       const store = this.#pd.cluster.stores.get(storeId);
       const change = store === undefined ? undefined : decide(store);
       if (store === undefined || change === undefined) return;
       await this.#pd.records.saveStore({ ...store, ...change });
-      this.#pd.cluster.stores.setIntent(storeId, change);
+      this.#pd.cluster.stores.setDesiredState(storeId, change);
     });
   }
 
@@ -103,18 +103,18 @@ export class StoreManager {
    */
   buryStore(storeId: number, mayBury: (store: StoreView) => boolean): Promise<void> {
     const { stores } = this.#pd.cluster;
-    return this.#storeChanges.run(storeId, async () => {
+    return this.#updateQueue.run(storeId, async () => {
       const store = stores.get(storeId);
       if (store === undefined || !mayBury(store)) return;
       const { lifecycle } = store;
-      stores.setIntent(storeId, { lifecycle: "draining" });
+      stores.setDesiredState(storeId, { lifecycle: "draining" });
       try {
         await this.#pd.writeBehind.flush();
         if (!mayBury(store)) return;
         await this.#pd.records.saveStore({ ...store, lifecycle: "tombstone" });
-        stores.setIntent(storeId, { lifecycle: "tombstone" });
+        stores.setDesiredState(storeId, { lifecycle: "tombstone" });
       } finally {
-        if (store.lifecycle !== "tombstone") stores.setIntent(storeId, { lifecycle });
+        if (store.lifecycle !== "tombstone") stores.setDesiredState(storeId, { lifecycle });
       }
       if (this.#pd.cluster.pins.of(storeId).length > 0) this.#pd.config.setPins([{ storeId, ranges: [] }]);
       this.#pd.logger.log("info", "store is a tombstone", { storeId, name: store.name });
@@ -134,7 +134,7 @@ export class StoreManager {
     return (
       unknownPeerRisk(storeId, this.#pd.cluster, {
         mayGainPeer,
-        hasBegun: this.#pd.isBootstrapped,
+        wasBootstrapped: this.#pd.isBootstrapped,
         hasWaited,
         isForced,
       }) || (store === undefined ? "" : neededVoteRisk(store, this.#pd.cluster, { isForced, nowMs }))

@@ -62,10 +62,10 @@ function countPending(storeId: number, { cluster }: Coordinator): number {
 
 /** Lists the stores by id; with lost metadata those that are connected, so that clients find them. */
 export function getStores(coordinator: Coordinator, request: GetStoresRequest): GetStoresResponseInit {
-  if (coordinator.loss.isOpen) {
-    const heard = coordinator.loss.storeReports.stores();
+  if (coordinator.loss.isLost) {
+    const reporting = coordinator.loss.storeReports.stores();
     return {
-      stores: heard.map((store) => ({ store: storeToPublicProto(store, StoreState.STORE_UP), connected: true })),
+      stores: reporting.map((store) => ({ store: storeToPublicProto(store, StoreState.STORE_UP), connected: true })),
     };
   }
   const stores = coordinator.cluster.stores.all();
@@ -86,7 +86,7 @@ function announce(store: StoreView, coordinator: Coordinator): StoreResponseInit
   return { store: storeInfo(store, coordinator) };
 }
 
-/** Begins to empty a store; it becomes a tombstone by itself. Repeating it changes nothing. */
+/** Starts draining a store; it becomes a tombstone by itself. Repeating it changes nothing. */
 export async function drainStore(coordinator: Coordinator, request: StoreRequest): Promise<StoreResponseInit> {
   const store = requireStore(coordinator, request.storeId);
   const { storeId } = store;
@@ -202,7 +202,7 @@ export async function setStoreLabels(
   return store.setLabels === before ? { store: storeInfo(store, coordinator) } : announce(store, coordinator);
 }
 
-/** Lets leaders leave a store for as long as the lease is renewed. Not persisted: a new PD leader forgets it. */
+/** Evicts leaders from a store for as long as the lease is renewed. Not persisted: a new PD leader forgets it. */
 export function evictLeaders(coordinator: Coordinator, request: EvictLeadersRequest): StoreResponseInit {
   const store = requireStore(coordinator, request.storeId);
   if (store.lifecycle === "tombstone")

@@ -198,7 +198,7 @@ export class VirtualCluster {
     store.stream = this.#newStream(store);
     this.stores.set(storeId, store);
     await this.#connect(store);
-    this.#beatLater(store);
+    this.#scheduleHeartbeat(store);
     return store;
   }
 
@@ -256,7 +256,7 @@ export class VirtualCluster {
     store.incarnation++;
     store.stream = this.#newStream(store);
     await this.#connect(store);
-    this.#beatLater(store);
+    this.#scheduleHeartbeat(store);
   }
 
   /** What PD wants of a store. */
@@ -345,7 +345,7 @@ export class VirtualCluster {
       const learners = store.received.findLast((message) => message.learners !== null)?.learners ?? null;
       this.#send(store, { knownStores, learners, featureLevel: 1, hasHistory: store.held.size > 0 });
     }
-    this.#beat(store, true);
+    this.#heartbeat(store, true);
     await this.time.settle();
   }
 
@@ -360,16 +360,16 @@ export class VirtualCluster {
     return stream;
   }
 
-  #beatLater(store: VirtualStore): void {
+  #scheduleHeartbeat(store: VirtualStore): void {
     const { incarnation } = store;
     this.time.plan(HEARTBEAT_MS, () => {
       if (!store.isAlive || store.incarnation !== incarnation) return;
-      this.#beat(store, ++store.beats % FULL_ROUND_EVERY === 0);
-      this.#beatLater(store);
+      this.#heartbeat(store, ++store.beats % FULL_ROUND_EVERY === 0);
+      this.#scheduleHeartbeat(store);
     });
   }
 
-  #beat(store: VirtualStore, isFullRound: boolean): void {
+  #heartbeat(store: VirtualStore, isFullRound: boolean): void {
     const stats: StoreStatsInit = {
       storeId: store.storeId,
       capacity: 1e12,
@@ -409,7 +409,7 @@ export class VirtualCluster {
       if (peers?.size === 0) store.held.delete(region?.regionId ?? 0);
       store.faults = store.faults.filter((fault) => fault.peerId !== peerId);
       this.#requireNoMember(region?.regionId ?? 0, peerId);
-      if (store.held.size === 0) this.time.plan(STEP_MS, () => store.isAlive && this.#beat(store, false));
+      if (store.held.size === 0) this.time.plan(STEP_MS, () => store.isAlive && this.#heartbeat(store, false));
     }
     for (const step of message.steps) {
       this.time.plan(STEP_MS, () => {

@@ -1,7 +1,7 @@
 /** Simulates a merge for PD's tests: both regions enter the merging state, and a moment later the merge commits or rolls back. */
 import type { OperationStep } from "@rhea/proto";
 import type { VirtualTime } from "@rhea/testkit";
-import { borderOf, peerOnStore, type RegionPeer } from "../cluster/index.js";
+import { sharedBoundary, peerOnStore, type RegionPeer } from "../cluster/index.js";
 import type { VirtualRegion } from "./virtual-region.js";
 
 const MERGE_MS = 100;
@@ -28,7 +28,7 @@ export function beginMerge(sim: Simulation, target: VirtualRegion, step: Operati
   const isAligned =
     source.peers.length === target.peers.length &&
     source.peers.every(({ storeId, role }) => peerOnStore(target, storeId)?.role === role);
-  if (!isAligned || borderOf(source, target) === undefined)
+  if (!isAligned || sharedBoundary(source, target) === undefined)
     throw new Error(`PD merges regions ${source.regionId} and ${target.regionId}, which do not stand together`);
   [source.mergingWith, target.mergingWith] = [target.regionId, source.regionId];
   sim.executed.set(step.kind, (sim.executed.get(step.kind) ?? 0) + 1);

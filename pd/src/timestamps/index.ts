@@ -3,5 +3,5 @@
  * It keeps one record, and does not need to know who leads.
  */
 export { TimestampOracle } from "./oracle.js";
-export type { TimestampRange } from "./timeline.js";
+export type { TimestampRange } from "./hybrid-clock.js";
 export { serveTimestamps } from "./timestamp-stream.js";

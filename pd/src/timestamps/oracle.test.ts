@@ -4,7 +4,7 @@ import { PdMethods, TIMESTAMP_LIMITS, type TimestampsResponse } from "@rhea/prot
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { MemoryMetadata } from "../metadata/index.js";
 import { TimestampOracle } from "./oracle.js";
-import type { TimestampRange } from "./timeline.js";
+import type { TimestampRange } from "./hybrid-clock.js";
 import { serveTimestamps } from "./timestamp-stream.js";
 
 const START_MS = 1_700_000_000_000;

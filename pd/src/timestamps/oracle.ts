@@ -5,7 +5,7 @@
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { PdTimestampWindow, TIMESTAMP_LIMITS } from "@rhea/proto";
 import type { MetadataStore } from "../metadata/index.js";
-import { Timeline, type TimestampRange } from "./timeline.js";
+import { HybridClock, type TimestampRange } from "./hybrid-clock.js";
 
 const KEY = "timestamps";
 /** Requests without a response at most. */
@@ -33,7 +33,7 @@ export class TimestampOracle {
   /** When it was made, monotonic ms. */
   readonly sinceMs: number;
   readonly #options: OracleOptions;
-  readonly #timeline = new Timeline();
+  readonly #hybridClock = new HybridClock();
   #waiting: Request[] = [];
   /** The end of the window that this oracle recorded last; 0: none. */
   #ownEndMs = 0;
@@ -46,13 +46,13 @@ export class TimestampOracle {
   }
 
   /**
-   * Takes `count` consecutive timestamps, above all that any oracle allocated before this call. A request that is no longer wanted when its turn comes
+   * Allocates `count` consecutive timestamps, above all that any oracle allocated before this call. A request that is abandoned while it is queued
    * takes none and is CANCELLED. Rejects with INVALID_ARGUMENT, SERVER_BUSY, NOT_LEADER, or what the metadata store throws.
    */
   async take(count: number, isWanted = (): boolean => true): Promise<TimestampRange> {
-    const most = TIMESTAMP_LIMITS.count;
-    if (!(count >= 1 && count <= most))
-      throw new RheaError("INVALID_ARGUMENT", `timestamps: ${count} asked for, expected 1 to ${most} at once`);
+    const max = TIMESTAMP_LIMITS.count;
+    if (!(count >= 1 && count <= max))
+      throw new RheaError("INVALID_ARGUMENT", `timestamps: ${count} asked for, expected 1 to ${max} at once`);
     if (this.#waiting.length >= MAX_WAITING)
       throw new RheaError("SERVER_BUSY", `timestamps: ${MAX_WAITING} requests are waiting: retry later`);
     return new Promise((resolve, reject) => {
@@ -98,30 +98,30 @@ export class TimestampOracle {
     let recordedMs = await this.#read();
     this.counters.rounds++;
     this.#advance();
-    if (recordedMs !== this.#ownEndMs) this.#timeline.skipTo(recordedMs);
+    if (recordedMs !== this.#ownEndMs) this.#hybridClock.skipTo(recordedMs);
     for (const { count, isWanted, resolve, reject } of requests) {
       if (!isWanted()) {
         reject(new RheaError("CANCELLED", "timestamps: the caller has gone"));
         continue;
       }
-      while (!this.#timeline.hasCapacityFor(count)) {
+      while (!this.#hybridClock.hasCapacityFor(count)) {
         await sleep(scheduler, 1);
         this.#advance();
       }
-      if (this.#timeline.lastMsOf(count) >= this.#ownEndMs) recordedMs = await this.#openWindow(recordedMs);
+      if (this.#hybridClock.lastMsOf(count) >= this.#ownEndMs) recordedMs = await this.#openWindow(recordedMs);
       this.#requireOpen();
       this.counters.timestamps += count;
-      resolve(this.#timeline.take(count));
+      resolve(this.#hybridClock.take(count));
     }
   }
 
   #advance(): void {
     const { clock } = this.#options;
-    this.#timeline.advance(clock.wallMs(), clock.monotonicMs());
+    this.#hybridClock.advance(clock.wallMs(), clock.monotonicMs());
   }
 
   async #openWindow(recordedMs: number): Promise<number> {
-    const endMs = this.#timeline.windowEndMs();
+    const endMs = this.#hybridClock.windowEndMs();
     if (!(await this.#replace(recordedMs, endMs)))
       throw new RheaError("NOT_LEADER", `the window of timestamps no longer ends at ${recordedMs}: retry`);
     this.#ownEndMs = endMs;

@@ -1,7 +1,7 @@
 /** The server side of a stream of timestamps. */
 import { RheaError, type RpcStream } from "@rhea/common";
 import { TIMESTAMP_LIMITS, type TimestampsRequest, type TimestampsResponseInit } from "@rhea/proto";
-import type { TimestampRange } from "./timeline.js";
+import type { TimestampRange } from "./hybrid-clock.js";
 
 /** A few hundred responses. */
 const MAX_UNREAD_BYTES = 4096;
@@ -18,7 +18,7 @@ export function serveTimestamps(
     if (isOpen) stream.close(RheaError.from(error));
     isOpen = false;
   };
-  const answerAll = async (): Promise<void> => {
+  const respondToAll = async (): Promise<void> => {
     for (let request = open[0]; request !== undefined && isOpen; request = open[0]) {
       const { physicalMs, logical } = await take(request, isWanted);
       open.shift();
@@ -28,10 +28,10 @@ export function serveTimestamps(
   stream.listen({
     onMessage(request) {
       if (!isOpen) return;
-      const most = TIMESTAMP_LIMITS.openRequests;
-      if (open.length >= most || stream.queuedBytes > MAX_UNREAD_BYTES)
-        end(new RheaError("SERVER_BUSY", `timestamps: over ${most} requests are open: read the answers first`));
-      else if (open.push(request) === 1) answerAll().catch(end);
+      const max = TIMESTAMP_LIMITS.openRequests;
+      if (open.length >= max || stream.queuedBytes > MAX_UNREAD_BYTES)
+        end(new RheaError("SERVER_BUSY", `timestamps: over ${max} requests are open: read the answers first`));
+      else if (open.push(request) === 1) respondToAll().catch(end);
     },
     onClose: () => (isOpen = false),
   });

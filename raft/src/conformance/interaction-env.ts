@@ -66,7 +66,7 @@ class AppliedStorage extends MemoryStorage {
 export class InteractionEnv {
   readonly output = new TranscriptOutput();
   #nodes: Node[] = [];
-  #inTransit: Message[] = [];
+  #inFlight: Message[] = [];
   #random = 1;
 
   get nodeIds(): PeerId[] {
@@ -116,7 +116,7 @@ export class InteractionEnv {
     for (const m of ready.messages) {
       if (m.to === LOCAL_APPEND_THREAD) node.appendWork.push(m);
       else if (m.to === LOCAL_APPLY_THREAD) node.applyWork.push(m);
-      else this.#inTransit.push(m);
+      else this.#inFlight.push(m);
     }
     if (!isAsync) node.raw.advance();
   }
@@ -140,7 +140,7 @@ export class InteractionEnv {
   deliver(type: MessageType | undefined, recipients: readonly Recipient[]): number {
     let handled = 0;
     for (const { id, drop } of recipients) {
-      const messages = this.#takeInTransit(id, type, drop);
+      const messages = this.#takeInFlight(id, type, drop);
       handled += messages.length;
       for (const m of messages) {
         this.output.write(`${drop ? "dropped: " : ""}${renderMessage(m)}\n`);
@@ -168,7 +168,7 @@ export class InteractionEnv {
           });
       }
       for (const id of ids) {
-        if (!this.#inTransit.some((m) => m.to === id)) continue;
+        if (!this.#inFlight.some((m) => m.to === id)) continue;
         run(id, "receiving messages", () => {
           this.output.indented(() => {
             this.deliver(undefined, [{ id, drop: false }]);
@@ -194,7 +194,7 @@ export class InteractionEnv {
 
   /** Puts a message in transit. */
   post(m: Message): void {
-    this.#inTransit.push(m);
+    this.#inFlight.push(m);
   }
 
   snapshot(id: PeerId): Snapshot {
@@ -229,16 +229,16 @@ export class InteractionEnv {
     this.output.write(`Processing:\n${renderMessage({ ...m, responses: [] })}\n`);
     work(m);
     this.output.write(`Responses:\n${responses.map((r) => `${renderMessage(r)}\n`).join("")}`);
-    this.#inTransit.push(...responses);
+    this.#inFlight.push(...responses);
   }
 
-  #takeInTransit(id: PeerId, type: MessageType | undefined, drop: boolean): Message[] {
+  #takeInFlight(id: PeerId, type: MessageType | undefined, drop: boolean): Message[] {
     // Messages from a peer's own threads cannot get lost.
     const isLocal = (m: Message): boolean => m.from === m.to || m.from < 0 || m.to < 0;
     const matches = (m: Message): boolean =>
       m.to === id && !(drop && isLocal(m)) && (type === undefined || m.type === type);
-    const taken = this.#inTransit.filter(matches);
-    this.#inTransit = this.#inTransit.filter((m) => !matches(m));
+    const taken = this.#inFlight.filter(matches);
+    this.#inFlight = this.#inFlight.filter((m) => !matches(m));
     return taken;
   }
 

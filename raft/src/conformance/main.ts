@@ -6,7 +6,7 @@ Runs datadriven raft transcripts: files, or all *.txt below directories. Without
 Exit code: 0 when all came out as written, 1 when one did not or is no transcript, 2 when a path is missing or holds none.`;
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
-const complain = (line: string): void => void process.stderr.write(`${line}\n`);
+const printError = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** Prints one line per transcript with the first difference of those that fail, then the totals; returns the exit code. */
 function main(args: readonly string[]): number {
@@ -16,7 +16,7 @@ function main(args: readonly string[]): number {
   }
   const option = args.find((arg) => arg.startsWith("-"));
   if (option !== undefined) {
-    complain(`conformance: unknown option ${option}\n${USAGE}`);
+    printError(`conformance: unknown option ${option}\n${USAGE}`);
     return 2;
   }
   const published = publishedTranscripts();
@@ -25,7 +25,7 @@ function main(args: readonly string[]): number {
   for (const file of files) report(file);
   printTotals(files);
   if (args.length === 0 && published === undefined) print("skipped etcd's transcripts: RAFT_TESTDATA is not set");
-  for (const path of missing) complain(`conformance: ${path}: no such path, or no transcripts (*.txt) below it`);
+  for (const path of missing) printError(`conformance: ${path}: no such path, or no transcripts (*.txt) below it`);
   if (missing.length > 0) return 2;
   return files.every((file) => "kind" in file && file.failure === undefined) ? 0 : 1;
 }

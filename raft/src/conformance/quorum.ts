@@ -1,5 +1,5 @@
 import {
-  COMMITTED_BY_NOBODY,
+  EMPTY_QUORUM_INDEX,
   jointCommittedIndex,
   jointVoteResult,
   majorityCommittedIndex,
@@ -113,7 +113,7 @@ function committed(
 
 /** Computes the committed index the slow way: the highest index that enough voters have reached. */
 function countedIndex(voters: readonly PeerId[], known: ReadonlyMap<PeerId, number>): number {
-  if (voters.length === 0) return COMMITTED_BY_NOBODY;
+  if (voters.length === 0) return EMPTY_QUORUM_INDEX;
   const reached = (index: number): number => voters.filter((id) => (known.get(id) ?? 0) >= index).length;
   const candidates = [...known.values()].filter((index) => reached(index) > voters.length / 2);
   return Math.max(0, ...candidates);
@@ -144,5 +144,5 @@ function ids(values: readonly string[]): PeerId[] {
 }
 
 function show(index: number): string {
-  return index === COMMITTED_BY_NOBODY ? "∞" : String(index);
+  return index === EMPTY_QUORUM_INDEX ? "∞" : String(index);
 }

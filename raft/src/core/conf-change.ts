@@ -96,8 +96,8 @@ export function simpleChange(
   if (isJoint(from.conf)) throw refused("can't apply simple config change in joint config");
   draft.apply(changes);
   const before = from.conf.voters;
-  const kept = before.filter((id) => draft.voters.has(id)).length;
-  if (before.length - kept + (draft.voters.size - kept) > 1) {
+  const retained = before.filter((id) => draft.voters.has(id)).length;
+  if (before.length - retained + (draft.voters.size - retained) > 1) {
     throw refused("more than one voter changed without entering joint config");
   }
   return draft.finish();

@@ -27,7 +27,7 @@ export interface LogMarks {
   readonly unstableEntries: number;
 }
 
-/** Carries what an election message and the local log were when a vote was checked. */
+/** The details of a vote decision: the request, and the local state that it was checked against. */
 export interface VoteJudgement {
   /** The last entry of the log here. */
   readonly last: LogPosition;
@@ -230,7 +230,7 @@ const WARN_EVENTS: ReadonlySet<RaftEvent["kind"]> = new Set([
   "snapshotWithoutSelf",
 ]);
 
-/** Returns how loud an event is. */
+/** Returns an event's log level. */
 export function raftEventLevel(kind: RaftEvent["kind"]): RaftEventLevel {
   if (DEBUG_EVENTS.has(kind)) return "debug";
   if (WARN_EVENTS.has(kind)) return "warn";

@@ -58,7 +58,7 @@ describe("a read that counts the reader in its quorum", () => {
     for (const m of requests) group.deliver(m);
     group.work(1);
     assert.deepEqual(
-      group.inTransit.map(({ type }) => type),
+      group.inFlight.map(({ type }) => type),
       ["readIndexResp"],
     );
     group.settle();

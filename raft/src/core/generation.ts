@@ -5,8 +5,8 @@
 import { RheaError } from "@rhea/common";
 
 const TERMS = 2 ** 32;
-/** Resets of one group at different peers, which nobody should make, get different generations with this chance against one. */
-const LOTS = 256;
+/** A random salt in this range makes it unlikely that resets of one group on two peers get the same generation. */
+const SALT_RANGE = 256;
 /** The log stores terms in 48 bits. */
 const MAX_GENERATION = 2 ** 16 - 1;
 
@@ -19,11 +19,11 @@ export function generationOf(term: number): number {
 }
 
 /**
- * Returns the term with which the next generation begins; `lot` in [0, 256) is drawn at random.
+ * Returns the term with which the next generation begins; `salt` in [0, 256) is drawn at random.
  * @throws RheaError OPERATION_REFUSED after 255 resets.
  */
-export function nextGenerationTerm(term: number, lot: number): number {
-  const generation = (Math.floor(generationOf(term) / LOTS) + 1) * LOTS + (lot % LOTS);
+export function nextGenerationTerm(term: number, salt: number): number {
+  const generation = (Math.floor(generationOf(term) / SALT_RANGE) + 1) * SALT_RANGE + (salt % SALT_RANGE);
   if (generation > MAX_GENERATION) {
     throw new RheaError("OPERATION_REFUSED", `the group was reset ${MAX_GENERATION >> 8} times: create a new one`);
   }

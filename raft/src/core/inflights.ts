@@ -1,13 +1,13 @@
 import { InvariantError } from "@rhea/common";
 import type { SharedLoad } from "./types.js";
 
-/** The part of what others have in flight to the same process by which a window is narrower: 4 full windows close all others. */
-const NARROWED_BY = 1 / 4;
+/** A window shrinks by this fraction of what other groups have in flight to the same process, so 4 full windows close all others. */
+const SHARED_LOAD_RATIO = 1 / 4;
 /**
- * What a message that cannot wait may have of a window which others have closed: half of this part as they close it, less the more they have, and
- * nothing once that is twice as much.
+ * Scales the byte limit for a message that must be sent although other groups have closed the window. The limit starts at half this fraction of the
+ * window, and falls to zero as their inflight bytes double.
  */
-const SPARED = 1 / 32;
+const RESERVE_RATIO = 1 / 32;
 
 /**
  * The sliding window of append messages sent to one follower and not yet acknowledged: a ring of (last index, bytes), which
@@ -46,13 +46,13 @@ export class Inflights {
   }
 
   /** How many bytes may be in flight right now; 0 or less means none. */
-  get width(): number {
-    return this.#maxBytes - this.#othersBytes * NARROWED_BY;
+  get windowBytes(): number {
+    return this.#maxBytes - this.#othersBytes * SHARED_LOAD_RATIO;
   }
 
   /** The byte limit of a message sent even though other groups fill the window; 0 or less means a single entry. */
-  get spareWidth(): number {
-    return (this.#maxBytes - (this.#othersBytes * NARROWED_BY) / 2) * SPARED;
+  get reserveBytes(): number {
+    return (this.#maxBytes - (this.#othersBytes * SHARED_LOAD_RATIO) / 2) * RESERVE_RATIO;
   }
 
   /** Whether nothing is in flight, in which case no response will come. */
@@ -61,7 +61,7 @@ export class Inflights {
   }
 
   get isFull(): boolean {
-    return this.#isProbing || this.#count === this.#maxMsgs || this.#bytes >= this.width;
+    return this.#isProbing || this.#count === this.#maxMsgs || this.#bytes >= this.windowBytes;
   }
 
   /** Notes a message whose last entry is `index`. Indexes must not decrease. */
@@ -74,20 +74,20 @@ export class Inflights {
     this.#indexes[at] = index;
     this.#sizes[at] = bytes;
     this.#count++;
-    this.#carry(bytes);
+    this.#addBytes(bytes);
   }
 
   /** Notes a probe that carries entries: the window is full until the next reset. Only where it shares a load. */
   addProbe(bytes: number): void {
     if (this.#load === undefined) return;
     this.#isProbing = true;
-    this.#carry(bytes);
+    this.#addBytes(bytes);
   }
 
   /** Frees all messages up to and including the one that ends at `index`. */
   freeTo(index: number): void {
     while (this.#count > 0 && (this.#indexes[this.#start] as number) <= index) {
-      this.#carry(-(this.#sizes[this.#start] as number));
+      this.#addBytes(-(this.#sizes[this.#start] as number));
       this.#count--;
       this.#start++;
       if (this.#start === this.#indexes.length) this.#start = 0;
@@ -99,11 +99,11 @@ export class Inflights {
     this.#start = 0;
     this.#count = 0;
     this.#isProbing = false;
-    this.#carry(-this.#bytes);
+    this.#addBytes(-this.#bytes);
     this.#load = this.#findLoad?.();
   }
 
-  #carry(bytes: number): void {
+  #addBytes(bytes: number): void {
     this.#bytes += bytes;
     if (this.#load !== undefined) this.#load.bytes += bytes;
   }

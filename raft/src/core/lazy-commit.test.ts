@@ -123,7 +123,7 @@ for (const [mode, options] of Object.entries(MODES)) {
         const index = lazy(group);
         const held = settleWithout(group, 3);
         group.raw(3).readIndex(Buffer.from("r"));
-        group.inTransit.push(...held, ...settleWithout(group, 3));
+        group.inFlight.push(...held, ...settleWithout(group, 3));
         group.settle();
         assert.deepEqual([group.get(3).reads[0]?.index, appliedAt(group, 3)], [index, index]);
       });
@@ -145,8 +145,8 @@ for (const [mode, options] of Object.entries(MODES)) {
             else if (step === "urgent") due = urgent(group);
             else if (step === "read") group.raw(id).readIndex(Buffer.from(`${i}`));
             else {
-              const at = group.inTransit.findIndex(({ from, to }) => from === id || to === id);
-              if (at >= 0) for (const m of group.inTransit.splice(at, 1)) group.deliver(m);
+              const at = group.inFlight.findIndex(({ from, to }) => from === id || to === id);
+              if (at >= 0) for (const m of group.inFlight.splice(at, 1)) group.deliver(m);
             }
             for (const peer of [1, id]) group.work(peer);
           }
@@ -170,7 +170,7 @@ describe("the spent index", () => {
     const held = settleWithout(group, 4);
     const spent = () => [1, 2].map((id) => group.raw(id).spentIndex());
     assert.deepEqual(spent(), [index - 1, index]);
-    group.inTransit.push(...held);
+    group.inFlight.push(...held);
     lazy(group);
     group.settle();
     assert.deepEqual(spent(), [index + 1, index]);

@@ -7,7 +7,7 @@ export class Lease {
   readonly #ticks: number;
   /** Rounds started but not yet answered, at most one per tick: their numbers and start ticks, both ascending. */
   #rounds: number[] = [];
-  #begun: number[] = [];
+  #startTicks: number[] = [];
   #until = 0;
 
   /**
@@ -26,25 +26,25 @@ export class Lease {
   /** Notes that round `round` begins. */
   begin(round: number, now: number): void {
     // A later round of one tick proves no more than its first.
-    if (this.#begun.at(-1) === now) return;
+    if (this.#startTicks.at(-1) === now) return;
     this.#rounds.push(round);
-    this.#begun.push(now);
+    this.#startTicks.push(now);
   }
 
   /** Notes that a quorum has answered `round`, and with it all rounds before. */
   confirm(round: number): void {
-    let answered = 0;
-    while (answered < this.#rounds.length && (this.#rounds[answered] as number) <= round) answered++;
-    if (answered === 0) return;
-    this.#until = (this.#begun[answered - 1] as number) + this.#ticks;
-    this.#rounds.splice(0, answered);
-    this.#begun.splice(0, answered);
+    let acked = 0;
+    while (acked < this.#rounds.length && (this.#rounds[acked] as number) <= round) acked++;
+    if (acked === 0) return;
+    this.#until = (this.#startTicks[acked - 1] as number) + this.#ticks;
+    this.#rounds.splice(0, acked);
+    this.#startTicks.splice(0, acked);
   }
 
   /** Ends the lease, and forgets the rounds in progress: none begun so far may renew it. */
   void(): void {
     this.#until = 0;
     this.#rounds = [];
-    this.#begun = [];
+    this.#startTicks = [];
   }
 }

@@ -66,8 +66,8 @@ export class Peer {
   protected readonly hasRunBefore: boolean;
   /** Invariant: at or beyond the index of the last membership change not applied; further changes wait until it is applied. */
   pendingConfIndex = 0;
-  /** A leader sends a message just to say that an entry is committed only for entries up to here. The rest is said with the next append or heartbeat. */
-  urgentIndex = 0;
+  /** Commits up to this index are announced to followers at once. Later ones are piggybacked on the next append or heartbeat. */
+  eagerCommitIndex = 0;
   /** The leader's estimate, never too high, of the payload bytes in its uncommitted tail. */
   uncommittedBytes = 0;
   electionElapsed = 0;
@@ -134,7 +134,7 @@ export class Peer {
     const index = this.log.append(
       entries.map((e, i): Entry => ({ term, index: next + i, type: e.type, data: e.data })),
     );
-    this.urgentIndex = index;
+    this.eagerCommitIndex = index;
     // The leader acknowledges its own entries only once they are stored, like everybody else.
     this.send({ type: "appResp", to: this.id, index });
     return true;
@@ -156,7 +156,7 @@ export class Peer {
     this.emit?.({ kind: "becameCandidate", term: this.term });
   }
 
-  /** Changes neither term nor vote: asking costs nothing. */
+  /** Changes neither term nor vote. */
   becomePreCandidate(): void {
     if (this.state === "leader") throw new InvariantError(`peer ${this.id}: a leader cannot become pre-candidate`);
     this.tracker.votes.clear();
@@ -175,7 +175,7 @@ export class Peer {
     if (self === undefined) throw new InvariantError(`peer ${this.id}: won an election without being a member`);
     self.becomeReplicate();
     self.recentActive = true;
-    // There may be a membership change in the tail: waiting for all of it is safe, and cheaper than looking.
+    // There may be a membership change in the tail: waiting for all of it is safe, and cheaper than scanning it.
     this.pendingConfIndex = this.log.lastIndex();
     if (!this.appendEntries([{ term: 0, index: 0, type: "normal", data: EMPTY_BYTES }])) {
       throw new InvariantError(`peer ${this.id}: the empty entry of a new leader was refused`);
@@ -306,7 +306,7 @@ export class Peer {
     this.postponedReads = [];
   }
 
-  /** Counts payload in; an empty tail takes anything, and empty payload always fits. */
+  /** Adds to the uncommitted size; an empty tail accepts any size, and empty payload always fits. */
   #increaseUncommitted(bytes: number): boolean {
     const total = this.uncommittedBytes + bytes;
     if (this.uncommittedBytes > 0 && bytes > 0 && total > this.config.maxUncommittedEntriesSize) return false;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Group, led, type GroupOptions } from "./testing/group.js";
 import type { PeerId } from "./types.js";
 
-/** Lets time pass for the peers given, until one of them leads; returns it, or undefined after so many ticks. */
+/** Advances the clock for the peers given, until one of them leads; returns it, or undefined after so many ticks. */
 function electedAmong(group: Group, ids: readonly PeerId[], ticks: number): PeerId | undefined {
   for (let tick = 0; tick < ticks; tick++) {
     group.run(1, ids);

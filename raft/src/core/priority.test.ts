@@ -14,7 +14,7 @@ function groupOf(...priorities: readonly number[]): Group {
   return group;
 }
 
-/** Lets time pass for all peers but those that are down, up to `rounds` longest election timeouts; returns who leads then. */
+/** Advances the clock for all peers but those that are down, up to `rounds` longest election timeouts; returns who leads then. */
 function electedWithin(group: Group, rounds: number, ...down: readonly PeerId[]): PeerId | undefined {
   group.passes = (m) => !down.includes(m.from) && !down.includes(m.to);
   for (let tick = 0; tick < rounds * 20; tick++) {

@@ -4,8 +4,8 @@ import { voterIds } from "./tracker.js";
 import type { Peer } from "./peer.js";
 import type { PeerId } from "./types.js";
 
-const LEAST_PRIORITY = 1;
-const LEAST_DECAY = 10;
+const MIN_PRIORITY = 1;
+const MIN_DECAY = 10;
 
 /**
  * Returns the priority that a peer needs to campaign: the voters' highest, which decays by a fifth, but by 10 at least, with every second
@@ -13,8 +13,8 @@ const LEAST_DECAY = 10;
  */
 export function targetPriority(highest: number, timeouts: number): number {
   let target = highest;
-  for (let rounds = Math.floor(timeouts / 2); rounds > 0 && target > LEAST_PRIORITY; rounds--) {
-    target = Math.max(LEAST_PRIORITY, target - Math.max(LEAST_DECAY, Math.floor(target / 5)));
+  for (let rounds = Math.floor(timeouts / 2); rounds > 0 && target > MIN_PRIORITY; rounds--) {
+    target = Math.max(MIN_PRIORITY, target - Math.max(MIN_DECAY, Math.floor(target / 5)));
   }
   return target;
 }

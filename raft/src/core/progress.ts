@@ -16,13 +16,13 @@ export class Progress {
   next: number;
   /** The highest commit index sent; it tells whether another message could move the follower's commit index. */
   sentCommit = 0;
-  /** The highest index that a read on this peer waits for. Like `Peer.urgentIndex`, but for this peer alone. */
+  /** The highest index that a read on this peer waits for. Like `Peer.eagerCommitIndex`, but for this peer alone. */
   readIndex = 0;
   /** The index of the snapshot in flight, while the state is "snapshot". */
   pendingSnapshot = 0;
   /** Whether the peer has been heard from since the last quorum check; always true on the leader's own progress. */
   recentActive = false;
-  /** Holds back appends: a probe is unanswered, or the inflight window is full. Heartbeat answers lift it. */
+  /** Pauses appends: a probe is outstanding, or the inflight window is full. A heartbeat response clears it. */
   flowPaused = false;
   isLearner: boolean;
 
@@ -100,7 +100,7 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** Takes an acknowledgement in; returns false when it says nothing new. */
+  /** Records an acknowledgement; returns false if it is stale. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -109,7 +109,7 @@ export class Progress {
     return true;
   }
 
-  /** Takes a rejection of the append after `rejected` in, with the follower's hint; returns false when it is stale. */
+  /** Handles the rejection of the append after `rejected`, with the follower's hint; returns false if it is stale. */
   maybeDecreaseTo(rejected: number, matchHint: number): boolean {
     if (this.state === "replicate") {
       if (rejected <= this.match) return false;

@@ -37,7 +37,7 @@ describe("proposals", () => {
     );
     group.elect(2);
     group.elect(1);
-    group.inTransit = forwarded;
+    group.inFlight = forwarded;
     group.settle();
     assert.deepEqual(texts(group.get(2).applied), ["late"]);
   });
@@ -46,7 +46,7 @@ describe("proposals", () => {
     const group = led({ disableProposalForwarding: true });
     assert.equal(dropOf(group, 2), "forwardingDisabled");
     group.work(2);
-    assert.deepEqual(group.inTransit, []);
+    assert.deepEqual(group.inFlight, []);
     assert.equal(dropOf(group, 1), undefined);
   });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { COMMITTED_BY_NOBODY, jointCommittedIndex, jointVoteResult, majorityCommittedIndex } from "./quorum.js";
+import { EMPTY_QUORUM_INDEX, jointCommittedIndex, jointVoteResult, majorityCommittedIndex } from "./quorum.js";
 import type { PeerId } from "./types.js";
 
 const voters = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 9 });
@@ -8,7 +8,7 @@ const acked = fc.dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.integ
 
 /** Counts, for every index, how many voters have reached it. */
 function naive(ids: readonly PeerId[], indexes: Record<string, number>): number {
-  if (ids.length === 0) return COMMITTED_BY_NOBODY;
+  if (ids.length === 0) return EMPTY_QUORUM_INDEX;
   let committed = 0;
   for (let index = 0; index <= 6; index++) {
     if (ids.filter((id) => (indexes[id] ?? 0) >= index).length * 2 > ids.length) committed = index;

@@ -1,7 +1,7 @@
 import type { PeerId } from "./types.js";
 
 /** The committed index of an empty set of voters. It never holds back a commit, so one half of a joint quorum may be empty. */
-export const COMMITTED_BY_NOBODY: number = Number.MAX_SAFE_INTEGER;
+export const EMPTY_QUORUM_INDEX: number = Number.MAX_SAFE_INTEGER;
 
 /** The outcome of an election so far. */
 export type VoteResult = "pending" | "lost" | "won";
@@ -17,7 +17,7 @@ const scratch: number[] = [];
 /** Returns the highest index that a majority of `voters` has acknowledged. Allocates nothing. */
 export function majorityCommittedIndex(voters: readonly PeerId[], acked: AckedIndexer): number {
   const n = voters.length;
-  if (n === 0) return COMMITTED_BY_NOBODY;
+  if (n === 0) return EMPTY_QUORUM_INDEX;
   for (let i = 0; i < n; i++) {
     const index = acked.ackedIndex(voters[i] as PeerId);
     let at = i;

@@ -77,10 +77,10 @@ describe("raft paper 5.2: leader election", () => {
       assert.deepEqual(stateOf(group, 1), { state: "candidate", term: 1 + round, lead: 0, vote: 1 });
       group.work(1);
       assert.deepEqual(
-        group.inTransit.map(({ type, to, term, index, logTerm }) => ({ type, to, term, index, logTerm })),
+        group.inFlight.map(({ type, to, term, index, logTerm }) => ({ type, to, term, index, logTerm })),
         [2, 3, 4, 5].map((to) => ({ type: "vote", to, term: 1 + round, index: 1, logTerm: 1 })),
       );
-      group.inTransit = [];
+      group.inFlight = [];
     }
   });
 
@@ -129,7 +129,7 @@ describe("raft paper 5.3: log replication", () => {
     group.raw(1).propose(Buffer.from("x"));
     group.work(1);
     assert.deepEqual(
-      group.inTransit.map(({ type, to, entries }) => [type, to, texts(entries)]),
+      group.inFlight.map(({ type, to, entries }) => [type, to, texts(entries)]),
       [2, 3, 4, 5].map((to) => ["app", to, ["x"]]),
     );
     const appends = group.takeMessages();
@@ -139,7 +139,7 @@ describe("raft paper 5.3: log replication", () => {
       group.work(m.to);
       for (const answer of group.takeMessages()) group.deliver(answer);
       group.work(1);
-      group.inTransit.length = 0;
+      group.inFlight.length = 0;
     }
     assert.deepEqual(texts(group.get(1).applied), ["x"]);
   });
@@ -342,7 +342,7 @@ describe("raft paper 7: log compaction", () => {
     group.deliver(makeMessage({ type: "snap", from: 1, to: 3, term: 3, snapshot }));
     group.work(3);
     assert.deepEqual(termsOf(group, 3), [1, 3, 3, 3]);
-    assert.equal(group.inTransit.at(-1)?.index, 3, "it tells what it has");
+    assert.equal(group.inFlight.at(-1)?.index, 3, "it tells what it has");
   });
 });
 
@@ -382,7 +382,7 @@ describe("raft paper 8: client interaction", () => {
     group.raw(1).readIndex(Buffer.from("r"));
     group.work(1);
     assert.deepEqual(
-      group.inTransit.map((m) => [m.type, m.to]),
+      group.inFlight.map((m) => [m.type, m.to]),
       [
         ["heartbeat", 2],
         ["heartbeat", 3],

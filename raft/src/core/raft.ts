@@ -22,7 +22,7 @@ const CHECK_QUORUM = makeMessage({ type: "checkQuorum" });
  * every role; the rest goes to the role's step. Hosts use it through `RawNode`.
  */
 export class Raft extends Peer {
-  /** Lets one tick pass. `mayCampaign` false: an election timeout waits for a later tick, while this peer is free to vote for others. */
+  /** Advances the clock by one tick. `mayCampaign` false: an election timeout waits for a later tick, while this peer is free to vote for others. */
   tick(mayCampaign = true): void {
     this.ticks++;
     this.electionElapsed++;
@@ -79,7 +79,7 @@ export class Raft extends Peer {
     return this.#switchMembership(restoreMembership(conf, this.newMemberOptions()));
   }
 
-  /** Takes a membership into effect, and does on the leader what follows from it. */
+  /** Switches to a new membership, like etcd's switchToConfig. */
   #switchMembership(membership: ChangedMembership): ConfState {
     const { conf } = membership;
     this.adoptMembership(membership);
@@ -134,9 +134,9 @@ export class Raft extends Peer {
       const forced = m.context !== undefined && Buffer.compare(m.context, TRANSFER_CONTEXT) === 0;
       const inLease =
         this.config.checkQuorum &&
-        ((this.lead !== NO_PEER && this.electionElapsed < this.config.electionTick) || this.#mayOweLease());
+        ((this.lead !== NO_PEER && this.electionElapsed < this.config.electionTick) || this.#mayHaveGrantedLease());
       if (inLease && !forced) {
-        const elapsed = this.#mayOweLease() ? this.ticks : this.electionElapsed;
+        const elapsed = this.#mayHaveGrantedLease() ? this.ticks : this.electionElapsed;
         const remainingTicks = this.config.electionTick - elapsed;
         this.emit?.({ kind: "voteIgnoredInLease", remainingTicks, ...this.#voteDetails(m) });
         return false;
@@ -151,7 +151,7 @@ export class Raft extends Peer {
   }
 
   /** Whether a leader may still rely on a response that this peer sent before it restarted. */
-  #mayOweLease(): boolean {
+  #mayHaveGrantedLease(): boolean {
     return this.hasRunBefore && this.lease !== undefined && this.ticks < this.config.electionTick;
   }
 

@@ -73,7 +73,7 @@ export class RawNode {
   }
 
   /**
-   * Lets one tick pass; allocates nothing unless something is due. `mayCampaign` false: an election timeout that is due waits for a later tick,
+   * Advances the clock by one tick; allocates nothing unless something is due. `mayCampaign` false: an election timeout that is due waits for a later tick,
    * and this peer votes for others meanwhile.
    */
   tick(mayCampaign = true): void {
@@ -147,9 +147,9 @@ export class RawNode {
    */
   proposeMany(datas: readonly Uint8Array[], isUrgent = true): number {
     if (datas.length === 0) throw new RheaError("INVALID_ARGUMENT", "a proposal needs at least one entry");
-    const { urgentIndex } = this.#raft;
+    const { eagerCommitIndex } = this.#raft;
     const index = this.#propose(datas.map((data): Entry => ({ term: 0, index: 0, type: "normal", data })));
-    if (!isUrgent) this.#raft.urgentIndex = urgentIndex;
+    if (!isUrgent) this.#raft.eagerCommitIndex = eagerCommitIndex;
     return index;
   }
 
@@ -198,7 +198,7 @@ export class RawNode {
     return this.#raft.resetMembership(conf);
   }
 
-  /** Takes a message of another peer, or of the local storage threads, in. */
+  /** Steps a message from another peer or a local storage thread. */
   step(m: Message): StepResult {
     assertSafeUint(m.term, "message term");
     assertSafeUint(m.logTerm, "message logTerm");
@@ -325,7 +325,7 @@ export class RawNode {
     return type === "app" && term >= this.#raft.term ? this.#raft.log.findFork(index, logTerm, entries) : 0;
   }
 
-  /** Returns the index up to which nobody lacks an entry, as far as this peer knows: it has applied them, and if it leads, all peers have them. */
+  /** Returns the index up to which entries may leave the cache: this peer has applied them, and if it leads, all peers have them. */
   spentIndex(): number {
     const r = this.#raft;
     let index = r.log.applied;

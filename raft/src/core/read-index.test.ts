@@ -69,7 +69,7 @@ describe("reads (thesis 6.4)", () => {
         const ready = group.raw(1).hasReady() ? group.raw(1).ready() : undefined;
         if (ready !== undefined) {
           if (ready.hardState !== undefined) group.get(1).storage.setHardState(ready.hardState);
-          group.inTransit.push(...ready.messages);
+          group.inFlight.push(...ready.messages);
           group.raw(1).advance();
         }
         for (const m of group.takeMessages()) group.deliver(m);
@@ -185,7 +185,7 @@ describe("reads by lease (thesis 6.4.1)", () => {
     group.work(1);
     group.raw(1).voidLease();
     assert.equal(answersAlone(group), false);
-    group.inTransit = group.inTransit.filter((m) => m.type !== "heartbeat" || m.to !== 3);
+    group.inFlight = group.inFlight.filter((m) => m.type !== "heartbeat" || m.to !== 3);
     group.settle();
     assert.equal(answersAlone(group), false, "an answer to a heartbeat from before the stall proves nothing");
     group.beat(1);

@@ -4,7 +4,7 @@ import { announceCommitTo, broadcastHeartbeat } from "./replication.js";
 import { NO_PEER, type Message, type PeerId } from "./types.js";
 import type { Peer } from "./peer.js";
 
-/** Takes a read on the leader: at once where leadership is beyond doubt, else after a round of heartbeats (thesis 6.4). */
+/** Serves a read on the leader: at once if leadership is already confirmed, else after a round of heartbeats (thesis 6.4). */
 export function handleRead(r: Peer, m: Message): void {
   // Only an entry of its own term tells a new leader which entries of its predecessors are committed.
   if (!r.hasCommittedInTerm()) {
@@ -13,7 +13,7 @@ export function handleRead(r: Peer, m: Message): void {
   }
   const byLease = !r.leaseForfeited && r.lease?.isHeld(r.ticks) === true;
   if (byLease || (r.tracker.isSingleton && r.tracker.conf.voters[0] === r.id) || isQuorumWithReader(r, m.from)) {
-    answerRead(r, m, r.log.committed);
+    respondToRead(r, m, r.log.committed);
     return;
   }
   const sequence = r.reads.add(r.log.committed, m);
@@ -44,10 +44,10 @@ export function releasePostponedReads(r: Peer): void {
 /** Answers the reads that a quorum has confirmed by now. */
 export function releaseConfirmedReads(r: Peer): void {
   if (r.reads.isEmpty) return;
-  for (const read of r.reads.takeConfirmed(r.tracker.conf)) answerRead(r, read.request, read.index);
+  for (const read of r.reads.takeConfirmed(r.tracker.conf)) respondToRead(r, read.request, read.index);
 }
 
-function answerRead(r: Peer, request: Message, index: number): void {
+function respondToRead(r: Peer, request: Message, index: number): void {
   if (request.from === NO_PEER || request.from === r.id) {
     r.readStates.push({ index, requestCtx: request.entries[0]?.data ?? EMPTY_BYTES });
   } else {

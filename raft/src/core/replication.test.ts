@@ -95,7 +95,7 @@ describe("log replication (thesis 3.5, 3.6)", () => {
     group.heal();
     group.raw(1).tick();
     group.work(1);
-    const heartbeat = group.inTransit.find((m) => m.type === "heartbeat" && m.to === 3);
+    const heartbeat = group.inFlight.find((m) => m.type === "heartbeat" && m.to === 3);
     assert.equal(heartbeat?.commit, 2);
   });
 
@@ -106,7 +106,7 @@ describe("log replication (thesis 3.5, 3.6)", () => {
     group.deliver(makeMessage({ ...app, index: 9, logTerm: 2 }));
     group.deliver(makeMessage({ ...app, index: 1, logTerm: 1, entries: group.get(1).storage.entries(2, 4, 1e9) }));
     group.work(2);
-    const answers = group.inTransit.map(({ index, reject, rejectHint }) => ({ index, reject, rejectHint }));
+    const answers = group.inFlight.map(({ index, reject, rejectHint }) => ({ index, reject, rejectHint }));
     assert.deepEqual(answers, [
       { index: 9, reject: true, rejectHint: 3 },
       { index: 3, reject: false, rejectHint: 0 },

@@ -13,8 +13,8 @@ export function sendAppend(r: Peer, pr: Progress): void {
   maybeSendAppend(r, pr, true);
 }
 
-/** What the peer before was sent in a broadcast: peers that lack the same entries, and may be sent as much, share one array of them. */
-interface Sent {
+/** The entries sent to the previous peer of a broadcast. Peers with the same next index and byte limit share the array. */
+interface SharedBatch {
   next: number;
   maxBytes: number;
   entries: readonly Entry[];
@@ -25,7 +25,7 @@ interface Sent {
  * Sends what a peer lacks, as entries or as a snapshot; returns whether anything was sent. `sendIfEmpty` allows an append without entries.
  * `sent` lets peers share: only between calls in which the log does not change.
  */
-export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sent?: Sent): boolean {
+export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sent?: SharedBatch): boolean {
   if (pr.isPaused) return false;
   const previous = pr.next - 1;
   const previousTerm = r.log.term(previous);
@@ -36,13 +36,16 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
   // still go while one waits to be committed, in one small message at a time: writes that need this peer do not wait until others have caught
   // up. Nor is a peer paused that lacks nothing: the next write is for it.
   const { isFull } = inflights;
-  const mayCarry = !isFull || (inflights.isEmpty && Math.max(pr.next, r.log.lastIndex()) > r.log.committed);
-  const maxBytes = Math.min(r.config.maxSizePerMsg, Math.max(0, isFull ? inflights.spareWidth : inflights.width));
-  const isShared = sent !== undefined && mayCarry && sent.next === pr.next && sent.maxBytes === maxBytes;
-  const entries = isShared ? sent.entries : mayCarry ? r.log.entriesFrom(pr.next, maxBytes) : NO_ENTRIES;
+  const maySendEntries = !isFull || (inflights.isEmpty && Math.max(pr.next, r.log.lastIndex()) > r.log.committed);
+  const maxBytes = Math.min(
+    r.config.maxSizePerMsg,
+    Math.max(0, isFull ? inflights.reserveBytes : inflights.windowBytes),
+  );
+  const isShared = sent !== undefined && maySendEntries && sent.next === pr.next && sent.maxBytes === maxBytes;
+  const entries = isShared ? sent.entries : maySendEntries ? r.log.entriesFrom(pr.next, maxBytes) : NO_ENTRIES;
   if (entries.length === 0 && !sendIfEmpty) return false;
   const payload = isShared ? sent.payload : payloadSize(entries);
-  if (sent !== undefined && mayCarry) {
+  if (sent !== undefined && maySendEntries) {
     sent.next = pr.next;
     sent.maxBytes = maxBytes;
     sent.entries = entries;
@@ -51,36 +54,36 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
   const commit = r.log.committed;
   r.send({ type: "app", to: pr.id, index: previous, logTerm: previousTerm, entries, commit });
   pr.sentEntries(entries.length, payload);
-  if (!mayCarry) pr.flowPaused = true;
+  if (!maySendEntries) pr.flowPaused = true;
   pr.sentCommit = commit;
   return true;
 }
 
 /** Sends appends to all other peers. After a commit, an empty one goes only to peers that do not know that an urgent entry is committed. */
 export function broadcastAppend(r: Peer, isForCommit = false): void {
-  const sent: Sent = { next: 0, maxBytes: 0, entries: NO_ENTRIES, payload: 0 };
+  const sent: SharedBatch = { next: 0, maxBytes: 0, entries: NO_ENTRIES, payload: 0 };
   for (const pr of r.tracker.members)
     if (pr.id !== r.id) maybeSendAppend(r, pr, !isForCommit || awaitsCommit(r, pr), sent);
 }
 
 /** Announces that `index` is committed to the peers that do not know it yet. */
 export function announceCommit(r: Peer, index: number): void {
-  if (index <= r.urgentIndex) return;
-  r.urgentIndex = index;
+  if (index <= r.eagerCommitIndex) return;
+  r.eagerCommitIndex = index;
   for (const pr of r.tracker.members) if (pr.id !== r.id) sendCommit(r, pr);
 }
 
 /** Like {@link announceCommit}, for the one peer whose read waits for `index`. */
 export function announceCommitTo(r: Peer, id: PeerId, index: number): void {
   const pr = r.tracker.get(id);
-  if (pr === undefined || index <= Math.max(r.urgentIndex, pr.readIndex)) return;
+  if (pr === undefined || index <= Math.max(r.eagerCommitIndex, pr.readIndex)) return;
   pr.readIndex = index;
   sendCommit(r, pr);
 }
 
 /** Whether a peer needs the commit index before the next append or heartbeat. */
 export function awaitsCommit(r: Peer, pr: Progress): boolean {
-  return pr.sentCommit < Math.max(r.urgentIndex, pr.readIndex);
+  return pr.sentCommit < Math.max(r.eagerCommitIndex, pr.readIndex);
 }
 
 function sendCommit(r: Peer, pr: Progress): void {

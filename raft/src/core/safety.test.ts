@@ -103,7 +103,7 @@ function describeEntry({ term, index, type, data }: Entry): string {
 }
 
 function take(group: Group, at: number): Message | undefined {
-  return group.inTransit.length === 0 ? undefined : group.inTransit.splice(at % group.inTransit.length, 1)[0];
+  return group.inFlight.length === 0 ? undefined : group.inFlight.splice(at % group.inFlight.length, 1)[0];
 }
 
 function run(group: Group, watch: Watch, s: Step, n: number): void {
@@ -158,8 +158,8 @@ function run(group: Group, watch: Watch, s: Step, n: number): void {
       take(group, s.which);
       break;
     case "duplicate": {
-      const m = group.inTransit[s.which % Math.max(1, group.inTransit.length)];
-      if (m !== undefined) group.inTransit.push(m);
+      const m = group.inFlight[s.which % Math.max(1, group.inFlight.length)];
+      if (m !== undefined) group.inFlight.push(m);
       break;
     }
     case "deliver": {

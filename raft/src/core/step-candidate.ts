@@ -3,7 +3,7 @@ import { handleAppend, handleHeartbeat, handleSnapshot } from "./step-follower.j
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
-/** Handles a message while this peer stands for election, or asks whether it should. */
+/** Handles a message while this peer is a candidate or pre-candidate. */
 export function stepCandidate(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "prop":

@@ -9,15 +9,15 @@ export function stepFollower(r: Peer, m: Message): RaftStepResult {
     case "prop":
       return forwardProposal(r, m);
     case "app":
-      hearFromLeader(r, m);
+      recordLeaderContact(r, m);
       handleAppend(r, m);
       return "ok";
     case "heartbeat":
-      hearFromLeader(r, m);
+      recordLeaderContact(r, m);
       handleHeartbeat(r, m);
       return "ok";
     case "snap":
-      hearFromLeader(r, m);
+      recordLeaderContact(r, m);
       handleSnapshot(r, m);
       return "ok";
     case "transferLeader":
@@ -83,7 +83,7 @@ export function handleSnapshot(r: Peer, m: Message): void {
   r.send({ type: "appResp", to: m.from, index: restored ? r.log.lastIndex() : r.log.committed });
 }
 
-function hearFromLeader(r: Peer, m: Message): void {
+function recordLeaderContact(r: Peer, m: Message): void {
   r.electionElapsed = 0;
   r.timeoutsWithoutLeader = 0;
   r.lead = m.from;

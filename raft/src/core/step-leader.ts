@@ -66,13 +66,13 @@ function checkQuorum(r: Peer): void {
   }
   for (const pr of r.tracker.members) {
     if (pr.id === r.id) continue;
-    if (!pr.recentActive && r.config.loadOf !== undefined && pr.inflights.bytes > 0) giveUpInFlight(pr);
+    if (!pr.recentActive && r.config.loadOf !== undefined && pr.inflights.bytes > 0) dropInflights(pr);
     pr.recentActive = false;
   }
 }
 
-/** What is in flight to a peer that says nothing must not narrow the windows of others forever. A heartbeat's response resumes replication. */
-function giveUpInFlight(pr: Progress): void {
+/** Inflight bytes to an inactive peer must not shrink other groups' windows forever. A heartbeat response resumes replication. */
+function dropInflights(pr: Progress): void {
   if (pr.state === "replicate") pr.becomeProbe();
   else pr.inflights.reset();
   pr.flowPaused = true;
@@ -147,7 +147,7 @@ function handleAcknowledgement(r: Peer, pr: Progress, m: Message): void {
     sendAppend(r, pr);
   }
   if (!isSelf) {
-    // The window may have room for several messages now.
+    // The window may have capacity for several messages now.
     while (maybeSendAppend(r, pr, false));
   }
   if (m.from === r.leadTransferee && pr.match === r.log.lastIndex()) {

@@ -51,7 +51,7 @@ export function addUnproven(
 }
 
 /** Returns the marks for a new nonce: those of its own incarnation, preceded by the unproven ones if they fit. */
-export function namedBoots(own: readonly string[], unproven: UnprovenBoots | undefined): readonly string[] {
+export function listedBoots(own: readonly string[], unproven: UnprovenBoots | undefined): readonly string[] {
   const all = [...(unproven?.marks ?? []), ...own];
   return all.length < MAX_BOOTS ? all : own;
 }
@@ -85,8 +85,12 @@ export interface Life {
 
 /** Whether the boot `met` ran on another disk than the boot `life`: the latter lists all boots of that incarnation, and `met` is not among them. */
 export function isOfAnotherDisk(life: Life, met: Life): boolean {
-  const namesAll = [life, ...unprovenOf(life.bootNonce)].some(({ incarnation }) => incarnation === met.incarnation);
-  return namesAll && Buffer.compare(life.bootNonce, met.bootNonce) !== 0 && !isNamedBy(life.bootNonce, met.bootNonce);
+  const listsAllBoots = [life, ...unprovenOf(life.bootNonce)].some(
+    ({ incarnation }) => incarnation === met.incarnation,
+  );
+  return (
+    listsAllBoots && Buffer.compare(life.bootNonce, met.bootNonce) !== 0 && !isListedIn(life.bootNonce, met.bootNonce)
+  );
 }
 
 /** Returns where the log on the disk of `life` ended at its first start after the given boot, as far back as the nonce shows. 0 if unknown. */
@@ -122,7 +126,7 @@ export function addBoot(incarnation: number, earlier: VainBoots | undefined, non
 }
 
 /** Whether a boot names another one as an earlier boot of its incarnation. */
-function isNamedBy(later: Uint8Array, nonce: Uint8Array): boolean {
+function isListedIn(later: Uint8Array, nonce: Uint8Array): boolean {
   const mark = bootMark(nonce);
   for (let at = RANDOM_BYTES; at + MARK_BYTES <= later.length; at += MARK_BYTES) {
     if (bootMark(later.subarray(at)) === mark) return true;

@@ -39,11 +39,11 @@ export function watchIdentity(
   const [verify, scheduler, onFatal] = args;
   let timer: TimerHandle | undefined;
   let isClosed = false;
-  const later = (): void => {
+  const schedulePoll = (): void => {
     timer = scheduler.setTimer(INTERVAL_MS, () => void poll());
   };
   const fail = (error: RheaError): void => {
-    if (!isOfDisk(error)) {
+    if (!isDiskError(error)) {
       onFatal(error);
       return;
     }
@@ -56,11 +56,11 @@ export function watchIdentity(
   const poll = async (): Promise<void> => {
     const error = await verify();
     if (isClosed) return;
-    if (error === undefined) later();
+    if (error === undefined) schedulePoll();
     // The file may have vanished during this poll.
-    else fail(error.code === "INTERNAL" && isOfDisk(error) ? diskError(UNREADABLE, error.cause) : error);
+    else fail(error.code === "INTERNAL" && isDiskError(error) ? diskError(UNREADABLE, error.cause) : error);
   };
-  later();
+  schedulePoll();
   return {
     fail,
     close: () => {
@@ -70,6 +70,6 @@ export function watchIdentity(
   };
 }
 
-function isOfDisk({ code, cause }: RheaError): boolean {
+function isDiskError({ code, cause }: RheaError): boolean {
   return code === "DISK_FAILED" || (cause instanceof Error && "syscall" in cause);
 }

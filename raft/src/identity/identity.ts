@@ -4,7 +4,7 @@
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
-import { addBoot, addUnproven, marksOf, namedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
+import { addBoot, addUnproven, marksOf, listedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
 import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json.js";
 
 const FILE = "identity.json";
@@ -97,16 +97,16 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
   if (found === undefined) throw lost(`${places.logDirectory} and ${places.dataDirectory} have no ${FILE}`);
   const { vainBoots, unproven, ...identity } = found.log;
   const previousIncarnation = found.data.incarnation;
-  const isWhole = identity.incarnation === previousIncarnation;
+  const filesAgree = identity.incarnation === previousIncarnation;
   // An interrupted start has not opened the log. If the data's file lists no boots, its writer did not record them.
   const hasRun =
     found.data.vainBoots?.incarnation === previousIncarnation &&
     (vainBoots === undefined || vainBoots.frame !== undefined);
-  if (!isWhole && hasRun)
+  if (!filesAgree && hasRun)
     throw lost(
       `the log has run in incarnation ${identity.incarnation}, the data is from ${previousIncarnation}: it is stale`,
     );
-  const earlierBoots = isWhole && bootNonce !== undefined ? marksOf(previousIncarnation, vainBoots) : [];
+  const earlierBoots = filesAgree && bootNonce !== undefined ? marksOf(previousIncarnation, vainBoots) : [];
   const incarnation = earlierBoots.length > 0 ? previousIncarnation : previousIncarnation + 1;
   const claimed: Identity = {
     ...identity,
@@ -117,7 +117,7 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
       : { vainBoots: addBoot(incarnation, earlierBoots.length > 0 ? vainBoots : undefined, bootNonce) }),
   };
   await writeBoth(places, claimed);
-  return { ...claimed, previousIncarnation, earlierBoots: namedBoots(earlierBoots, claimed.unproven) };
+  return { ...claimed, previousIncarnation, earlierBoots: listedBoots(earlierBoots, claimed.unproven) };
 }
 
 /**
@@ -128,7 +128,7 @@ export async function noteFoundFrame(places: IdentityDirectories, identity: Iden
   const { vainBoots, unproven } = identity;
   if (vainBoots === undefined) return frame;
   if (vainBoots.frame !== undefined) return Math.min(vainBoots.frame, frame);
-  await noteBoots(places, identity, { vainBoots: { ...vainBoots, frame }, ...(unproven && { unproven }) });
+  await recordBoots(places, identity, { vainBoots: { ...vainBoots, frame }, ...(unproven && { unproven }) });
   return frame;
 }
 
@@ -142,10 +142,14 @@ export async function noteTakingPart(places: IdentityDirectories, identity: Iden
   const found = await reading?.catch((thrown: unknown) => {
     throw diskError(`${places.logDirectory}/${FILE}`, thrown);
   });
-  await noteBoots(places, identity, found?.vainBoots ? { unproven: addUnproven(found.unproven, found.vainBoots) } : {});
+  await recordBoots(
+    places,
+    identity,
+    found?.vainBoots ? { unproven: addUnproven(found.unproven, found.vainBoots) } : {},
+  );
 }
 
-async function noteBoots(
+async function recordBoots(
   { disk, logDirectory }: IdentityDirectories,
   { clusterId, storeId, name, uuid, incarnation }: Identity,
   boots: Pick<Identity, "vainBoots" | "unproven">,

@@ -50,20 +50,20 @@ export interface LifeBookPlace {
 
 /** The incarnation registry: the newest known boot of each store, by store id. */
 export class LifeBook {
-  readonly #place: LifeBookPlace | undefined;
+  readonly #location: LifeBookPlace | undefined;
   readonly #newest = new Map<number, Life>();
   readonly #logs = new Map<number, ReportedLog>();
   #hasUnsavedLogs = false;
   #hasBirthTime = false;
-  #doubt = NO_DOUBT;
-  #doubtAtNextStart = NO_DOUBT;
+  #requirements = NO_DOUBT;
+  #nextRequirements = NO_DOUBT;
   /** Stores whose newest boot is not durable yet. */
   readonly #unsaved = new Set<number>();
   #writing: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
 
   private constructor(place: LifeBookPlace | undefined) {
-    this.#place = place;
+    this.#location = place;
   }
 
   /** Creates a registry that is not persisted. */
@@ -80,17 +80,18 @@ export class LifeBook {
     const { lives, bornMs, doubt = NO_DOUBT } = decode(path, await readWholeFile(place.disk, path));
     const isCopy = doubt.isCopy || (bornMs !== undefined && bornMs !== file.bornMs);
     registry.#hasBirthTime = bornMs !== undefined;
-    registry.#doubt = registry.#doubtAtNextStart = { ...doubt, isCopy };
-    for (const [id, incarnation, nonce, heardIn, frame, boot] of lives) {
+    registry.#requirements = registry.#nextRequirements = { ...doubt, isCopy };
+    for (const [id, incarnation, nonce, reportedIn, frame, boot] of lives) {
       registry.#newest.set(id, { incarnation, bootNonce: Buffer.from(nonce, "hex") });
-      if (heardIn !== undefined && frame !== undefined) registry.#logs.set(id, { incarnation: heardIn, frame, boot });
+      if (reportedIn !== undefined && frame !== undefined)
+        registry.#logs.set(id, { incarnation: reportedIn, frame, boot });
     }
     return registry;
   }
 
   /** The extra confirmations that this disk needs. They carry over restarts until {@link LifeBook.endDoubt}. */
   get doubt(): Doubt {
-    return this.#doubt;
+    return this.#requirements;
   }
 
   /** Ensures that the file exists and contains its own creation time, which exposes a copy. */
@@ -100,17 +101,17 @@ export class LifeBook {
 
   /** Called when the stale-disk check has finished. Persisted by the next {@link LifeBook.noteWitnesses}. */
   endDoubt(): void {
-    this.#doubt = NO_DOUBT;
+    this.#requirements = NO_DOUBT;
   }
 
   /** Persists the stores that the next start must probe, in addition to those that this start still waits for. */
   noteWitnesses(witnesses: readonly number[]): void {
-    const open = witnessSets(this.#doubt);
+    const open = witnessSets(this.#requirements);
     const isNew = witnesses.length > 0 && !open.some((set) => set.join() === witnesses.join());
     const [first = [], ...later] = isNew ? [...open, witnesses] : open;
-    const next = { isCopy: this.#doubt.isCopy, witnesses: first, ...(later.length > 0 && { later }) };
-    if (JSON.stringify(next) === JSON.stringify(this.#doubtAtNextStart)) return;
-    this.#doubtAtNextStart = next;
+    const next = { isCopy: this.#requirements.isCopy, witnesses: first, ...(later.length > 0 && { later }) };
+    if (JSON.stringify(next) === JSON.stringify(this.#nextRequirements)) return;
+    this.#nextRequirements = next;
     void this.#save();
   }
 
@@ -124,10 +125,10 @@ export class LifeBook {
       return new RheaError("STALE_IDENTITY", message);
     }
     const { incarnation, bootNonce } = life;
-    const heard = this.#logs.get(storeId);
-    const logEnd = heard === undefined ? 0 : logEndAfter(life, heard);
-    if (heard !== undefined && logEnd > 0 && isEarlier(heard, life) && logEnd <= heard.frame) {
-      const log = `a log that ends before frame ${logEnd} after ${heard.frame} was durable`;
+    const reported = this.#logs.get(storeId);
+    const logEnd = reported === undefined ? 0 : logEndAfter(life, reported);
+    if (reported !== undefined && logEnd > 0 && isEarlier(reported, life) && logEnd <= reported.frame) {
+      const log = `a log that ends before frame ${logEnd} after ${reported.frame} was durable`;
       return stale(storeId, `${log}: its disk is stale`);
     }
     const known = this.#newest.get(storeId);
@@ -138,7 +139,7 @@ export class LifeBook {
       return stale(storeId, `incarnation ${known.incarnation} from two boots: its disk is stale, or a copy`);
     if (known !== undefined && this.isNewest(storeId, life)) return undefined;
     this.#newest.set(storeId, { incarnation, bootNonce: Uint8Array.from(bootNonce) });
-    if (this.#place === undefined) return undefined;
+    if (this.#location === undefined) return undefined;
     this.#unsaved.add(storeId);
     void this.#save();
     return undefined;
@@ -154,26 +155,26 @@ export class LifeBook {
 
   /** Resolves when the record of a store's newest boot is durable; undefined if it already is. Never settles if the disk fails. */
   whenDurable(storeId: number): Promise<void> | undefined {
-    return this.#unsaved.has(storeId) ? this.#settle(storeId) : undefined;
+    return this.#unsaved.has(storeId) ? this.#waitUntilSaved(storeId) : undefined;
   }
 
   /** Records a store's newest durable log frame. Persisted by the next {@link LifeBook.keepLogs}. */
   hearOfLog(storeId: number, { incarnation, bootNonce }: Life, frame: number): void {
-    const heard = this.#logs.get(storeId);
-    if (heard !== undefined && (incarnation < heard.incarnation || frame <= heard.frame)) return;
+    const reported = this.#logs.get(storeId);
+    if (reported !== undefined && (incarnation < reported.incarnation || frame <= reported.frame)) return;
     this.#logs.set(storeId, { incarnation, frame, boot: bootMark(bootNonce) });
     this.#hasUnsavedLogs = true;
   }
 
   /** Persists reported log positions, if any have changed. Call it every few seconds. */
   keepLogs(): void {
-    if (this.#hasUnsavedLogs && this.#place !== undefined) void this.#save();
+    if (this.#hasUnsavedLogs && this.#location !== undefined) void this.#save();
   }
 
   /** Forgets a store, so that it may rejoin with an empty disk. */
   forget(storeId: number): void {
     this.#logs.delete(storeId);
-    if (this.#newest.delete(storeId) && this.#place !== undefined) void this.#save();
+    if (this.#newest.delete(storeId) && this.#location !== undefined) void this.#save();
   }
 
   /**
@@ -184,11 +185,11 @@ export class LifeBook {
     for (const [id, { incarnation }] of this.#newest) if (incarnation !== BANNED.incarnation) this.#newest.delete(id);
     for (const id of lost) this.#newest.set(id, BANNED);
     this.#logs.clear();
-    this.#doubt = this.#doubtAtNextStart = NO_DOUBT;
+    this.#requirements = this.#nextRequirements = NO_DOUBT;
     return this.#save();
   }
 
-  async #settle(storeId: number): Promise<void> {
+  async #waitUntilSaved(storeId: number): Promise<void> {
     while (this.#unsaved.has(storeId)) await (this.#queued ?? this.#writing);
   }
 
@@ -202,12 +203,12 @@ export class LifeBook {
   }
 
   async #write(): Promise<void> {
-    const place = this.#place;
+    const place = this.#location;
     if (place === undefined) return;
     const saved = [...this.#unsaved];
     const written = new Map(this.#newest);
     this.#hasUnsavedLogs = false;
-    const content = { version: VERSION, lives: rowsOf(written, this.#logs), doubt: this.#doubtAtNextStart };
+    const content = { version: VERSION, lives: rowsOf(written, this.#logs), doubt: this.#nextRequirements };
     try {
       await replaceFile(place.disk, place.directory, FILE, (file) =>
         encodeChecksummedJson({ ...content, bornMs: file?.bornMs }),
@@ -225,9 +226,9 @@ export class LifeBook {
 }
 
 /** Whether the log position was reported by an earlier boot than this one. */
-function isEarlier(heard: ReportedLog, { incarnation, bootNonce }: Life): boolean {
-  if (heard.incarnation !== incarnation) return heard.incarnation < incarnation;
-  return heard.boot !== undefined && heard.boot !== bootMark(bootNonce);
+function isEarlier(reported: ReportedLog, { incarnation, bootNonce }: Life): boolean {
+  if (reported.incarnation !== incarnation) return reported.incarnation < incarnation;
+  return reported.boot !== undefined && reported.boot !== bootMark(bootNonce);
 }
 
 function stale(storeId: number, why: string): RheaError {
@@ -250,10 +251,10 @@ function rowsOf(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, Rep
     const log = logs.get(id);
     const nonce = Buffer.from(bootNonce).toString("hex");
     if (log === undefined) return [id, incarnation, nonce];
-    const { incarnation: heardIn, frame, boot } = log;
+    const { incarnation: reportedIn, frame, boot } = log;
     return boot === undefined
-      ? [id, incarnation, nonce, heardIn, frame]
-      : [id, incarnation, nonce, heardIn, frame, boot];
+      ? [id, incarnation, nonce, reportedIn, frame]
+      : [id, incarnation, nonce, reportedIn, frame, boot];
   });
 }
 

@@ -28,7 +28,7 @@ export interface LogOptions {
   /**
    * Whether an append waits for fdatasync before it resolves; default true. False trades safety for speed: a process that dies loses nothing, but a
    * machine that dies loses what its system had not written yet (votes too, so a peer may vote twice in a term): its peers are to
-   * be replaced. Said with a warning at open and in {@link LogStats.isSync}. A segment is still synced when the next is begun, and everything at a close.
+   * be replaced. Reported by a warning at open and in {@link LogStats.isSync}. A segment is still synced when the next is begun, and everything at a close.
    */
   readonly sync?: boolean | undefined;
   /** Called once, at the first failed write or fsync; the owner must stop the process. The log refuses everything after it. */

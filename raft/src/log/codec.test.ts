@@ -16,7 +16,7 @@ import {
   type FrameGroup,
 } from "./frame-codec.js";
 import { decodeEntry, decodeState, encodeEntry, encodeState, type StateRecord } from "./record-codec.js";
-import { encodeSegmentHead, readSegmentHead, segmentSalt, type GroupSummary } from "./segment-head.js";
+import { encodeSegmentHeader, readSegmentHeader, segmentSalt, type GroupSummary } from "./segment-header.js";
 
 /** Records with an ordinary prototype, as `deepEqual` wants them. */
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
@@ -165,19 +165,19 @@ describe("segment head codec", () => {
       firstFrame: uint,
       logId: record({ a: salt, b: salt }),
       incarnation: uint,
-      framesOf: fc.constant(3),
+      lastWriterIncarnation: fc.constant(3),
       isSynced: fc.boolean(),
       groups: fc.array(summary, { maxLength: 5 }),
     });
     fc.assert(
       fc.property(heads, fc.nat(), (head, place) => {
-        const bytes = Buffer.from(encodeSegmentHead(head));
-        const reading = readSegmentHead(Buffer.concat([bytes, Buffer.from("frames")]), "x.wal");
+        const bytes = Buffer.from(encodeSegmentHeader(head));
+        const reading = readSegmentHeader(Buffer.concat([bytes, Buffer.from("frames")]), "x.wal");
         const good = { state: "good", head, bytes: bytes.length, salt: segmentSalt(head.logId, head.sequence) };
         assert.deepEqual(reading, good);
         const at = place % bytes.length;
         bytes.writeUInt8(bytes.readUInt8(at) ^ 0x02, at);
-        assert.equal(readSegmentHead(bytes, "x.wal").state, at < 64 ? "bad" : "badTable");
+        assert.equal(readSegmentHeader(bytes, "x.wal").state, at < 64 ? "bad" : "badTable");
       }),
     );
   });

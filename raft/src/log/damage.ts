@@ -36,13 +36,13 @@ export interface DamageSite {
  * Whether a torn write explains invalid frame k of the newest segment, so that the log may be truncated there. At most two frames are in flight: k+1 may
  * exist, but it must be the last and must not record k as durable. In an unsynced segment any number of frames may be missing.
  */
-export function isTorn(place: DamageSite): boolean {
-  const { segment, salt, offset, sequence } = place;
-  if (sequence <= place.markedFrame) return false;
-  if (!place.isSynced) return place.later.every((frame) => frame.durable < sequence);
+export function isTorn(site: DamageSite): boolean {
+  const { segment, salt, offset, sequence } = site;
+  if (sequence <= site.markedFrame) return false;
+  if (!site.isSynced) return site.later.every((frame) => frame.durable < sequence);
   const last = readFrameBackward(segment, offset, segment.length, salt);
   if (last !== undefined && last.sequence > sequence + 1) return false;
-  return place.later.every(
+  return site.later.every(
     (frame) => frame.sequence === sequence + 1 && frame.durable < sequence && frameEnd(frame) >= segment.length,
   );
 }
@@ -60,11 +60,11 @@ export interface Salvage {
  * forward, lists backward.
  * @throws RheaError CORRUPTION when a frame in between cannot be bounded: any group may have been in it.
  */
-export function boundDamage(place: DamageSite, end: number, endSequence: number | undefined): FrameBounds[] {
-  const { segment, salt } = place;
+export function boundDamage(site: DamageSite, end: number, endSequence: number | undefined): FrameBounds[] {
+  const { segment, salt } = site;
   const view = viewOf(segment);
   const frames: FrameBounds[] = [];
-  let start = place.offset;
+  let start = site.offset;
   for (;;) {
     const header = readFrameHeader(segment, view, start, salt);
     if (header === undefined || frameEnd(header) > end) break;
@@ -74,20 +74,20 @@ export function boundDamage(place: DamageSite, end: number, endSequence: number 
   const fromEnd: FrameBounds[] = [];
   for (let tail = end; tail > start;) {
     const frame = readFrameBackward(segment, start, tail, salt);
-    if (frame === undefined) throw unreadable(place, start, "its header and its group lists are unreadable");
+    if (frame === undefined) throw unreadable(site, start, "its header and its group lists are unreadable");
     fromEnd.push(frame);
     tail = frame.offset;
   }
   frames.push(...fromEnd.reverse());
   frames.forEach((frame, i) => {
-    if (frame.sequence === place.sequence + i) return;
-    throw unreadable(place, frame.offset, `frame ${frame.sequence} found where ${place.sequence + i} was expected`);
+    if (frame.sequence === site.sequence + i) return;
+    throw unreadable(site, frame.offset, `frame ${frame.sequence} found where ${site.sequence + i} was expected`);
   });
-  if (endSequence !== undefined && place.sequence + frames.length !== endSequence) {
+  if (endSequence !== undefined && site.sequence + frames.length !== endSequence) {
     throw unreadable(
-      place,
+      site,
       end,
-      `the log continues with frame ${endSequence} where ${place.sequence + frames.length} was expected`,
+      `the log continues with frame ${endSequence} where ${site.sequence + frames.length} was expected`,
     );
   }
   return frames;
@@ -98,10 +98,10 @@ export function boundDamage(place: DamageSite, end: number, endSequence: number 
  * it may come from a misdirected write. `frames` are all frames of the segment whose bounds are known.
  * @throws RheaError CORRUPTION when both group lists are damaged.
  */
-export function salvageFrame(place: DamageSite, frame: FrameBounds, frames: readonly FrameBounds[]): Salvage {
-  const { segment, salt } = place;
+export function salvageFrame(site: DamageSite, frame: FrameBounds, frames: readonly FrameBounds[]): Salvage {
+  const { segment, salt } = site;
   const listed = readLists(segment, frame, salt);
-  if (listed === undefined) throw unreadable(place, frame.offset, "both of its group lists are unreadable");
+  if (listed === undefined) throw unreadable(site, frame.offset, "both of its group lists are unreadable");
   const view = viewOf(segment);
   const intact = recordOffsets(view, frame).filter((offset) =>
     isRecordIntact(segment, view, offset, recordBytesAt(view, offset), salt),
@@ -142,9 +142,9 @@ function copiesAmong(segment: Buffer, records: readonly number[], frames: readon
   const copied = new Set<number>();
   for (const other of frames.flatMap((frame) => recordOffsets(view, frame))) {
     const length = recordBytesAt(view, other);
-    const alike = (offset: number): boolean =>
+    const isDuplicate = (offset: number): boolean =>
       offset !== other && segment.compare(segment, other, other + length, offset, offset + length) === 0;
-    for (const offset of byCrc.get(view.getUint32(other, true)) ?? []) if (alike(offset)) copied.add(offset);
+    for (const offset of byCrc.get(view.getUint32(other, true)) ?? []) if (isDuplicate(offset)) copied.add(offset);
   }
   return copied;
 }
@@ -158,6 +158,6 @@ export function refuseLog(path: string, offset: number, what: string): RheaError
   );
 }
 
-function unreadable(place: DamageSite, offset: number, why: string): RheaError {
-  return refuseLog(place.path, offset, `frame ${place.sequence} (or one soon after it) is damaged and ${why}`);
+function unreadable(site: DamageSite, offset: number, why: string): RheaError {
+  return refuseLog(site.path, offset, `frame ${site.sequence} (or one soon after it) is damaged and ${why}`);
 }

@@ -1,6 +1,6 @@
 import { asBuffer, crc32, type Clock, type Disk, type DiskFile } from "@rhea/common";
 import { getU64, viewOf } from "./byte-io.js";
-import type { LogId } from "./segment-head.js";
+import type { LogId } from "./segment-header.js";
 
 /**
  * A high-water mark for the write-ahead log, in a small file beside the segments: the newest frame (write batch) known to be durable. It lets recovery
@@ -26,7 +26,7 @@ const FILE_BYTES = 1024;
 /** How long a mark may stay unsynced while the log is written to. */
 const SYNC_INTERVAL_MS = 1000;
 
-export type MarkReading =
+export type MarkResult =
   | { readonly state: "good"; readonly mark: Mark; readonly generation: number }
   /** No log was ever opened here by a version that keeps one. */
   | { readonly state: "absent" }
@@ -38,7 +38,7 @@ export function markPath(directory: string): string {
   return `${directory}/${NAME}`;
 }
 
-export async function readMark(disk: Disk, directory: string): Promise<MarkReading> {
+export async function readMark(disk: Disk, directory: string): Promise<MarkResult> {
   if (!(await disk.list(directory)).includes(NAME)) return { state: "absent" };
   const file = await disk.open(markPath(directory), { create: false });
   try {
@@ -69,7 +69,7 @@ export interface DurableMarkOptions {
   readonly directory: string;
   readonly clock: Clock;
   /** What {@link readMark} found there. */
-  readonly reading: MarkReading;
+  readonly reading: MarkResult;
   /** What it says from now on. */
   readonly mark: Mark;
   /** Called once, when a write in the background failed. */

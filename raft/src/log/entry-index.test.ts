@@ -32,7 +32,7 @@ describe("EntryIndex", () => {
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const segments = new SegmentSet();
         for (const sequence of [1, 2, 3])
-          segments.add({ sequence, path: "", salt: 0, file: undefined, headBytes: 0, bytes: 0 });
+          segments.add({ sequence, path: "", salt: 0, file: undefined, headerBytes: 0, bytes: 0 });
         const index = new EntryIndex(segments, 1);
         let first = 1;
         let model: { term: number; segment: number; offset: number; length: number }[] = [];

@@ -20,7 +20,7 @@ export class EntryIndex {
   #count = 0;
   /** Array slot of `#first`. */
   #head = 0;
-  #places: Uint32Array = new Uint32Array(0);
+  #locations: Uint32Array = new Uint32Array(0);
   /** The term is negated for a membership change. */
   #terms: Float64Array = new Float64Array(0);
 
@@ -53,15 +53,15 @@ export class EntryIndex {
   }
 
   segment(index: number): number {
-    return this.#places[this.#slot(index) * STRIDE] as number;
+    return this.#locations[this.#slot(index) * STRIDE] as number;
   }
 
   offset(index: number): number {
-    return this.#places[this.#slot(index) * STRIDE + 1] as number;
+    return this.#locations[this.#slot(index) * STRIDE + 1] as number;
   }
 
   length(index: number): number {
-    return this.#places[this.#slot(index) * STRIDE + 2] as number;
+    return this.#locations[this.#slot(index) * STRIDE + 2] as number;
   }
 
   /** Appends the entry after the last. */
@@ -88,12 +88,12 @@ export class EntryIndex {
       return;
     }
     this.#count++;
-    const place = slot * STRIDE;
-    const places = this.#places;
+    const base = slot * STRIDE;
+    const locations = this.#locations;
     this.#terms[slot] = term;
-    places[place] = segment;
-    places[place + 1] = offset;
-    places[place + 2] = length;
+    locations[base] = segment;
+    locations[base + 1] = offset;
+    locations[base + 2] = length;
   }
 
   /** Counts what was appended with {@link EntryIndex.pushUncounted}. */
@@ -140,11 +140,11 @@ export class EntryIndex {
   }
 
   #set(slot: number, term: number, segment: number, offset: number, length: number): void {
-    const place = slot * STRIDE;
+    const base = slot * STRIDE;
     this.#terms[slot] = term;
-    this.#places[place] = segment;
-    this.#places[place + 1] = offset;
-    this.#places[place + 2] = length;
+    this.#locations[base] = segment;
+    this.#locations[base + 1] = offset;
+    this.#locations[base + 2] = length;
     if (segment === MISSING) {
       this.missing++;
       return;
@@ -157,11 +157,11 @@ export class EntryIndex {
   #release(from: number, to: number): void {
     let slot = from;
     while (slot < to) {
-      const segment = this.#places[slot * STRIDE] as number;
+      const segment = this.#locations[slot * STRIDE] as number;
       let bytes = 0;
       const runStart = slot;
-      for (; slot < to && this.#places[slot * STRIDE] === segment; slot++)
-        bytes += this.#places[slot * STRIDE + 2] as number;
+      for (; slot < to && this.#locations[slot * STRIDE] === segment; slot++)
+        bytes += this.#locations[slot * STRIDE + 2] as number;
       if (segment === MISSING) {
         this.missing -= slot - runStart;
         continue;
@@ -188,11 +188,11 @@ export class EntryIndex {
   #reallocate(capacity: number): void {
     const end = this.#head + this.#count;
     const terms = new Float64Array(capacity);
-    const places = new Uint32Array(capacity * STRIDE);
+    const locations = new Uint32Array(capacity * STRIDE);
     terms.set(this.#terms.subarray(this.#head, end));
-    places.set(this.#places.subarray(this.#head * STRIDE, end * STRIDE));
+    locations.set(this.#locations.subarray(this.#head * STRIDE, end * STRIDE));
     this.#terms = terms;
-    this.#places = places;
+    this.#locations = locations;
     this.#head = 0;
   }
 }

@@ -8,11 +8,11 @@ import type { RaftLog } from "./api.js";
 import {
   DIRECTORY_FAULTS,
   FAULTS,
-  framesOf,
+  lastWriterIncarnation,
   frameTargets,
   GROUPS,
   groupsOf,
-  headTargets,
+  headerTargets,
   makeFixture,
   SEGMENT_BYTES,
   SEGMENT_FAULTS,
@@ -158,7 +158,9 @@ function concernedBy(fixture: Fixture, target: Target, fault: string): number[] 
   const { path, start, end } = target;
   const isTail = fault === "truncate" || fault === "zero to the end";
   const [from, to] = isTail ? [start, Infinity] : [start - 512, end + 512];
-  const frames = framesOf(fixture.disk, path).filter((frame) => frameEnd(frame) > from && frame.offset < to);
+  const frames = lastWriterIncarnation(fixture.disk, path).filter(
+    (frame) => frameEnd(frame) > from && frame.offset < to,
+  );
   return [...new Set(frames.flatMap((frame) => groupsOf(fixture.disk, path, frame)))];
 }
 
@@ -180,9 +182,9 @@ const bytesTable = once(async (): Promise<string> => {
       if (sequence === undefined) continue;
       const path = segmentFile(sequence);
       const place = placeOf(fixture, sequence);
-      for (const target of headTargets(fixture.disk, path))
+      for (const target of headerTargets(fixture.disk, path))
         tries.push({ what: target.what, place, fixture, target, isInFlight: false });
-      const frames = framesOf(fixture.disk, path);
+      const frames = lastWriterIncarnation(fixture.disk, path);
       const acknowledged = frames.filter(({ sequence: frame }) => !fixture.inFlight.includes(frame));
       const middle = acknowledged[Math.floor(acknowledged.length / 2)];
       const chosen = new Set([acknowledged[0], middle, acknowledged.at(-1), ...frames.slice(acknowledged.length)]);

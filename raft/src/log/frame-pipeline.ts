@@ -180,7 +180,7 @@ export class FramePipeline {
     try {
       invariant(file !== undefined, `${path}: written before the segment was made`);
       await file.write(frame.offset, [frame.finish(this.durableSequence)]);
-      if (this.#options.isSynced) await this.#sync(() => this.#syncAlone(file));
+      if (this.#options.isSynced) await this.#sync(() => this.#syncSerially(file));
     } catch (cause) {
       this.#fail(`frame ${frame.sequence} to ${path} at offset ${frame.offset}`, cause);
       return;
@@ -212,7 +212,7 @@ export class FramePipeline {
     const { file } = this.#newestUsable();
     if (this.durableSequence === this.#writtenSequence) return;
     try {
-      if (file !== undefined) await this.#sync(() => this.#syncAlone(file));
+      if (file !== undefined) await this.#sync(() => this.#syncSerially(file));
     } catch (cause) {
       this.#fail("what was not synced yet", cause);
       throw cause;
@@ -245,7 +245,7 @@ export class FramePipeline {
    * Syncs a file after the previous sync, and fails if that one did. The kernel reports a write error only once per open file, so one of two concurrent
    * syncs could succeed although its bytes were lost.
    */
-  #syncAlone(file: DiskFile): Promise<void> {
+  #syncSerially(file: DiskFile): Promise<void> {
     this.#newestSync = this.#newestSync.then(() => file.datasync());
     return this.#newestSync;
   }

@@ -4,7 +4,7 @@ import type { GroupLog, LogRecord } from "./api.js";
 import { MISSING } from "./entry-index.js";
 import { GroupState, ZERO_HARD_STATE, type GroupContext } from "./group-state.js";
 import type { StateRecord } from "./record-codec.js";
-import type { GroupSummary } from "./segment-head.js";
+import type { GroupSummary } from "./segment-header.js";
 
 /** Ids and terms are stored in 48 bits. */
 const MAX_U48 = 2 ** 48 - 1;
@@ -158,10 +158,11 @@ function checkEntries(group: GroupBounds, record: Extract<LogRecord, { kind: "en
     const range = `(${truncatedIndex}, ${lastIndex + 1}]`;
     throw new InvariantError(`${nameOf(record)}: first index ${first.index} does not fit ${range}`);
   }
-  let due = first.index;
+  let expected = first.index;
   for (const { index, term } of record.entries) {
-    if (index !== due) throw new InvariantError(`${nameOf(record)}: index ${index} where ${due} was expected`);
+    if (index !== expected)
+      throw new InvariantError(`${nameOf(record)}: index ${index} where ${expected} was expected`);
     if (term > MAX_U48) throw new InvariantError(`${nameOf(record)}: term ${term} is over ${MAX_U48}`);
-    due++;
+    expected++;
   }
 }

@@ -6,7 +6,7 @@ import { CachedTail } from "./entry-cache.js";
 import { EntryIndex, MISSING } from "./entry-index.js";
 import { decodeEntry, ENTRY_OVERHEAD_BYTES } from "./record-codec.js";
 import type { SegmentSet } from "./segment-set.js";
-import type { GroupSummary } from "./segment-head.js";
+import type { GroupSummary } from "./segment-header.js";
 
 /** Reads bytes of segments, from frames that are still in memory or from the files. */
 export interface SegmentReader {

@@ -15,5 +15,5 @@ export type { LogFinding, LogInspection } from "./inspect-log.js";
 export { logFingerprint, readLog } from "./read-log.js";
 export type { FrameGroup } from "./frame-codec.js";
 export type { ReadItem, ReadRecord } from "./read-log.js";
-export type { GroupSummary } from "./segment-head.js";
+export type { GroupSummary } from "./segment-header.js";
 export type { GroupLifecycle, GroupLog, LogOptions, LogRecord, LogStats, PendingInstall, RaftLog } from "./api.js";

@@ -3,7 +3,7 @@ import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
 import { GroupTable } from "./group-records.js";
 import { recover } from "./recovery.js";
 import { listSegments } from "./segment-files.js";
-import type { GroupSummary } from "./segment-head.js";
+import type { GroupSummary } from "./segment-header.js";
 import { SegmentSet } from "./segment-set.js";
 
 /** A warning or error that recovery would log. */

@@ -124,8 +124,8 @@ class MemoryGroup implements GroupLog {
   #put(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
-    const kept = first.index - this.truncatedIndex - 1;
-    this.liveBytes -= sizeOf(this.#entries.splice(kept));
+    const retained = first.index - this.truncatedIndex - 1;
+    this.liveBytes -= sizeOf(this.#entries.splice(retained));
     this.#entries.push(...entries);
     this.liveBytes += sizeOf(entries);
   }

@@ -7,7 +7,7 @@ import { GroupTable } from "./group-records.js";
 import { Purger } from "./purger.js";
 import { recover, type Recovered } from "./recovery.js";
 import { createSegmentFile, segmentPath } from "./segment-files.js";
-import { encodeSegmentHead, segmentSalt, type GroupSummary, type LogId } from "./segment-head.js";
+import { encodeSegmentHeader, segmentSalt, type GroupSummary, type LogId } from "./segment-header.js";
 import { SegmentSet, type Segment } from "./segment-set.js";
 import { putRewritten, WriteAheadLog } from "./write-ahead-log.js";
 
@@ -20,7 +20,7 @@ const UNSYNCED_WARNING =
 
 /**
  * Opens a process's log, recovering what earlier processes wrote, and begins a new segment. One process at a time: the caller holds the
- * directory's lock. Corrupt groups are among `groups()`; the caller must look at each group's lifecycle before it starts it.
+ * directory's lock. Corrupt groups are among `groups()`; the caller must check each group's lifecycle before it starts it.
  * @throws RheaError CORRUPTION naming file and offset when damage cannot be confined to groups (the store is refused);
  * VERSION_UNSUPPORTED for newer formats; DISK_FAILED when the disk refuses to read or write.
  */
@@ -81,8 +81,8 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
     logOpened(options, recovered, segments, table);
     const cache = new EntryCache(options.cacheBytes ?? DEFAULT_CACHE_BYTES);
     const { wasClosedCleanly, newestIncarnation } = recovered;
-    const parts = { clock, segments, table, cache, pipeline, purger, mark, isSynced };
-    return new WriteAheadLog({ ...parts, wasClosedCleanly, newestIncarnation });
+    const deps = { clock, segments, table, cache, pipeline, purger, mark, isSynced };
+    return new WriteAheadLog({ ...deps, wasClosedCleanly, newestIncarnation });
   } catch (cause) {
     await mark?.close();
     for (const segment of segments.all()) await segment.file?.close();
@@ -102,12 +102,15 @@ function segmentPlanner(
   const isSynced = sync !== false;
   let sequence = recovered.nextSegment;
   return (firstFrame) => {
-    const framesOf = firstFrame === recovered.nextFrame ? recovered.newestIncarnation : incarnation;
-    const fixed = { sequence, firstFrame, logId, incarnation, framesOf, isSynced };
-    const head = encodeSegmentHead({ ...fixed, groups: summaries(table) });
-    const place = { sequence, path: segmentPath(directory, sequence), salt: segmentSalt(logId, sequence) };
+    const lastWriterIncarnation = firstFrame === recovered.nextFrame ? recovered.newestIncarnation : incarnation;
+    const fixed = { sequence, firstFrame, logId, incarnation, lastWriterIncarnation, isSynced };
+    const head = encodeSegmentHeader({ ...fixed, groups: summaries(table) });
+    const location = { sequence, path: segmentPath(directory, sequence), salt: segmentSalt(logId, sequence) };
     sequence++;
-    return { segment: segments.add({ ...place, file: undefined, headBytes: head.length, bytes: head.length }), head };
+    return {
+      segment: segments.add({ ...location, file: undefined, headerBytes: head.length, bytes: head.length }),
+      head,
+    };
   };
 }
 
@@ -135,13 +138,13 @@ function logOpened(
   table: GroupTable,
 ): void {
   if (!logger.isEnabled("info")) return;
-  let condemned = 0;
-  for (const group of table.all()) if (group.lifecycle.state === "condemned") condemned++;
+  let corrupt = 0;
+  for (const group of table.all()) if (group.lifecycle.state === "condemned") corrupt++;
   logger.log("info", `log ${directory} is open`, {
     segments: segments.all().length,
     fileBytes: segments.fileBytes(),
     liveBytes: segments.liveBytes,
-    condemnedGroups: condemned,
+    condemnedGroups: corrupt,
     nextFrame: recovered.nextFrame,
     wasClosedCleanly: recovered.wasClosedCleanly,
   });

@@ -45,7 +45,7 @@ export class Purger {
     this.#options = options;
   }
 
-  /** Looks for work; cheap when there is none. Called whenever more became durable. */
+  /** Checks for work; cheap when there is none. Called whenever more became durable. */
   check(): void {
     const { segments, pipeline } = this.#options;
     if (this.#running !== undefined || this.#isStopped || pipeline.failure !== undefined) return;
@@ -66,7 +66,7 @@ export class Purger {
     try {
       await this.#removeAll();
       this.#consideredAt = segments.newest().sequence;
-      for (let rounds = segments.all().length; rounds > 0 && this.#isGoing(); rounds--) {
+      for (let rounds = segments.all().length; rounds > 0 && this.#isActive(); rounds--) {
         const oldest = this.#toRewrite();
         if (oldest === undefined) break;
         await this.#rewriteSegment(oldest);
@@ -81,7 +81,7 @@ export class Purger {
     }
   }
 
-  #isGoing(): boolean {
+  #isActive(): boolean {
     return !this.#isStopped && this.#options.pipeline.failure === undefined;
   }
 
@@ -94,7 +94,7 @@ export class Purger {
 
   async #removeAll(): Promise<void> {
     const { disk, directory, segments } = this.#options;
-    for (let oldest = this.#removable(); oldest !== undefined && this.#isGoing(); oldest = this.#removable()) {
+    for (let oldest = this.#removable(); oldest !== undefined && this.#isActive(); oldest = this.#removable()) {
       segments.removeOldest();
       await oldest.file?.close();
       await disk.remove(oldest.path);
@@ -109,9 +109,10 @@ export class Purger {
     const [oldest, second] = segments.all();
     if (oldest === undefined || second?.file === undefined) return undefined;
     if (oldest.liveEntries === 0 || oldest.sequence === this.#unreadable) return undefined;
-    const isWasteful = segments.deadBytes() > Math.max(TOLERATED_DEAD_SEGMENTS * segmentBytes, segments.liveBytes);
-    const isScattered = segments.all().length > TOLERATED_SEGMENTS + (2 * segments.fileBytes()) / segmentBytes;
-    return isWasteful || isScattered ? oldest : undefined;
+    const hasExcessGarbage =
+      segments.deadBytes() > Math.max(TOLERATED_DEAD_SEGMENTS * segmentBytes, segments.liveBytes);
+    const isFragmented = segments.all().length > TOLERATED_SEGMENTS + (2 * segments.fileBytes()) / segmentBytes;
+    return hasExcessGarbage || isFragmented ? oldest : undefined;
   }
 
   async #rewriteSegment(segment: Segment): Promise<void> {
@@ -119,7 +120,7 @@ export class Purger {
     let batched = 0;
     for (const group of table.all()) {
       let next = group.index.first;
-      while (this.#isGoing() && segment.liveEntries > 0 && segment.sequence !== this.#unreadable) {
+      while (this.#isActive() && segment.liveEntries > 0 && segment.sequence !== this.#unreadable) {
         const run = nextRun(group, next, segment.sequence);
         if (run === undefined) break;
         next = run.end;

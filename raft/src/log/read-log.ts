@@ -24,7 +24,7 @@ import {
   recordKindAt,
 } from "./record-codec.js";
 import { listSegments, segmentPath } from "./segment-files.js";
-import { readSegmentHead } from "./segment-head.js";
+import { readSegmentHeader } from "./segment-header.js";
 
 /** One record as it is in its file. */
 export interface ReadRecord {
@@ -88,7 +88,7 @@ export async function* readLog(disk: Disk, directory: string): AsyncGenerator<Re
 }
 
 function* readSegment(path: string, bytes: Buffer): Generator<ReadItem, void, undefined> {
-  const reading = readSegmentHead(bytes, path);
+  const reading = readSegmentHeader(bytes, path);
   const about = { item: "segment", path, bytes: bytes.length, head: reading.state } as const;
   if (reading.state === "bad") {
     yield about;
@@ -99,20 +99,20 @@ function* readSegment(path: string, bytes: Buffer): Generator<ReadItem, void, un
     yield { ...about, groups: groups.length, isSynced };
   } else yield about;
   const { salt } = reading;
-  let due = reading.bytes;
+  let expected = reading.bytes;
   for (const header of findFrameHeaders(bytes, Math.min(reading.bytes, bytes.length), salt)) {
     const { offset, sequence, durable } = header;
-    if (offset < due) continue;
-    if (offset > due) yield { item: "gap", path, offset: due, bytes: offset - due };
+    if (offset < expected) continue;
+    if (offset > expected) yield { item: "gap", path, offset: expected, bytes: offset - expected };
     const end = frameEnd(header);
     const isIntact = isPayloadIntact(bytes, header, salt);
     const groups = readLists(bytes, header, salt);
     const recordsEnd = Math.min(bytes.length, offset + FRAME_HEADER_BYTES + header.recordBytes);
     const records = readRecords(bytes, offset + FRAME_HEADER_BYTES, recordsEnd, salt, isIntact);
     yield { item: "frame", path, offset, bytes: end - offset, sequence, durable, isIntact, groups, records };
-    due = Math.min(end, bytes.length);
+    expected = Math.min(end, bytes.length);
   }
-  if (due < bytes.length) yield { item: "gap", path, offset: due, bytes: bytes.length - due };
+  if (expected < bytes.length) yield { item: "gap", path, offset: expected, bytes: bytes.length - expected };
 }
 
 function readRecords(bytes: Buffer, start: number, end: number, salt: number, isFrameIntact: boolean): ReadRecord[] {
@@ -122,8 +122,8 @@ function readRecords(bytes: Buffer, start: number, end: number, salt: number, is
     const length = recordBytesAt(view, offset);
     if (offset + length > end) break;
     const isGood = isFrameIntact || isRecordIntact(bytes, view, offset, length, salt);
-    const place = { offset, bytes: length, groupId: recordGroupAt(view, offset) };
-    records.push(isGood ? readRecord(bytes, view, place) : { ...place, kind: "damaged" });
+    const location = { offset, bytes: length, groupId: recordGroupAt(view, offset) };
+    records.push(isGood ? readRecord(bytes, view, location) : { ...location, kind: "damaged" });
     offset += length;
   }
   return records;
@@ -132,9 +132,9 @@ function readRecords(bytes: Buffer, start: number, end: number, salt: number, is
 function readRecord(
   bytes: Buffer,
   view: DataView,
-  place: { offset: number; bytes: number; groupId: number },
+  location: { offset: number; bytes: number; groupId: number },
 ): ReadRecord {
-  const { offset } = place;
+  const { offset } = location;
   const number = recordKindAt(view, offset);
   const kinds = Object.entries(KIND) as [keyof typeof KIND, number][];
   const kind = kinds.find(([, each]) => each === number)?.[0] ?? "unknown";
@@ -142,14 +142,14 @@ function readRecord(
     case "entry":
     case "rewrittenEntry": {
       const [index, term] = [entryIndexAt(view, offset), entryTermAt(view, offset)];
-      const dataBytes = place.bytes - ENTRY_OVERHEAD_BYTES;
-      return { ...place, kind, entry: { index, term, type: entryTypeAt(view, offset), dataBytes } };
+      const dataBytes = location.bytes - ENTRY_OVERHEAD_BYTES;
+      return { ...location, kind, entry: { index, term, type: entryTypeAt(view, offset), dataBytes } };
     }
     case "cleanClose":
     case "unknown":
-      return { ...place, kind };
+      return { ...location, kind };
     default:
-      return { ...place, kind, state: decodeState(bytes, offset).record };
+      return { ...location, kind, state: decodeState(bytes, offset).record };
   }
 }
 

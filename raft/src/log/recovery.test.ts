@@ -22,11 +22,11 @@ import {
   segmentsOf,
   truncate,
 } from "./testing/test-log.js";
-import { framesOf } from "./testing/fault-matrix.js";
+import { lastWriterIncarnation } from "./testing/fault-matrix.js";
 
 /** Frames of a segment, in order. */
 function frameAt(disk: TestDisk, segment: number, i: number): FrameHeader {
-  const frame = framesOf(disk, segmentFile(segment)).at(i);
+  const frame = lastWriterIncarnation(disk, segmentFile(segment)).at(i);
   assert.ok(frame);
   return frame;
 }

@@ -1,19 +1,19 @@
 /** Recovers the write-ahead log at startup: checks the sequence of segment files and their headers, replays them, and repairs a torn tail. */
 import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
-import { markPath, readMark, type Mark, type MarkReading } from "./durable-mark.js";
+import { markPath, readMark, type Mark, type MarkResult } from "./durable-mark.js";
 import { findFrameHeaders } from "./frame-codec.js";
 import { refuseLog } from "./damage.js";
 import type { GroupTable } from "./group-records.js";
 import { Replay } from "./replay.js";
 import { saveTornTail, listSegments, segmentPath } from "./segment-files.js";
 import {
-  HEAD_BYTES,
-  readSegmentHead,
+  HEADER_BYTES,
+  readSegmentHeader,
   segmentSalt,
-  type HeadReading,
+  type HeaderResult,
   type LogId,
-  type SegmentHead,
-} from "./segment-head.js";
+  type SegmentHeader,
+} from "./segment-header.js";
 import type { Segment, SegmentSet } from "./segment-set.js";
 
 /** What recovery fills and reads. */
@@ -37,7 +37,7 @@ export interface Recovered {
   /** Highest incarnation that wrote a frame; 0 if none did. */
   readonly newestIncarnation: number;
   /** The durable mark as it was found. */
-  readonly mark: MarkReading;
+  readonly mark: MarkResult;
 }
 
 interface LoadedSegment {
@@ -45,10 +45,10 @@ interface LoadedSegment {
   readonly path: string;
   readonly file: DiskFile;
   readonly bytes: Buffer;
-  readonly reading: HeadReading;
+  readonly reading: HeaderResult;
 }
 
-type GoodSegment = LoadedSegment & { readonly reading: { readonly head: SegmentHead; readonly bytes: number } };
+type ValidSegment = LoadedSegment & { readonly reading: { readonly head: SegmentHeader; readonly bytes: number } };
 
 /**
  * Reads all segments, in order, into `segments` and `table`; truncates a torn end and sets a torn newest segment aside, keeping copies.
@@ -88,7 +88,12 @@ async function recoverSegments(
   const { segments, table, logger } = options;
   const markedSegment = marked?.segment ?? 0;
   const markedFrame = marked?.frame ?? 0;
-  let segment = await takeGood(options, await startLoading(options, sequences[0], opened), sequences, markedSegment);
+  let segment = await awaitValidSegment(
+    options,
+    await startLoading(options, sequences[0], opened),
+    sequences,
+    markedSegment,
+  );
   if (segment === undefined) {
     return { logId: undefined, nextFrame: 1, nextSegment: 1, wasClosedCleanly: true, newestIncarnation: 0 };
   }
@@ -99,24 +104,24 @@ async function recoverSegments(
   let newestIncarnation = 0;
   let nextSegment = segment.sequence + 1;
   for (let isOldest = true; segment !== undefined; isOldest = false) {
-    const { sequence, path, file, bytes, reading }: GoodSegment = segment;
+    const { sequence, path, file, bytes, reading }: ValidSegment = segment;
     options.onRecovering?.(sequences.indexOf(sequence) + 1, sequences.length);
-    checkHead(segment, logId, replay.nextFrame);
+    checkHeader(segment, logId, replay.nextFrame);
     const salt = segmentSalt(logId, sequence);
-    const counted = segments.add({ sequence, path, salt, file, headBytes: reading.bytes, bytes: bytes.length });
+    const counted = segments.add({ sequence, path, salt, file, headerBytes: reading.bytes, bytes: bytes.length });
     nextSegment = sequence + 1;
     // Read by another thread while this one is replayed.
     const mayBeTorn = sequence === sequences.at(-1);
     const next = await startLoading(options, mayBeTorn ? undefined : nextSegment, opened);
     replay.head(reading.head.groups, path, isOldest);
     const { isSynced } = reading.head;
-    const headBytes = reading.bytes;
-    const cut = replay.frames({ sequence, path, salt, headBytes, bytes, mayBeTorn, isSynced, markedFrame });
-    if (cut !== undefined) await truncateSegment(options, counted, bytes, cut);
-    const { incarnation, framesOf } = reading.head;
+    const headerBytes = reading.bytes;
+    const tornOffset = replay.frames({ sequence, path, salt, headerBytes, bytes, mayBeTorn, isSynced, markedFrame });
+    if (tornOffset !== undefined) await truncateSegment(options, counted, bytes, tornOffset);
+    const { incarnation, lastWriterIncarnation } = reading.head;
     const hasFrames = replay.nextFrame > reading.head.firstFrame;
-    newestIncarnation = Math.max(newestIncarnation, framesOf, hasFrames ? incarnation : 0);
-    segment = await takeGood(options, next, sequences, markedSegment);
+    newestIncarnation = Math.max(newestIncarnation, lastWriterIncarnation, hasFrames ? incarnation : 0);
+    segment = await awaitValidSegment(options, next, sequences, markedSegment);
     if (segment === undefined && replay.nextFrame <= markedFrame) {
       const found = `the log ends with frame ${replay.nextFrame - 1}`;
       throw refuseLog(path, counted.bytes, `${found}, but frame ${markedFrame} was durable: its end is missing`);
@@ -170,7 +175,7 @@ async function startLoading(
     const file = await disk.open(path, { create: false });
     opened.push(file);
     const reading = file.read(0, await file.size());
-    // `takeGood` awaits it, unless the previous segment fails first.
+    // `awaitValidSegment` awaits it, unless the previous segment fails first.
     reading.catch(() => undefined);
     return { sequence, path, file, reading };
   } catch (cause) {
@@ -179,27 +184,27 @@ async function startLoading(
 }
 
 /** Waits for a segment and checks its header; a torn one at the end is set aside, and undefined returned. */
-async function takeGood(
+async function awaitValidSegment(
   options: RecoveryOptions,
   loading: LoadingSegment | undefined,
   sequences: readonly number[],
   markedSegment: number,
-): Promise<GoodSegment | undefined> {
+): Promise<ValidSegment | undefined> {
   if (loading === undefined) return undefined;
   const { sequence, path, file } = loading;
   const bytes = await loading.reading.catch((cause: unknown) => {
     throw unreadableFile(path, cause);
   });
-  const reading = readSegmentHead(bytes, path);
+  const reading = readSegmentHeader(bytes, path);
   const loaded = { sequence, path, file, bytes, reading };
   if (reading.state === "good") return { ...loaded, reading };
   const isNewest = sequence === sequences.at(-1);
   const hasPredecessor = sequence === 1 || sequence !== sequences[0];
   const wasDurable = sequence <= markedSegment;
-  if (!isNewest || !hasPredecessor || wasDurable || !isHeadOnly(loaded)) {
+  if (!isNewest || !hasPredecessor || wasDurable || !isHeaderOnly(loaded)) {
     throw refuseLog(path, 0, "the head of the segment is damaged");
   }
-  await setAside(options, loaded);
+  await quarantine(options, loaded);
   return undefined;
 }
 
@@ -208,7 +213,7 @@ function unreadableFile(path: string, cause: unknown): RheaError {
 }
 
 /** Whether a bad header is all that the file holds: nothing was ever written behind it. */
-function isHeadOnly({ reading, bytes }: LoadedSegment): boolean {
+function isHeaderOnly({ reading, bytes }: LoadedSegment): boolean {
   if (reading.state === "badTable") return bytes.length <= reading.bytes;
   return !mayHoldFrames(bytes);
 }
@@ -217,13 +222,13 @@ function isHeadOnly({ reading, bytes }: LoadedSegment): boolean {
 function mayHoldFrames(bytes: Buffer): boolean {
   for (let at = bytes.indexOf("RHFR", 0, "latin1"); at >= 0; at = bytes.indexOf("RHFR", at + 1, "latin1")) {
     if (at + 32 > bytes.length) return false;
-    if (at >= HEAD_BYTES && findFrameHeaders(bytes.subarray(0, at + 48), at, bytes.readUInt32LE(at + 28)).length > 0)
+    if (at >= HEADER_BYTES && findFrameHeaders(bytes.subarray(0, at + 48), at, bytes.readUInt32LE(at + 28)).length > 0)
       return true;
   }
   return false;
 }
 
-async function setAside(
+async function quarantine(
   { disk, directory, logger }: RecoveryOptions,
   { sequence, path, file, bytes }: LoadedSegment,
 ): Promise<void> {
@@ -245,7 +250,7 @@ function isSameLog(a: LogId, b: LogId): boolean {
   return a.a === b.a && a.b === b.b;
 }
 
-function checkHead({ sequence, path, reading }: GoodSegment, logId: LogId, nextFrame: number): void {
+function checkHeader({ sequence, path, reading }: ValidSegment, logId: LogId, nextFrame: number): void {
   const { head } = reading;
   if (head.sequence !== sequence) throw refuseLog(path, 0, `the file holds segment ${head.sequence}`);
   if (!isSameLog(head.logId, logId)) throw refuseLog(path, 0, "the segment belongs to another log");

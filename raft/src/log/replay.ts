@@ -25,14 +25,14 @@ import {
   recordGroupAt,
   recordKindAt,
 } from "./record-codec.js";
-import { unsupportedVersion, type GroupSummary } from "./segment-head.js";
+import { unsupportedVersion, type GroupSummary } from "./segment-header.js";
 
 /** A segment to replay. Its header is good and was given to {@link Replay.head}. */
 export interface ReplaySegment {
   readonly sequence: number;
   readonly path: string;
   readonly salt: number;
-  readonly headBytes: number;
+  readonly headerBytes: number;
   readonly bytes: Buffer;
   /** True for the newest segment: its end may be torn. */
   readonly mayBeTorn: boolean;
@@ -80,7 +80,7 @@ export class Replay {
     const { bytes, salt, path, isSynced, markedFrame } = segment;
     this.#view = viewOf(bytes);
     const firstFrame = this.nextFrame;
-    let offset = segment.headBytes;
+    let offset = segment.headerBytes;
     this.markedBytes = offset;
     for (;;) {
       if (this.nextFrame <= markedFrame + 1) this.markedBytes = offset;
@@ -98,13 +98,13 @@ export class Replay {
       }
       const later = findFrameHeaders(bytes, offset + 1, salt).filter((frame) => frame.sequence > this.nextFrame);
       const sequence = this.nextFrame;
-      const place: DamageSite = { segment: bytes, salt, path, offset, sequence, markedFrame, isSynced, later };
+      const site: DamageSite = { segment: bytes, salt, path, offset, sequence, markedFrame, isSynced, later };
       const isAfterClose = this.endsClean && this.nextFrame > firstFrame;
-      if (segment.mayBeTorn && !isAfterClose && isTorn(place)) {
+      if (segment.mayBeTorn && !isAfterClose && isTorn(site)) {
         this.endsClean = false;
         return offset;
       }
-      offset = this.#passDamage(segment, place);
+      offset = this.#recoverDamage(segment, site);
     }
   }
 
@@ -124,13 +124,13 @@ export class Replay {
     }
   }
 
-  #passDamage(segment: ReplaySegment, place: DamageSite): number {
-    const next = place.later[0];
+  #recoverDamage(segment: ReplaySegment, site: DamageSite): number {
+    const next = site.later[0];
     const end = next?.offset ?? segment.bytes.length;
-    const damaged = boundDamage(place, end, next?.sequence);
-    const frames = [...findFrameHeaders(segment.bytes, segment.headBytes, segment.salt), ...damaged];
+    const damaged = boundDamage(site, end, next?.sequence);
+    const frames = [...findFrameHeaders(segment.bytes, segment.headerBytes, segment.salt), ...damaged];
     for (const frame of damaged) {
-      const { records, lostGroups } = salvageFrame(place, frame, frames);
+      const { records, lostGroups } = salvageFrame(site, frame, frames);
       const where = `${segment.path} offset ${frame.offset}: frame ${frame.sequence} is damaged`;
       this.#logger.log("error", `${where}: ${records.length} records are good, ${lostGroups.length} groups lost some`, {
         lostGroups: lostGroups.slice(0, 20),
@@ -166,15 +166,15 @@ export class Replay {
     if (group === undefined || group.lifecycle.state !== "live") return start;
     const { index } = group;
     const { sequence } = segment;
-    let due = index.last + 1;
+    let expected = index.last + 1;
     let offset = start;
     let entries = 0;
-    while (offset < end && isSameGroupAndKind(view, start, offset) && entryIndexAt(view, offset) === due) {
+    while (offset < end && isSameGroupAndKind(view, start, offset) && entryIndexAt(view, offset) === expected) {
       const length = recordBytesAt(view, offset);
       index.pushUncounted(entryTermAt(view, offset), sequence, offset, length);
-      if (entryTypeAt(view, offset) !== "normal") index.markConfChange(due);
+      if (entryTypeAt(view, offset) !== "normal") index.markConfChange(expected);
       offset += length;
-      due++;
+      expected++;
       entries++;
     }
     if (entries > 0) index.countRun(sequence, entries, offset - start);
@@ -284,7 +284,7 @@ function differenceOf(group: GroupState, summary: GroupSummary): string | undefi
     ["last index", group.lastIndex, summary.lastIndex],
   ];
   if (lifecycle.state !== "live") return `the group is ${lifecycle.state}`;
-  const wrong = pairs.find(([, replayed, told]) => replayed !== told);
+  const wrong = pairs.find(([, replayed, recorded]) => replayed !== recorded);
   return wrong === undefined ? undefined : `${wrong[0]} ${wrong[1]} was replayed, it says ${wrong[2]}`;
 }
 

@@ -2,7 +2,7 @@
 import type { Disk, DiskFile } from "@rhea/common";
 
 const SEGMENT_NAME = /^(\d{16})\.wal$/;
-const CUT_NAME = /^\d{16}-\d+\.cut$/;
+const TORN_TAIL_NAME = /^\d{16}-\d+\.cut$/;
 
 const RETAINED_TORN_TAILS = 8;
 
@@ -40,7 +40,7 @@ export async function saveTornTail(
   offset: number,
   bytes: Buffer,
 ): Promise<string> {
-  const old = (await disk.list(directory)).filter((name) => CUT_NAME.test(name)).sort();
+  const old = (await disk.list(directory)).filter((name) => TORN_TAIL_NAME.test(name)).sort();
   for (const name of old.slice(0, Math.max(0, old.length - RETAINED_TORN_TAILS + 1)))
     await disk.remove(`${directory}/${name}`);
   const path = `${directory}/${digits(sequence)}-${offset}.cut`;

@@ -10,7 +10,7 @@ export interface Segment {
   /** Undefined until its header is durable: nothing may be written to it, and no older segment may go. */
   file: DiskFile | undefined;
   /** Where the first frame begins. */
-  readonly headBytes: number;
+  readonly headerBytes: number;
   /** Where the next frame begins, or the file ends. */
   bytes: number;
   liveEntries: number;
@@ -87,6 +87,6 @@ export class SegmentSet {
 
   /** Bytes of frames that are no live entries: what rewriting and removing can win. */
   deadBytes(): number {
-    return this.#segments.reduce((sum, segment) => sum + segment.bytes - segment.headBytes, 0) - this.liveBytes;
+    return this.#segments.reduce((sum, segment) => sum + segment.bytes - segment.headerBytes, 0) - this.liveBytes;
   }
 }

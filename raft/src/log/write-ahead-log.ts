@@ -21,7 +21,7 @@ import type { SegmentSet } from "./segment-set.js";
 const STATE_RECORD_BYTES = 256;
 
 /** The parts of an open log; `open-log.ts` puts them together. */
-export interface LogParts {
+export interface LogDependencies {
   readonly clock: Clock;
   readonly segments: SegmentSet;
   readonly table: GroupTable;
@@ -41,33 +41,33 @@ export interface LogParts {
 export class WriteAheadLog implements RaftLog {
   readonly wasClosedCleanly: boolean;
   readonly newestIncarnation: number;
-  readonly #parts: LogParts;
+  readonly #deps: LogDependencies;
   #appends = 0;
   #closing: Promise<void> | undefined;
 
-  constructor(parts: LogParts) {
-    this.#parts = parts;
-    this.wasClosedCleanly = parts.wasClosedCleanly;
-    this.newestIncarnation = parts.newestIncarnation;
+  constructor(deps: LogDependencies) {
+    this.#deps = deps;
+    this.wasClosedCleanly = deps.wasClosedCleanly;
+    this.newestIncarnation = deps.newestIncarnation;
   }
 
   groups(): Iterable<GroupLog> {
-    return this.#parts.table.all();
+    return this.#deps.table.all();
   }
 
   group(groupId: number): GroupLog | undefined {
-    return this.#parts.table.get(groupId);
+    return this.#deps.table.get(groupId);
   }
 
   append(records: readonly LogRecord[]): Promise<void> {
-    const { pipeline } = this.#parts;
+    const { pipeline } = this.#deps;
     if (pipeline.failure !== undefined) return Promise.reject(pipeline.failure);
     if (this.#closing !== undefined)
       return Promise.reject(new RheaError("SHUTTING_DOWN", "the log is closing: nothing can be appended"));
     this.#appends++;
     try {
       for (const record of records) {
-        checkRecord(this.#parts.table.get(record.groupId), record);
+        checkRecord(this.#deps.table.get(record.groupId), record);
         if (record.kind === "entries") this.#putEntries(record.groupId, record.entries);
         else this.#putState(record);
       }
@@ -78,11 +78,11 @@ export class WriteAheadLog implements RaftLog {
   }
 
   durableFrame(): number {
-    return this.#parts.pipeline.durableSequence;
+    return this.#deps.pipeline.durableSequence;
   }
 
   stats(): LogStats {
-    const { segments, pipeline, purger, clock, isSynced } = this.#parts;
+    const { segments, pipeline, purger, clock, isSynced } = this.#deps;
     const since = pipeline.oldestPendingSinceMs();
     return {
       segments: segments.all().length,
@@ -105,7 +105,7 @@ export class WriteAheadLog implements RaftLog {
   }
 
   async #close(): Promise<void> {
-    const { pipeline, purger, segments, mark } = this.#parts;
+    const { pipeline, purger, segments, mark } = this.#deps;
     await purger.stop();
     if (pipeline.failure === undefined) await this.#writeCleanClose().catch(ignoreReportedFailure);
     await mark.close();
@@ -113,7 +113,7 @@ export class WriteAheadLog implements RaftLog {
   }
 
   async #writeCleanClose(): Promise<void> {
-    const { pipeline, mark, segments } = this.#parts;
+    const { pipeline, mark, segments } = this.#deps;
     // Alone and last, so that it says of every other frame that it was durable.
     await pipeline.whenDurable();
     await pipeline.syncWritten();
@@ -126,7 +126,7 @@ export class WriteAheadLog implements RaftLog {
   }
 
   #putState(record: StateRecord): void {
-    const { pipeline, table } = this.#parts;
+    const { pipeline, table } = this.#deps;
     const frame = pipeline.frameFor(STATE_RECORD_BYTES);
     const corruptPeer = table.get(record.groupId)?.lifecycle.peerId ?? 0;
     encodeState(frame.out, frame.segment.salt, record, corruptPeer);
@@ -134,7 +134,7 @@ export class WriteAheadLog implements RaftLog {
   }
 
   #putEntries(groupId: number, entries: readonly Entry[]): void {
-    const { pipeline, table, cache } = this.#parts;
+    const { pipeline, table, cache } = this.#deps;
     const group = table.get(groupId);
     const first = entries[0];
     if (group === undefined || first === undefined) return;

@@ -36,16 +36,16 @@ export class AppendPipeline<T> {
       else for (const item of awaited) this.#newest.awaited.push(item);
       return;
     }
-    const flight: InflightAppend<T> = { awaited };
-    this.#newest = flight;
+    const inflight: InflightAppend<T> = { awaited };
+    this.#newest = inflight;
     this.#last = this.#log.append(records).then(() => {
-      if (this.#newest === flight) this.#newest = undefined;
-      this.#deliver(flight.awaited);
+      if (this.#newest === inflight) this.#newest = undefined;
+      this.#deliver(inflight.awaited);
     }, this.#onFailed);
   }
 
   /** Resolves when nothing is in flight any more. */
-  settle(): Promise<void> {
+  drain(): Promise<void> {
     return this.#last;
   }
 }

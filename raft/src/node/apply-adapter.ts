@@ -7,7 +7,7 @@ import type { ApplyTarget } from "./apply.js";
 import type { ClientRequests } from "./clients/client-requests.js";
 import type { GroupAdmin } from "./members/group-admin.js";
 import type { MemberList } from "./members/membership.js";
-import type { RoleReports } from "./reports/role-reports.js";
+import type { RoleNotifier } from "./reports/role-notifier.js";
 
 /** The group whose entries are applied. */
 export interface AppliedGroup {
@@ -35,9 +35,9 @@ export class ApplyAdapter implements ApplyTarget {
   readonly members: MemberList;
   readonly #group: AppliedGroup;
   readonly #requests: ClientRequests;
-  readonly #role: RoleReports;
+  readonly #role: RoleNotifier;
 
-  constructor(group: AppliedGroup, requests: ClientRequests, role: RoleReports) {
+  constructor(group: AppliedGroup, requests: ClientRequests, role: RoleNotifier) {
     this.#group = group;
     this.groupId = group.groupId;
     this.stateMachine = group.stateMachine;
@@ -64,7 +64,7 @@ export class ApplyAdapter implements ApplyTarget {
     return this.#core("a configuration").resetMembership(conf);
   }
 
-  isPassed(index: number): boolean {
+  isCoveredBySnapshot(index: number): boolean {
     return index < this.#core("a change").status().firstIndex;
   }
 

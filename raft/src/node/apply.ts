@@ -29,7 +29,7 @@ export interface SnapshotToLoad {
 }
 
 /** A task that runs between two batches, such as capturing a snapshot. */
-export interface Pause {
+export interface ApplyBarrier {
   begin(position: SnapshotPosition): void;
   /** Called instead when applying has ended permanently. */
   cancel(): void;
@@ -49,7 +49,7 @@ export interface ApplyTarget {
   /** Puts a whole configuration into effect in the core. */
   resetMembership(confState: ConfState): ConfState;
   /** Whether the core has the configuration of a snapshot above this index already, which waits to be loaded here. */
-  isPassed(index: number): boolean;
+  isCoveredBySnapshot(index: number): boolean;
   /** Called after a membership change's entry was applied. */
   onChangeApplied(entry: Entry, wasAccepted: boolean): void;
   /** Called with the members that left the configuration, which may include this peer. */
@@ -79,7 +79,7 @@ export interface ApplyStats {
 type Item =
   | { readonly kind: "entries"; readonly entries: readonly Entry[]; readonly responses: readonly Message[] }
   | { readonly kind: "snapshot"; readonly snapshot: SnapshotToLoad }
-  | { readonly kind: "pause"; readonly pause: Pause };
+  | { readonly kind: "barrier"; readonly barrier: ApplyBarrier };
 
 export class Applier {
   /** The highest index the state machine has. */
@@ -140,10 +140,10 @@ export class Applier {
   }
 
   /** Runs something when what is queued now has been applied: at once if that is nothing. */
-  addPause(pause: Pause): void {
-    if (this.#state === "stopped") pause.cancel();
-    else if (this.isIdle) pause.begin(this.positionNow());
-    else this.#queue.push({ kind: "pause", pause });
+  addBarrier(barrier: ApplyBarrier): void {
+    if (this.#state === "stopped") barrier.cancel();
+    else if (this.isIdle) barrier.begin(this.positionNow());
+    else this.#queue.push({ kind: "barrier", barrier });
   }
 
   /** Never applies anything again. */
@@ -151,7 +151,7 @@ export class Applier {
     this.#state = "stopped";
     const queue = this.#queue;
     this.#queue = [];
-    for (const item of queue) if (item.kind === "pause") item.pause.cancel();
+    for (const item of queue) if (item.kind === "barrier") item.barrier.cancel();
   }
 
   /** Applies until nothing is left or the state machine asks to wait. */
@@ -163,9 +163,9 @@ export class Applier {
         this.#load(item.snapshot);
         return;
       }
-      if (item.kind === "pause") {
+      if (item.kind === "barrier") {
         this.#queue.shift();
-        item.pause.begin(this.positionNow());
+        item.barrier.begin(this.positionNow());
         continue;
       }
       const entry = item.entries[this.#position];
@@ -263,7 +263,7 @@ export class Applier {
   #switchTo(index: number, change: ConfChangeV2, resetTo: readonly PeerInfo[] | undefined): ConfState {
     const reset = resetTo === undefined ? undefined : confStateOf(resetTo);
     // The core is ahead: an older change on top of what it has would give it members that the group never had.
-    if (this.#target.isPassed(index)) return reset ?? nextConfState(this.confState, change);
+    if (this.#target.isCoveredBySnapshot(index)) return reset ?? nextConfState(this.confState, change);
     return reset === undefined ? this.#target.applyConfChange(change) : this.#target.resetMembership(reset);
   }
 

@@ -4,7 +4,7 @@ import type { RaftStatus } from "../core/types.js";
 /** The commit index as of at least `withinMs` ago. It is 0 at first, so all followers count as keeping up. */
 export class CommitWatermark {
   readonly #withinMs: number;
-  #due = 0;
+  #watermark = 0;
   /** Becomes the watermark once it is `withinMs` old. */
   #sample = { commit: 0, atMs: -Infinity };
   /** While entries are uncommitted: the commit index, and when it last advanced. */
@@ -19,17 +19,17 @@ export class CommitWatermark {
    * Returns the index that a follower must have to count as keeping up. Returns Infinity while commits are stalled; after a stall, followers must first
    * store the whole log as of then. It samples only when called, so call it regularly.
    */
-  due({ commit, lastIndex }: RaftStatus, nowMs: number): number {
+  requiredIndex({ commit, lastIndex }: RaftStatus, nowMs: number): number {
     if (nowMs - this.#sample.atMs >= this.#withinMs) {
-      this.#due = Math.max(this.#due, this.#sample.commit);
+      this.#watermark = Math.max(this.#watermark, this.#sample.commit);
       this.#sample = { commit, atMs: nowMs };
     }
     if (commit === lastIndex) this.#waiting = undefined;
     else if (this.#waiting?.commit !== commit) this.#waiting = { commit, sinceMs: nowMs };
     else if (nowMs - this.#waiting.sinceMs >= this.#withinMs) {
-      this.#due = Math.max(this.#due, lastIndex);
+      this.#watermark = Math.max(this.#watermark, lastIndex);
       return Infinity;
     }
-    return this.#due;
+    return this.#watermark;
   }
 }

@@ -9,7 +9,7 @@ import type { StoreLoads } from "./messages/store-loads.js";
 const MAX_APPLYING_BYTES = 8 * 1024 * 1024;
 
 /** The group whose core it is. */
-export interface CoreOwner {
+export interface CoreGroup {
   readonly groupId: number;
   readonly peerId: PeerId;
   readonly applied: number;
@@ -21,14 +21,14 @@ export interface CoreOwner {
  * Builds the core's configuration: PreVote, CheckQuorum and asynchronous writes on, proposals never forwarded. `priority`: for elections;
  * -1 is none.
  */
-export function coreConfig(owner: CoreOwner, storage: Storage, priority: number): RaftConfig {
+export function coreConfig(owner: CoreGroup, storage: Storage, priority: number): RaftConfig {
   const { groupId, peerId, applied } = owner;
   const { limits, options, loads } = owner.host;
   const { rng, logger } = options;
   const onEvent = (event: RaftEvent): void => {
-    const loudness = raftEventLevel(event.kind);
+    const eventLevel = raftEventLevel(event.kind);
     // With thousands of groups, only the result of an election is logged at info level.
-    const level = loudness === "info" && event.kind !== "becameLeader" ? "debug" : loudness;
+    const level = eventLevel === "info" && event.kind !== "becameLeader" ? "debug" : eventLevel;
     if (logger.isEnabled(level)) logger.log(level, event.kind, { groupId, ...event });
   };
   return {

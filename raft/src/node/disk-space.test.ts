@@ -112,7 +112,7 @@ describe("processes that are short of disk space", () => {
       store.disk.intercept = (call) =>
         call === "datasync" ? new Promise((resolve) => void cluster.time.plan(ms, resolve)) : undefined;
     };
-    /** Lets time pass and says how much the full store and the group grew in it. */
+    /** Advances the clock and says how much the full store and the group grew in it. */
     const growth = async (ms: number): Promise<{ full: number; group: number }> => {
       const [stored, applied] = [full.node(31).status().lastIndex, leader.node(31).applied];
       await cluster.time.advance(ms);

@@ -6,7 +6,7 @@ import type { HostLimits, RaftHostOptions } from "./api.js";
 import type { InstalledSnapshot } from "./apply.js";
 import type { ProposalBudget } from "./clients/proposal-budget.js";
 import type { MemberList } from "./members/membership.js";
-import type { SaveSlots } from "./saved-snapshots/save-slots.js";
+import type { SaveSemaphore } from "./saved-snapshots/save-semaphore.js";
 import type { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
 import type { StoreLoads } from "./messages/store-loads.js";
 
@@ -70,7 +70,7 @@ export interface GroupHost<Group> {
     readonly takesLeadership: boolean;
     mayTransferTo(storeId: number): boolean;
     hasSpace(storeId: number): boolean;
-    yields(group: Membership): boolean;
+    prefersOtherLeader(group: Membership): boolean;
     setLoading(groupId: number, isLoading: boolean): void;
     isLoading(storeId: number, groupId: number): boolean;
     hasLoading(group: Membership): boolean;
@@ -81,7 +81,7 @@ export interface GroupHost<Group> {
   };
   readonly registry: GroupLifecycleHost<Group>;
   /** Limits the snapshots saved at once in this process. */
-  readonly saveSlots: SaveSlots;
+  readonly saveSemaphore: SaveSemaphore;
   /** Bounds the proposals of all groups of this process. */
   readonly proposalBudget: ProposalBudget;
   /** The inflight bytes per destination store, over all groups. */

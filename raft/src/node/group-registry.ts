@@ -19,7 +19,7 @@ import { resolveSnapshotOptions } from "./saved-snapshots/snapshot-options.js";
 import type { SnapshotStaging } from "./snapshots/snapshot-staging.js";
 import type { StoreConditions } from "./store-conditions.js";
 
-export interface GroupRegistryParts {
+export interface GroupRegistryDependencies {
   readonly options: RaftHostOptions;
   readonly loop: HostLoop;
   readonly conditions: StoreConditions;
@@ -27,19 +27,19 @@ export interface GroupRegistryParts {
   readonly failover: FastFailover;
   readonly staleDisk: StaleDiskCheck;
   readonly staging: SnapshotStaging;
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   readonly appends: AppendPipeline<AwaitedAppend<Group>>;
   readonly groups: Map<number, Group>;
   readonly host: GroupHost<Group>;
 }
 
 export class GroupRegistry implements GroupLifecycleHost<Group> {
-  /** The public handles. Invariant: the same keys as `parts.groups`, which only this class modifies. */
+  /** The public handles. Invariant: the same keys as `deps.groups`, which only this class modifies. */
   readonly #nodes = new Map<number, NodeHandle>();
-  readonly #parts: GroupRegistryParts;
+  readonly #deps: GroupRegistryDependencies;
 
-  constructor(parts: GroupRegistryParts) {
-    this.#parts = parts;
+  constructor(deps: GroupRegistryDependencies) {
+    this.#deps = deps;
   }
 
   node(groupId: number): RaftNode | undefined {
@@ -52,7 +52,7 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
 
   /** Implements `RaftHost.createGroup`. */
   create(given: GroupOptions, start?: { readonly index: number; readonly term: number }): RaftNode {
-    const { options, loop, quiescer, failover, staleDisk, appends, groups, host } = this.#parts;
+    const { options, loop, quiescer, failover, staleDisk, appends, groups, host } = this.#deps;
     const { groupId, peerId, campaignAtOnce = false } = given;
     if (groups.has(groupId)) throw new RheaError("ALREADY_EXISTS", `group ${groupId} is already running here`);
     const snapshots = resolveSnapshotOptions(given);
@@ -76,10 +76,10 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
       group.start(campaignAtOnce);
     };
     // The core assumes that the log it starts from is durable, but an earlier instance of the peer may still have appends in flight.
-    if (!staleDisk.mayStart(groupId)) staleDisk.hold(groupId, deferredStart(group, begin));
+    if (!staleDisk.mayStart(groupId)) staleDisk.deferStart(groupId, deferredStart(group, begin));
     else if (created !== undefined || appends.isIdle) begin();
     else
-      void appends.settle().then(() => {
+      void appends.drain().then(() => {
         if (groups.get(groupId) === group) loop.run(deferredStart(group, begin));
       });
     durable?.then(() => group.ready.onCreated(), loop.fail);
@@ -88,7 +88,7 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
 
   /** Implements `RaftHost.destroyGroup`. */
   async destroy(groupId: number, proof: { readonly confVer: number; readonly version: number }): Promise<void> {
-    const { options, groups } = this.#parts;
+    const { options, groups } = this.#deps;
     const group = groups.get(groupId);
     group?.shutdown();
     const { lifecycle, pendingInstall } = options.log.group(groupId) ?? {};
@@ -103,7 +103,7 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
   }
 
   retire(group: Group): void {
-    const { conditions, quiescer, failover, staleDisk, groups } = this.#parts;
+    const { conditions, quiescer, failover, staleDisk, groups } = this.#deps;
     quiescer.remove(group);
     failover.remove(group);
     if (groups.get(group.groupId) !== group) return;
@@ -114,22 +114,22 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
   }
 
   markCorrupt(groupId: number, reason: string): RheaError {
-    const { options, loop } = this.#parts;
+    const { options, loop } = this.#deps;
     options.log.append([{ kind: "condemned", groupId, reason }]).catch(loop.fail);
     return new RheaError("CORRUPTION", `group ${groupId}: ${reason}: remove the peer and add a new one`);
   }
 
   finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void {
-    const { options, loop } = this.#parts;
+    const { options, loop } = this.#deps;
     options.log.append([{ kind: "installed", groupId }]).then(() => this.discardStaged(snapshot), loop.fail);
   }
 
   readStaged(file: string): Promise<InstalledSnapshot> {
-    return this.#parts.staging.open(file);
+    return this.#deps.staging.open(file);
   }
 
   discardStaged({ staging: name }: Pick<InstalledSnapshot, "staging">): void {
-    const { options, staging } = this.#parts;
+    const { options, staging } = this.#deps;
     staging.remove(name).catch((error: unknown) => {
       options.logger.log("warn", "cannot remove a staged snapshot", {
         staging: name,
@@ -139,17 +139,17 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
   }
 
   forgetStores(storeIds: readonly number[]): void {
-    const { options, identities, groups } = this.#parts;
+    const { options, handshaker, groups } = this.#deps;
     // With the stale-disk check, incarnations are recorded permanently and store ids are never reused.
     if (options.admission !== undefined) return;
     for (const storeId of storeIds) {
       const isMember = [...groups.values()].some(({ members }) => members.onStore(storeId) !== undefined);
-      if (!isMember) identities.forget(storeId);
+      if (!isMember) handshaker.forget(storeId);
     }
   }
 
   async #clearState(group: Group | undefined, staged: string | undefined): Promise<void> {
     await group?.discard();
-    if (staged !== undefined) await this.#parts.staging.remove(staged);
+    if (staged !== undefined) await this.#deps.staging.remove(staged);
   }
 }

@@ -11,20 +11,20 @@ import { ApplyAdapter } from "./apply-adapter.js";
 import { Applier, type InstalledSnapshot } from "./apply.js";
 import { ClientRequests } from "./clients/client-requests.js";
 import { coreConfig } from "./core-config.js";
-import { Candidacy } from "./elections/candidacy.js";
+import { CampaignPolicy } from "./elections/campaign-policy.js";
 import type { GroupHost, PeerLocation } from "./group-host.js";
 import { GroupAdmin } from "./members/group-admin.js";
 import { MemberList } from "./members/membership.js";
-import { Contacts } from "./messages/contacts.js";
-import { notRunning, closing, leadershipLost, notLeader, perhapsApplied } from "./node-errors.js";
+import { PeerActivity } from "./messages/peer-activity.js";
+import { notRunning, closing, leadershipLost, notLeader, withMaybeApplied } from "./node-errors.js";
 import { QuiesceState } from "./quiesce/quiesce-state.js";
 import { ReadyHandler } from "./ready-handler.js";
 import { CallbackQueue } from "./reports/callback-queue.js";
 import type { NodeStats } from "./reports/node-report.js";
 import { nodeStatus } from "./reports/node-status.js";
-import { RoleReports } from "./reports/role-reports.js";
+import { RoleNotifier } from "./reports/role-notifier.js";
 import type { ResolvedSnapshotOptions } from "./saved-snapshots/snapshot-options.js";
-import { Deliveries, type Delivery } from "./snapshots/deliveries.js";
+import { OutgoingSnapshots, type OutgoingSnapshot } from "./snapshots/outgoing-snapshots.js";
 import { LogTruncator } from "./snapshots/log-truncator.js";
 import { StagedSlot, type StagedDone } from "./snapshots/staged-slot.js";
 import { StatePersistence } from "./snapshots/state-persistence.js";
@@ -38,8 +38,8 @@ export class Group {
   readonly members: MemberList;
   readonly admin: GroupAdmin;
   readonly ready: ReadyHandler<Group>;
-  readonly contacts: Contacts;
-  readonly candidacy: Candidacy;
+  readonly activity: PeerActivity;
+  readonly campaignPolicy: CampaignPolicy;
   readonly persistence: StatePersistence;
   readonly log: GroupLog;
   readonly host: GroupHost<Group>;
@@ -47,7 +47,7 @@ export class Group {
   isDirty = false;
   /** Owned by the host's `Quiescer`. */
   readonly quiescence = new QuiesceState<Group>();
-  readonly deliveries = new Deliveries();
+  readonly outgoingSnapshots = new OutgoingSnapshots();
   readonly #logger: Logger;
   readonly #applier: Applier;
   readonly #requests: ClientRequests;
@@ -59,7 +59,7 @@ export class Group {
   readonly #truncator: LogTruncator;
   readonly #started = deferred();
   readonly #ended = deferred();
-  readonly #role: RoleReports;
+  readonly #role: RoleNotifier;
   readonly #priority: number;
 
   constructor(
@@ -78,12 +78,12 @@ export class Group {
     this.#priority = options.priority ?? -1;
     this.#logger = host.options.logger;
     this.members = new MemberList(peers, confState);
-    this.candidacy = new Candidacy(this, host, this.#priority);
-    this.contacts = new Contacts(this.members, this.quiescence, host);
+    this.campaignPolicy = new CampaignPolicy(this, host, this.#priority);
+    this.activity = new PeerActivity(this.members, this.quiescence, host);
     this.#staged = new StagedSlot((snapshot) => host.registry.discardStaged(snapshot));
     this.#callbacks = new CallbackQueue(stateMachine);
     this.#truncator = new LogTruncator(log, host.limits);
-    this.#role = new RoleReports(this, this.#callbacks, this.contacts);
+    this.#role = new RoleNotifier(this, this.#callbacks, this.activity);
     this.#requests = new ClientRequests(this, this.#callbacks);
     this.#applier = new Applier(new ApplyAdapter(this, this.#requests, this.#role), applied, confState);
     this.admin = new GroupAdmin(this);
@@ -192,8 +192,8 @@ export class Group {
       proposals: this.#requests.proposals,
       apply: this.#applier.stats,
       snapshots: this.persistence.stats,
-      snapshotsSent: this.deliveries.sent,
-      snapshotsNotSent: this.deliveries.notSent,
+      snapshotsSent: this.outgoingSnapshots.sent,
+      snapshotsNotSent: this.outgoingSnapshots.notSent,
     };
   }
 
@@ -209,8 +209,8 @@ export class Group {
       applied: this.applied,
       confState: this.#applier.confState,
       members: this.members,
-      contacts: this.contacts,
-      deliveries: this.deliveries,
+      activity: this.activity,
+      outgoingSnapshots: this.outgoingSnapshots,
       nowMs: this.host.options.clock.monotonicMs(),
       conditions: this.host.conditions,
     });
@@ -253,7 +253,7 @@ export class Group {
 
   /** The store of a member, as far as membership or its own messages show; 0 if unknown. */
   storeOf(peerId: PeerId): number {
-    return this.contacts.storeOf(peerId);
+    return this.activity.storeOf(peerId);
   }
 
   /** Steps a message from another peer. */
@@ -265,8 +265,8 @@ export class Group {
     if (message.type === "timeoutNow" && !this.host.conditions.takesLeadership) return;
     this.host.wake(this, fromStore);
     // A forwarded read keeps its original sender, so it does not show which store that peer is on.
-    if (message.type !== "readIndex") this.contacts.record(message.from, fromStore, this.host.nowMs);
-    if (this.#raw !== undefined && this.candidacy.accepts(this.#raw, message)) this.#raw.step(message);
+    if (message.type !== "readIndex") this.activity.record(message.from, fromStore, this.host.nowMs);
+    if (this.#raw !== undefined && this.campaignPolicy.accepts(this.#raw, message)) this.#raw.step(message);
     this.host.markDirty(this);
   }
 
@@ -288,10 +288,10 @@ export class Group {
   }
 
   /** Ticks the core and the timeouts of pending requests. */
-  passTick(): void {
+  onTick(): void {
     const raw = this.#raw;
     if (this.#state !== "running" || raw === undefined) return;
-    this.candidacy.beforeTick(raw);
+    this.campaignPolicy.beforeTick(raw);
     raw.tick(!raw.isElectionDue() || this.host.mayCampaign(this));
     if (raw.hasReady()) this.host.markDirty(this);
     this.#requests.onTick(raw);
@@ -306,8 +306,8 @@ export class Group {
     this.#role.onLost(peerId);
   }
 
-  onSnapshotSent(delivery: Delivery, status: "finish" | "failure"): void {
-    if (!this.deliveries.end(delivery, status === "failure", this.core?.status())) return;
+  onSnapshotSent(delivery: OutgoingSnapshot, status: "finish" | "failure"): void {
+    if (!this.outgoingSnapshots.end(delivery, status === "failure", this.core?.status())) return;
     if (status === "failure") this.#role.onLost(delivery.to);
     this.#raw?.reportSnapshot(delivery.to, status);
     this.host.markDirty(this);
@@ -361,7 +361,7 @@ export class Group {
   }
 
   silentMs(peerId: PeerId): number {
-    return peerId === this.peerId ? 0 : this.host.nowMs - this.contacts.heardMs(peerId);
+    return peerId === this.peerId ? 0 : this.host.nowMs - this.activity.lastContactMs(peerId);
   }
 
   isDrained(): boolean {
@@ -398,7 +398,7 @@ export class Group {
     this.#error = error;
     this.#logger.log("error", "group failed", { groupId: this.groupId, code: error.code, why: error.message });
     this.#callbacks.clear();
-    this.#release((maybeApplied) => (maybeApplied ? perhapsApplied(error) : error));
+    this.#release((maybeApplied) => (maybeApplied ? withMaybeApplied(error) : error));
     this.#endRole("this peer failed");
     this.stateMachine.onError?.(error);
   }
@@ -427,9 +427,9 @@ export class Group {
   /** On a leader: its followers that are alive. */
   #followers() {
     if (this.#raw === undefined || !this.isLeader) return undefined;
-    const { peerId: self, deliveries, host } = this;
+    const { peerId: self, outgoingSnapshots, host } = this;
     const hasSpace = host.conditions.hasSpace(host.options.storeId);
-    return liveFollowers(this.#raw.status(), { self, contacts: this.contacts, deliveries, hasSpace });
+    return liveFollowers(this.#raw.status(), { self, activity: this.activity, outgoingSnapshots, hasSpace });
   }
 
   #endRole(why: string): void {

@@ -141,7 +141,7 @@ export interface RaftHostOptions {
   readonly limits?: Partial<HostLimits> | undefined;
   /**
    * Present address (`host:port`) of a store's raft port, undefined if unknown. Asked at every (re)connect. Where it is absent or does not know,
-   * the addresses count that members of a group were added with, then what the store itself said when it dialled in.
+   * the address comes from a group's membership, or else from the store's handshake.
    */
   resolveStore?(storeId: number): string | undefined;
   /** The name in a store's certificate: a certificate that names another cannot call as that store. Undefined, the default: not known, not checked. */
@@ -150,7 +150,7 @@ export interface RaftHostOptions {
   readonly address?: string;
   /**
    * How reads are confirmed; default "safe": by a round of heartbeats. "leaseBased": a leader that a quorum has answered within an election
-   * timeout answers by itself. That counts on clocks that run equally fast, within a tenth; where this process stood still or did not keep
+   * timeout answers by itself. That counts on clocks that run equally fast, within a tenth; where this process was paused or did not keep
    * up, or its disk does not answer, it asks a quorum. The same in all processes of a cluster.
    */
   readonly readOnly?: "safe" | "leaseBased" | undefined;

@@ -9,7 +9,7 @@ describe("raft host: a thousand groups in one process", () => {
     const groups = Array.from({ length: COUNT }, (_, i) => 1_000 + i);
     await cluster.start(3, groups);
 
-    /** Lets time pass in large steps: looking at all groups after every event would cost more than the groups. */
+    /** Advances the clock in large steps: looking at all groups after every event would cost more than the groups. */
     const until = async (what: string, condition: () => boolean): Promise<void> => {
       for (let waitedMs = 0; !condition(); waitedMs += 100) {
         ok(waitedMs < 30_000, `${what}: not within 30 s`);

@@ -11,7 +11,7 @@ import type { LogPositionGossip } from "./messages/log-position-gossip.js";
 import type { Quiescer } from "./quiesce/quiescer.js";
 import type { StoreConditions } from "./store-conditions.js";
 
-export interface HostTickerParts {
+export interface HostTickerDependencies {
   readonly options: RaftHostOptions;
   readonly limits: HostLimits;
   readonly loop: HostLoop;
@@ -28,19 +28,19 @@ export class HostTicker {
   tick = 0;
   /** Whether a log write has been pending for an election timeout. */
   isDiskStalled = false;
-  #owesDigests = false;
+  #areDigestsDue = false;
   readonly #campaigns = new CampaignLimiter();
   readonly #disk: DiskStallDetector;
-  readonly #parts: HostTickerParts;
+  readonly #deps: HostTickerDependencies;
 
-  constructor(parts: HostTickerParts) {
-    this.#parts = parts;
-    this.#disk = new DiskStallDetector(parts.limits.electionTicks, parts.limits.tickMs);
+  constructor(deps: HostTickerDependencies) {
+    this.#deps = deps;
+    this.#disk = new DiskStallDetector(deps.limits.electionTicks, deps.limits.tickMs);
   }
 
   /** `isLate`: the tick is overdue, because the process was paused or is overloaded. */
   onTick(isLate: boolean): void {
-    const { options, limits, loop, links, conditions, quiescer, failover, staleDisk, gossip } = this.#parts;
+    const { options, limits, loop, links, conditions, quiescer, failover, staleDisk, gossip } = this.#deps;
     this.tick++;
     this.#campaigns.onTick(this.tick, isLate);
     const { tickMs, electionTicks, heartbeatTicks } = limits;
@@ -57,11 +57,11 @@ export class HostTicker {
       if (isHeartbeat) quiescer.prepare(group);
       // After a late tick, the followers would time out before the next regular heartbeat.
       else if (isLate) group.core?.sendHeartbeats();
-      if (group.quiescence.quiesced === undefined) group.passTick();
+      if (group.quiescence.quiesced === undefined) group.onTick();
     }
     quiescer.onTick(isLate);
     if (isHeartbeat || isLate) {
-      this.#owesDigests = !this.isDiskStalled;
+      this.#areDigestsDue = !this.isDiskStalled;
       links.onHeartbeatTick();
       loop.schedule();
     }
@@ -71,19 +71,19 @@ export class HostTicker {
 
   /** Invalidates leader leases. They are measured in ticks, so they are unsafe once time has passed without ticks. Quiesced groups hold none. */
   voidLeases(): void {
-    const { options, quiescer } = this.#parts;
+    const { options, quiescer } = this.#deps;
     if (options.readOnly !== "leaseBased") return;
     for (const group of quiescer.awake) group.core?.voidLease();
   }
 
   /** Whether a group may campaign now. If so, it counts towards the limit on concurrent campaigns. */
   mayCampaign(group: Group): boolean {
-    return this.#parts.conditions.takesLeadership && this.#campaigns.tryStart(group, this.tick);
+    return this.#deps.conditions.takesLeadership && this.#campaigns.tryStart(group, this.tick);
   }
 
   /** Queues the digests that replace the heartbeats of quiesced groups, if a tick has made them due. Called before the transport flushes. */
   sendDueDigests(): void {
-    if (this.#owesDigests) this.#parts.quiescer.sendDigests();
-    this.#owesDigests = false;
+    if (this.#areDigestsDue) this.#deps.quiescer.sendDigests();
+    this.#areDigestsDue = false;
   }
 }

@@ -11,7 +11,7 @@ import type { Group } from "./group.js";
 import type { HostLoop } from "./host-loop.js";
 import type { Links } from "./messages/links.js";
 import { MessageRouter } from "./messages/message-router.js";
-import { isInitialMessage, NO_DESCRIPTION, post } from "./messages/sending.js";
+import { isInitialMessage, NO_DESCRIPTION, enqueueMessage } from "./messages/sending.js";
 import type { Quiescer } from "./quiesce/quiescer.js";
 import type { ReadyCycle } from "./ready-cycle.js";
 import { snapshotJob } from "./snapshots/snapshot-job.js";
@@ -20,7 +20,7 @@ import { SnapshotSender } from "./snapshots/snapshot-sender.js";
 import type { SnapshotStaging } from "./snapshots/snapshot-staging.js";
 import type { StoreConditions } from "./store-conditions.js";
 
-export interface HostTransportParts {
+export interface HostTransportDependencies {
   readonly options: RaftHostOptions;
   readonly limits: HostLimits;
   readonly loop: HostLoop;
@@ -30,7 +30,7 @@ export interface HostTransportParts {
   readonly staleDisk: StaleDiskCheck;
   readonly cycle: ReadyCycle;
   readonly staging: SnapshotStaging;
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   readonly resolve: (storeId: number) => string | undefined;
   readonly groups: ReadonlyMap<number, Group>;
   readonly registry: GroupRegistry;
@@ -43,14 +43,14 @@ export class HostTransport {
   readonly #inbound: Inbound;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
-  readonly #parts: HostTransportParts;
+  readonly #deps: HostTransportDependencies;
 
-  constructor(parts: HostTransportParts) {
-    this.#parts = parts;
+  constructor(deps: HostTransportDependencies) {
+    this.#deps = deps;
     this.#router = this.#createRouter();
-    this.#inbound = this.#createInbound(parts.logger);
-    this.#sender = this.#createSnapshotSender(parts.logger);
-    this.#receiver = this.#createSnapshotReceiver(parts.logger);
+    this.#inbound = this.#createInbound(deps.logger);
+    this.#sender = this.#createSnapshotSender(deps.logger);
+    this.#receiver = this.#createSnapshotReceiver(deps.logger);
   }
 
   addTo(server: RpcServer): void {
@@ -73,7 +73,7 @@ export class HostTransport {
 
   /** Queues a message for the next flush. If it must be dropped, the group is told that the peer is unreachable. */
   send(group: Group, message: Message): void {
-    const { loop, links, conditions, quiescer, cycle } = this.#parts;
+    const { loop, links, conditions, quiescer, cycle } = this.#deps;
     const { groupId } = group;
     const storeId = group.storeOf(message.to);
     // The peer's store is unknown until the configuration that adds the peer is applied here.
@@ -84,19 +84,19 @@ export class HostTransport {
     }
     const outbox = isCommitAnnouncement(message) ? links.delayedOutboxOf(storeId) : links.outboxOf(storeId);
     if (!cycle.isCollecting) loop.schedule();
-    const description = isInitialMessage(message, group.contacts) ? this.#describe(groupId) : undefined;
+    const description = isInitialMessage(message, group.activity) ? this.#describe(groupId) : undefined;
     const sender = {
       groupId,
       truncatedIndex: group.truncatedIndex,
       offersQuiesce: message.type === "heartbeat" && quiescer.offers(group, message),
       quiescedAt: message.type === "heartbeatResp" ? quiescer.agree(group, message) : 0,
     };
-    if (!post(outbox, sender, message, description)) group.onUnreachable(message.to);
+    if (!enqueueMessage(outbox, sender, message, description)) group.onUnreachable(message.to);
   }
 
   sendSnapshot(group: Group, message: Message): void {
-    const { conditions, staging } = this.#parts;
-    const description = isInitialMessage(message, group.contacts) ? this.#describe(group.groupId) : undefined;
+    const { conditions, staging } = this.#deps;
+    const description = isInitialMessage(message, group.activity) ? this.#describe(group.groupId) : undefined;
     const job = snapshotJob(group, message, description, staging);
     if (conditions.withholds(group, message)) job.onDone("failure");
     else this.#sender.send(job);
@@ -104,7 +104,7 @@ export class HostTransport {
 
   /** Called when the stream to a store broke, so that recent appends may be lost. */
   onBroken(storeId: number): void {
-    const { loop, groups } = this.#parts;
+    const { loop, groups } = this.#deps;
     if (!loop.isRunning) return;
     for (const group of groups.values()) {
       // A quiesced group has nothing in flight.
@@ -117,17 +117,17 @@ export class HostTransport {
     this.#inbound.close();
     this.#sender.close();
     this.#receiver.close();
-    this.#parts.links.close();
+    this.#deps.links.close();
   }
 
   #describe(groupId: number) {
-    return this.#parts.options.describeGroup?.(groupId) ?? NO_DESCRIPTION;
+    return this.#deps.options.describeGroup?.(groupId) ?? NO_DESCRIPTION;
   }
 
   #createInbound(logger: Logger): Inbound {
-    const { loop, links, conditions, quiescer, staleDisk, identities } = this.#parts;
+    const { loop, links, conditions, quiescer, staleDisk, handshaker } = this.#deps;
     return new Inbound({
-      identities,
+      handshaker,
       logger,
       onConnected: (from, incarnation) => {
         links.wake(from);
@@ -147,7 +147,7 @@ export class HostTransport {
   }
 
   #createRouter(): MessageRouter {
-    const { options, loop, conditions, quiescer, staleDisk, groups, registry } = this.#parts;
+    const { options, loop, conditions, quiescer, staleDisk, groups, registry } = this.#deps;
     return new MessageRouter({
       host: options,
       groups,
@@ -160,10 +160,10 @@ export class HostTransport {
   }
 
   #createSnapshotSender(logger: Logger): SnapshotSender {
-    const { options, limits, identities, resolve } = this.#parts;
+    const { options, limits, handshaker, resolve } = this.#deps;
     const { clock, net, scheduler } = options;
     return new SnapshotSender({
-      identities,
+      handshaker,
       logger,
       maxSnapshots: limits.maxSnapshots,
       maxBytesPerSecond: limits.maxSnapshotBytesPerSecond,
@@ -175,11 +175,11 @@ export class HostTransport {
   }
 
   #createSnapshotReceiver(logger: Logger): SnapshotReceiver {
-    const { options, limits, loop, staging, identities } = this.#parts;
+    const { options, limits, loop, staging, handshaker } = this.#deps;
     return new SnapshotReceiver({
       staging,
       scheduler: options.scheduler,
-      identities,
+      handshaker,
       logger,
       maxSnapshots: limits.maxSnapshots,
       check: (from, header) => this.#router.checkSnapshot(from, header),

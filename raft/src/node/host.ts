@@ -26,7 +26,7 @@ import { StoreLoads } from "./messages/store-loads.js";
 import { Quiescer } from "./quiesce/quiescer.js";
 import { ReadyCycle } from "./ready-cycle.js";
 import { describeHost } from "./reports/host-report.js";
-import { SaveSlots } from "./saved-snapshots/save-slots.js";
+import { SaveSemaphore } from "./saved-snapshots/save-semaphore.js";
 import { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
 import { SnapshotStaging } from "./snapshots/snapshot-staging.js";
 import { StoreConditions } from "./store-conditions.js";
@@ -41,7 +41,7 @@ class Host implements RaftHost, GroupHost<Group> {
   readonly limits: HostLimits;
   readonly proposalBudget: ProposalBudget;
   readonly loads = new StoreLoads();
-  readonly saveSlots: SaveSlots;
+  readonly saveSemaphore: SaveSemaphore;
   readonly snapshotSchedule: SnapshotSchedule;
   readonly conditions: StoreConditions;
   readonly registry: GroupRegistry;
@@ -49,7 +49,7 @@ class Host implements RaftHost, GroupHost<Group> {
   readonly #loop: HostLoop;
   readonly #ticker: HostTicker;
   readonly #resolve: (storeId: number) => string | undefined;
-  readonly #identities: Handshaker;
+  readonly #handshaker: Handshaker;
   readonly #staging: SnapshotStaging;
   readonly #links: Links;
   readonly #cycle: ReadyCycle;
@@ -67,15 +67,15 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#loop = this.#createLoop();
     const { maxPendingProposalsPerProcess, maxProposalBytesPerProcess } = this.limits;
     this.proposalBudget = new ProposalBudget(maxPendingProposalsPerProcess, maxProposalBytesPerProcess);
-    this.saveSlots = new SaveSlots(this.limits.maxSnapshotSaves);
+    this.saveSemaphore = new SaveSemaphore(this.limits.maxSnapshotSaves);
     this.snapshotSchedule = new SnapshotSchedule({ clock, scheduler, rng });
     const logger = rateLimitedLogger(options.logger, clock); // for what other stores can cause
     const { address = "", admission } = options;
     const durableFrame = (): number | undefined => admission && (admission.durableFrame?.() ?? log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
-    this.#identities = new Handshaker(local, admission?.lives, options.storeName);
+    this.#handshaker = new Handshaker(local, admission?.lives, options.storeName);
     const groups = (): Iterable<Group> => this.#groups.values();
-    this.#resolve = addressResolver(options, this.#identities, groups);
+    this.#resolve = addressResolver(options, this.#handshaker, groups);
     this.#staging = new SnapshotStaging(disk, options.snapshotDirectory, incarnation);
     this.#appends = new AppendPipeline(log, (awaited) => this.#onDurable(awaited), this.#loop.fail);
     this.#links = this.#createLinks();
@@ -92,7 +92,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#failover = this.#createFailover();
     const { tickMs } = this.limits;
     const gossip = new LogPositionGossip({ admission, storeId, tickMs, links: this.#links, groups, durableFrame });
-    const parts = {
+    const deps = {
       options,
       limits: this.limits,
       loop: this.#loop,
@@ -103,12 +103,12 @@ class Host implements RaftHost, GroupHost<Group> {
       failover: this.#failover,
       staleDisk: this.#staleDisk,
       staging: this.#staging,
-      identities: this.#identities,
+      handshaker: this.#handshaker,
     };
-    this.#ticker = new HostTicker({ ...parts, gossip });
-    this.registry = new GroupRegistry({ ...parts, host: this, appends: this.#appends });
+    this.#ticker = new HostTicker({ ...deps, gossip });
+    this.registry = new GroupRegistry({ ...deps, host: this, appends: this.#appends });
     this.transport = new HostTransport({
-      ...parts,
+      ...deps,
       registry: this.registry,
       cycle: this.#cycle,
       resolve: this.#resolve,
@@ -171,7 +171,7 @@ class Host implements RaftHost, GroupHost<Group> {
   }
 
   meet(stores: readonly ListedStore[]): void {
-    this.#staleDisk.meet(stores);
+    this.#staleDisk.recordStores(stores);
   }
 
   waitingGroups(): readonly WaitingGroup[] {
@@ -227,7 +227,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#loop.close();
     const groups = [...this.#groups.values()];
     for (const group of groups) group.shutdown();
-    await this.#appends.settle();
+    await this.#appends.drain();
     await Promise.all(groups.map((group) => group.join()));
   }
 
@@ -288,7 +288,7 @@ class Host implements RaftHost, GroupHost<Group> {
     return new Links({
       host: this.options,
       maxInflightBytes: this.limits.maxInflightBytes,
-      identities: this.#identities,
+      handshaker: this.#handshaker,
       resolve: this.#resolve,
       schedule: () => this.#loop.schedule(),
       onDropped: (groupId, toPeer) => this.#groups.get(groupId)?.onUnreachable(toPeer),
@@ -308,7 +308,7 @@ class Host implements RaftHost, GroupHost<Group> {
     const { admission, net, scheduler } = this.options;
     return new StaleDiskCheck({
       settings: admission,
-      identities: this.#identities,
+      handshaker: this.#handshaker,
       net,
       scheduler,
       logger,

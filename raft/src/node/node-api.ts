@@ -65,7 +65,7 @@ export interface PeerStatus extends PeerInfo {
   readonly takesLeadership: boolean;
   /** See {@link RaftNode.setLoading}. */
   readonly isLoading: boolean;
-  /** Whether its process has enough disk space, as far as it said. */
+  /** Whether its process has enough disk space, according to its last report. */
   readonly hasSpace: boolean;
 }
 

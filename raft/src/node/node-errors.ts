@@ -59,7 +59,7 @@ export function closing(groupId: number, maybeApplied = false): RheaError {
 }
 
 /** The error with which this peer stopped, for a proposal in the log that the others may still commit and apply. */
-export function perhapsApplied(error: RheaError): RheaError {
+export function withMaybeApplied(error: RheaError): RheaError {
   return new RheaError(error.code, error.message, { cause: error, details: { ...error.details, maybeApplied: true } });
 }
 

@@ -12,7 +12,7 @@ import type { AwaitedAppend, GroupHost, ReadyBatch } from "./group-host.js";
 import type { GroupAdmin } from "./members/group-admin.js";
 import type { CallbackQueue } from "./reports/callback-queue.js";
 import { reportCommitted } from "./reports/committed-report.js";
-import type { RoleReports } from "./reports/role-reports.js";
+import type { RoleNotifier } from "./reports/role-notifier.js";
 import type { LogTruncator } from "./snapshots/log-truncator.js";
 import type { StagedSlot } from "./snapshots/staged-slot.js";
 import type { StatePersistence } from "./snapshots/state-persistence.js";
@@ -39,32 +39,32 @@ export interface ReadyGroup<G> {
   fail(error: RheaError): void;
 }
 
-export interface ReadyHandlerParts<G> {
+export interface ReadyHandlerDependencies<G> {
   readonly group: G;
   readonly applier: Applier;
   readonly requests: ClientRequests;
   readonly callbacks: CallbackQueue;
-  readonly role: RoleReports;
+  readonly role: RoleNotifier;
   readonly staged: StagedSlot;
   readonly truncator: LogTruncator;
   readonly persistence: StatePersistence;
 }
 
 export class ReadyHandler<G extends ReadyGroup<G>> {
-  readonly #parts: ReadyHandlerParts<G>;
+  readonly #deps: ReadyHandlerDependencies<G>;
   #appends: StorageAppends;
   /** Outgoing messages, buffered until the group's `created` record is durable. Undefined afterwards. */
-  #held: Message[] | undefined;
+  #buffered: Message[] | undefined;
 
-  constructor(parts: ReadyHandlerParts<G>, isBeingCreated: boolean) {
-    this.#parts = parts;
-    this.#appends = new StorageAppends(parts.group.log, parts.staged);
-    if (isBeingCreated) this.#held = [];
+  constructor(deps: ReadyHandlerDependencies<G>, isBeingCreated: boolean) {
+    this.#deps = deps;
+    this.#appends = new StorageAppends(deps.group.log, deps.staged);
+    if (isBeingCreated) this.#buffered = [];
   }
 
   /** Whether the group's `created` record is not durable yet. */
   get isBeingCreated(): boolean {
-    return this.#held !== undefined;
+    return this.#buffered !== undefined;
   }
 
   get hasInflightAppends(): boolean {
@@ -73,12 +73,12 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
 
   /** Rereads term and vote from the log, after a forced membership reset has changed them. */
   reload(): void {
-    this.#appends = new StorageAppends(this.#parts.group.log, this.#parts.staged);
+    this.#appends = new StorageAppends(this.#deps.group.log, this.#deps.staged);
   }
 
   /** Drains the core's Readies into `batch` and the outboxes. Never calls the state machine. */
   collect(batch: ReadyBatch<G>): void {
-    const { group, requests, staged, truncator } = this.#parts;
+    const { group, requests, staged, truncator } = this.#deps;
     const raw = group.core;
     if (raw === undefined) return;
     if (requests.submit(raw)) group.host.countReadRound();
@@ -97,7 +97,7 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
 
   /** Runs queued callbacks and applies committed entries. With `isDeferred`, the entries wait for the next cycle. */
   applyCommitted(isDeferred: boolean): void {
-    const { group, applier, requests, callbacks, truncator } = this.#parts;
+    const { group, applier, requests, callbacks, truncator } = this.#deps;
     if (group.isStopping) return;
     const failure = callbacks.flush(group.groupId);
     if (failure !== undefined) group.fail(failure);
@@ -114,7 +114,7 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
 
   /** Called when an append is durable: delivers the responses that waited for it. */
   onDurable({ responses, hasRecords, installed, hardState }: AwaitedAppend<G>): void {
-    const { group, applier, requests, staged, persistence } = this.#parts;
+    const { group, applier, requests, staged, persistence } = this.#deps;
     if (hasRecords) this.#appends.onDurable();
     if (hardState !== undefined) group.host.options.observer?.onHardState?.(group.groupId, group.peerId, hardState);
     if (group.core === undefined) return;
@@ -128,15 +128,15 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
 
   /** Called when the group's `created` record is durable: sends the messages that were held until then. */
   onCreated(): void {
-    const { group } = this.#parts;
-    const held = this.#held ?? [];
-    this.#held = undefined;
-    if (group.core !== undefined) for (const message of held) this.#send(message);
+    const { group } = this.#deps;
+    const buffered = this.#buffered ?? [];
+    this.#buffered = undefined;
+    if (group.core !== undefined) for (const message of buffered) this.#send(message);
   }
 
   /** Delivers the responses of a finished append or apply, to the local core or to other peers. */
   respond(responses: readonly Message[]): void {
-    const { group } = this.#parts;
+    const { group } = this.#deps;
     if (group.core === undefined) return;
     for (const message of responses) {
       if (message.to === group.peerId) group.startedCore?.step(message);
@@ -147,7 +147,7 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
 
   /** Detects a change of term, leader or role, and notifies the components that depend on it. */
   #updateRole(raw: RawNode): void {
-    const { group, requests, role, truncator } = this.#parts;
+    const { group, requests, role, truncator } = this.#deps;
     const status = raw.basicStatus();
     const change = role.update(status);
     if (change === undefined) return;
@@ -167,7 +167,7 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
   }
 
   #dispatch(message: Message, batch: ReadyBatch<G>): void {
-    const { group, applier } = this.#parts;
+    const { group, applier } = this.#deps;
     if (message.to === LOCAL_APPEND_THREAD) this.#append(message, batch);
     else if (message.to === LOCAL_APPLY_THREAD) {
       reportCommitted(group.host.options.observer, group, message.entries);
@@ -176,17 +176,17 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
   }
 
   #append(message: Message, batch: ReadyBatch<G>): void {
-    const { group } = this.#parts;
+    const { group } = this.#deps;
     const awaited = this.#appends.take<G>(group, message, batch);
     if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);
     else batch.awaited.push(awaited);
   }
 
   #send(message: Message): void {
-    const { group } = this.#parts;
+    const { group } = this.#deps;
     // A leader whose disk is stalled goes silent, so that its followers elect another. Raft resends dropped appends after a rejection.
     if (group.host.isDiskStalled && (message.type === "heartbeat" || message.type === "app")) return;
-    if (this.#held !== undefined) this.#held.push(message);
+    if (this.#buffered !== undefined) this.#buffered.push(message);
     else if (message.type === "snap") group.host.transport.sendSnapshot(group, message);
     else group.host.transport.send(group, message);
   }

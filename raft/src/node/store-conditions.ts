@@ -34,7 +34,7 @@ export interface StoreConditionsOptions {
   readonly activeWithinMs: number;
 }
 
-/** This process's condition, and what the others said of theirs. */
+/** This process's condition, and those that the other stores reported. */
 export class StoreConditions {
   readonly #options: StoreConditionsOptions;
   #own = HEALTHY;
@@ -105,7 +105,7 @@ export class StoreConditions {
   onHeartbeatTick(): void {
     if (this.#own.space === "enough" && this.#own.loading.size === 0) return;
     for (const group of this.#options.groups()) {
-      if (group.knownIsLeader && this.yields(group)) {
+      if (group.knownIsLeader && this.prefersOtherLeader(group)) {
         tryTransferLeadership(group, this.#options.activeWithinMs, ({ hasSpace }) => hasSpace);
       }
     }
@@ -119,11 +119,11 @@ export class StoreConditions {
   }
 
   /** Whether another voter should lead: this store is low on space or loading, and that voter's store is neither. */
-  yields({ groupId, members }: Membership): boolean {
+  prefersOtherLeader({ groupId, members }: Membership): boolean {
     if (this.#own.space === "enough" && !this.#own.loading.has(groupId)) return false;
-    const isFit = (storeId: number) =>
+    const isEligible = (storeId: number) =>
       this.hasSpace(storeId) && this.mayTransferTo(storeId) && !this.isLoading(storeId, groupId);
-    return members.all.some(({ role, storeId }) => role === "voter" && isFit(storeId));
+    return members.all.some(({ role, storeId }) => role === "voter" && isEligible(storeId));
   }
 
   /** Whether a store may be a transfer target. It must be reachable and not stopping, and have space unless this store lacks it too or is stopping. */
@@ -133,7 +133,7 @@ export class StoreConditions {
     return this.hasSpace(storeId) || space !== "enough" || isLeaving;
   }
 
-  /** Whether a store has enough disk space, as far as it said. */
+  /** Whether a store has enough disk space, according to its last report. */
   hasSpace(storeId: number): boolean {
     return this.#of(storeId).space === "enough";
   }
@@ -156,13 +156,13 @@ export class StoreConditions {
     if (this.#of(group.storeOf(to)).space !== "none") return false;
     const status = group.core?.status();
     if (status === undefined) return false;
-    const due = this.#watermarkOf(group).due(status, group.host.nowMs);
-    if (due === Infinity) return false;
+    const requiredIndex = this.#watermarkOf(group).requiredIndex(status, group.host.nowMs);
+    if (requiredIndex === Infinity) return false;
     const others = new Set<PeerId>();
     for (const { peerId, storeId } of group.members.all) {
-      const isThere = group.silentMs(peerId) <= this.#options.activeWithinMs;
-      const keepsUp = peerId === group.peerId || (status.progress.get(peerId)?.match ?? -1) >= due;
-      if (isThere && keepsUp && this.#of(storeId).space !== "none") others.add(peerId);
+      const isActive = group.silentMs(peerId) <= this.#options.activeWithinMs;
+      const keepsUp = peerId === group.peerId || (status.progress.get(peerId)?.match ?? -1) >= requiredIndex;
+      if (isActive && keepsUp && this.#of(storeId).space !== "none") others.add(peerId);
     }
     return group.core?.isMajority(others) ?? false;
   }

@@ -25,7 +25,7 @@ export class Ticks {
     this.#schedule();
   }
 
-  /** Whether the next tick should have come long ago: the process stood still, or does not keep up. */
+  /** Whether the next tick should have come long ago: the process was paused, or does not keep up. */
   isOverdue(nowMs: number): boolean {
     return nowMs > this.#nextMs + this.#options.tickMs / 2;
   }

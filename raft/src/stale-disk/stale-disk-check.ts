@@ -20,15 +20,15 @@ import { isLater, decideStart, type Authority, type KnownMembers, type StoreResp
 import { VoteFloors, type LogEnd } from "./vote-floors.js";
 
 const CALL_MS = 2_000;
-const MIN_PAUSE_MS = 100;
-const MAX_PAUSE_MS = 1_000;
+const MIN_BACKOFF_MS = 100;
+const MAX_BACKOFF_MS = 1_000;
 /** Without a PD, a majority is enough after this time, so that one lost member cannot keep the others from starting. */
 const MAJORITY_AFTER_MS = 3_000;
 /** A warning is logged if groups still wait after this time. */
 const WARN_AFTER_MS = 2_000;
 
 export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "scheduler" | "logger"> {
-  /** Undefined disables the check. `noteTakingPart` durably records that this incarnation participates in raft. */
+  /** Undefined disables the check. `lives` is the incarnation registry. `noteTakingPart` durably records that this incarnation participates in raft. */
   readonly settings:
     | {
         readonly authority: Authority;
@@ -36,7 +36,7 @@ export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "schedu
         readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
       }
     | undefined;
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   readonly resolve: (storeId: number) => string | undefined;
   /** A group's membership as known locally, and whether `storeId` has a replica in it. Undefined for an unknown group. */
   readonly membersOf: (groupId: number, storeId: number) => KnownMembers | undefined;
@@ -62,8 +62,8 @@ export interface ListedStore extends Life {
 }
 
 interface Probe {
-  isUnderWay: boolean;
-  pauseMs: number;
+  isInFlight: boolean;
+  backoffMs: number;
   timer: TimerHandle | undefined;
 }
 
@@ -92,11 +92,11 @@ export class StaleDiskCheck {
   #isRecorded: boolean;
   #recording: Promise<void> | undefined;
   /** Whether that record is provisional, because PD or a required store has not responded yet. */
-  #isPartly = false;
+  #isProvisional = false;
 
   constructor(options: StaleDiskCheckOptions) {
     this.#options = options;
-    this.#storeId = options.identities.local.storeId;
+    this.#storeId = options.handshaker.local.storeId;
     if (options.settings === undefined) this.#state = "open";
     this.#isRecorded = options.settings?.noteTakingPart === undefined;
   }
@@ -107,7 +107,7 @@ export class StaleDiskCheck {
   }
 
   /** Calls `begin`, which must not throw, once the group's peer may participate. */
-  hold(groupId: number, begin: () => void): void {
+  deferStart(groupId: number, begin: () => void): void {
     this.#waiting.set(groupId, begin);
     if (this.#state !== "probing") return;
     this.#options.scheduler.nextTurn(() => this.#evaluate());
@@ -143,7 +143,7 @@ export class StaleDiskCheck {
   }
 
   /** Takes PD's list of stores: all of them at first, then those that change. */
-  meet(stores: readonly ListedStore[]): void {
+  recordStores(stores: readonly ListedStore[]): void {
     for (const store of stores) {
       const { storeId } = store;
       this.#listed.add(storeId);
@@ -161,16 +161,18 @@ export class StaleDiskCheck {
   /** Whether the check has finished for all groups. */
   get isSettled(): boolean {
     if (this.#waiting.size > 0 || !this.floors.areReached()) return false;
-    return this.#state === "open" || !this.#doubt.isCopy || this.#isConfirmedByPd;
+    return this.#state === "open" || !this.#requirements.isCopy || this.#isConfirmedByPd;
   }
 
   /** A copied disk does not know groups and members that were added after the copy, so PD's confirmation counts only once all stores have responded. */
   get #isConfirmedByPd(): boolean {
-    return this.#isAccepted && (!this.#doubt.isCopy || (this.#listed.size > 0 && this.#pendingStores().length === 0));
+    return (
+      this.#isAccepted && (!this.#requirements.isCopy || (this.#listed.size > 0 && this.#pendingStores().length === 0))
+    );
   }
 
   #pendingStores(): number[] {
-    if (!this.#doubt.isCopy) return [];
+    if (!this.#requirements.isCopy) return [];
     return [...this.#listed].filter((id) => id !== this.#storeId && !this.#lost.has(id) && !this.#responses.has(id));
   }
 
@@ -183,22 +185,22 @@ export class StaleDiskCheck {
   onStoreSeen(storeId: number): void {
     this.#lost.delete(storeId);
     const probe = this.#probes.get(storeId);
-    if (probe === undefined || probe.isUnderWay || this.#responses.get(storeId) === "confirmed") return;
+    if (probe === undefined || probe.isInFlight || this.#responses.get(storeId) === "confirmed") return;
     // A store that did not support probes may have been upgraded.
     this.#responses.delete(storeId);
     probe.timer?.cancel();
     probe.timer = undefined;
-    probe.pauseMs = MIN_PAUSE_MS;
+    probe.backoffMs = MIN_BACKOFF_MS;
     this.#evaluate();
   }
 
   waiting(): WaitingGroup[] {
-    const held = [...this.#waiting.keys()].map((groupId) => {
+    const delayed = [...this.#waiting.keys()].map((groupId) => {
       const decision = this.#decide(groupId);
       const stores = decision.kind === "waits" ? decision.stores : [];
       return { groupId, stores: stores.length > 0 ? stores : this.#pendingStores() };
     });
-    return [...held, ...this.#catchingUp()];
+    return [...delayed, ...this.#catchingUp()];
   }
 
   get waitingCount(): number {
@@ -239,12 +241,12 @@ export class StaleDiskCheck {
       responses,
       isAccepted,
       hasTimedOut,
-      doubt: this.#doubt,
+      requirements: this.#requirements,
       lost: this.#lost,
     });
   }
 
-  get #doubt(): Doubt {
+  get #requirements(): Doubt {
     const { settings } = this.#options;
     return settings?.authority === "pd" ? settings.lives.doubt : NO_DOUBT;
   }
@@ -252,7 +254,7 @@ export class StaleDiskCheck {
   /** Starts the groups that may start, and probes the stores that the other groups wait for. */
   #evaluate(): void {
     if (this.#state !== "probing") return;
-    const asked = new Map<number, number[]>();
+    const groupsByStore = new Map<number, number[]>();
     for (const [groupId, begin] of [...this.#waiting]) {
       const decision = this.#decide(groupId);
       if (decision.kind === "stale") {
@@ -264,37 +266,37 @@ export class StaleDiskCheck {
         if (this.#ensureRecorded()) this.#begin(groupId, begin);
       } else {
         for (const storeId of decision.stores) {
-          const groups = asked.get(storeId);
-          if (groups === undefined) asked.set(storeId, [groupId]);
+          const groups = groupsByStore.get(storeId);
+          if (groups === undefined) groupsByStore.set(storeId, [groupId]);
           else groups.push(groupId);
         }
       }
     }
-    for (const storeId of this.#pendingStores()) asked.set(storeId, []);
-    if (this.#isRecorded && this.#isPartly && this.#isProven()) this.#record(false);
-    for (const [storeId, groupIds] of asked) {
+    for (const storeId of this.#pendingStores()) groupsByStore.set(storeId, []);
+    if (this.#isRecorded && this.#isProvisional && this.#isFullyConfirmed()) this.#record(false);
+    for (const [storeId, groupIds] of groupsByStore) {
       let probe = this.#probes.get(storeId);
       if (probe === undefined)
-        this.#probes.set(storeId, (probe = { isUnderWay: false, pauseMs: MIN_PAUSE_MS, timer: undefined }));
-      const isSkipped = probe.isUnderWay || probe.timer !== undefined || this.#responses.has(storeId);
+        this.#probes.set(storeId, (probe = { isInFlight: false, backoffMs: MIN_BACKOFF_MS, timer: undefined }));
+      const isSkipped = probe.isInFlight || probe.timer !== undefined || this.#responses.has(storeId);
       if (!isSkipped && storeId !== 0) void this.#runProbe(storeId, groupIds, probe);
     }
   }
 
   /** Whether this incarnation's participation is durably recorded. If not, starts that write. */
   #ensureRecorded(): boolean {
-    if (!this.#isRecorded && this.#recording === undefined) this.#record(!this.#isProven());
+    if (!this.#isRecorded && this.#recording === undefined) this.#record(!this.#isFullyConfirmed());
     return this.#isRecorded;
   }
 
   /** Whether all required confirmations are in. PD's is required, because a stale disk does not know the groups that it was given later. */
-  #isProven(): boolean {
+  #isFullyConfirmed(): boolean {
     if (this.#options.settings?.authority === "pd" && !this.#isConfirmedByPd) return false;
     return [...this.#waiting.keys()].every((groupId) => this.#decide(groupId).kind === "admitted");
   }
 
   #record(isPartly: boolean): void {
-    this.#isPartly = isPartly;
+    this.#isProvisional = isPartly;
     this.#recording = this.#options.settings?.noteTakingPart?.(isPartly).then(
       () => {
         this.#isRecorded = true;
@@ -312,9 +314,9 @@ export class StaleDiskCheck {
   }
 
   async #runProbe(storeId: number, groupIds: readonly number[], probe: Probe): Promise<void> {
-    probe.isUnderWay = true;
+    probe.isInFlight = true;
     const outcome = await this.#sendProbe(storeId, groupIds);
-    probe.isUnderWay = false;
+    probe.isInFlight = false;
     if (this.#state !== "probing") return;
     if (outcome instanceof RheaError) {
       if (outcome.code === "STALE_IDENTITY") {
@@ -322,9 +324,9 @@ export class StaleDiskCheck {
         return;
       }
       if (outcome.code !== "VERSION_UNSUPPORTED") {
-        const { pauseMs } = probe;
-        probe.pauseMs = Math.min(MAX_PAUSE_MS, 2 * pauseMs);
-        probe.timer = this.#options.scheduler.setTimer(pauseMs, () => {
+        const { backoffMs } = probe;
+        probe.backoffMs = Math.min(MAX_BACKOFF_MS, 2 * backoffMs);
+        probe.timer = this.#options.scheduler.setTimer(backoffMs, () => {
           probe.timer = undefined;
           this.#evaluate();
         });
@@ -344,22 +346,22 @@ export class StaleDiskCheck {
     storeId: number,
     groupIds: readonly number[],
   ): Promise<readonly (KnownMembers & { readonly groupId: number })[] | RheaError> {
-    const { identities, net, resolve, membersOf } = this.#options;
+    const { handshaker, net, resolve, membersOf } = this.#options;
     const address = resolve(storeId);
     if (address === undefined) return new RheaError("UNAVAILABLE", `store ${storeId} has no known address`);
     const channel = net.connect(address);
     try {
-      const groups = (this.#doubt.isCopy ? [...this.#waiting.keys()] : groupIds).map((groupId) => ({
+      const groups = (this.#requirements.isCopy ? [...this.#waiting.keys()] : groupIds).map((groupId) => ({
         groupId,
         confVer: membersOf(groupId, this.#storeId)?.confVer ?? 0,
       }));
-      const request = { handshake: identities.handshake(storeId), groups, wantsLogEnds: this.#doubt.isCopy };
+      const request = { handshake: handshaker.handshake(storeId), groups, wantsLogEnds: this.#requirements.isCopy };
       const { handshake, later, logEnds } = await channel.unary(RaftMethods.Admission, request, { timeoutMs: CALL_MS });
       if (handshake === null) return new RheaError("INTERNAL", `store ${storeId} answered without a handshake`);
       // Ignore a responder whose own disk is stale. It finds that out from its own probes.
-      const doubt = identities.checkReply(handshake, storeId);
-      if (doubt?.code === "STALE_IDENTITY") this.#markLost(storeId);
-      if (doubt !== undefined) return new RheaError("UNAVAILABLE", doubt.message, { cause: doubt });
+      const refusal = handshaker.checkReply(handshake, storeId);
+      if (refusal?.code === "STALE_IDENTITY") this.#markLost(storeId);
+      if (refusal !== undefined) return new RheaError("UNAVAILABLE", refusal.message, { cause: refusal });
       if (this.#state === "probing") for (const end of logEnds) this.floors.raise(end.groupId, storeId, end);
       return later.map(({ groupId, confVer, voterStores, hasAsker }) => ({
         groupId,
@@ -382,7 +384,7 @@ export class StaleDiskCheck {
     this.#warningTimer = undefined;
     if (this.#state !== "probing" || this.waitingCount === 0) return;
     this.#hasWarned = true;
-    const advice = `${whomToStart(this.#doubt, this.#isAccepted)}; if they are gone for good, \`rheactl end-wait HOST:PORT\` of this store ends it`;
+    const advice = `${startAdvice(this.#requirements, this.#isAccepted)}; if they are gone for good, \`rheactl end-wait HOST:PORT\` of this store ends it`;
     this.#options.logger.log("warn", `groups are held until this disk is known to be current: ${advice}`, {
       groups: this.waitingCount,
       stores: this.#missingStores().join(","),
@@ -404,17 +406,17 @@ export class StaleDiskCheck {
     { handshake, groups, wantsLogEnds }: AdmissionRequest,
     caller: Caller | undefined,
   ): Promise<AdmissionResponseInit> {
-    const { identities, logger, membersOf } = this.#options;
+    const { handshaker, logger, membersOf } = this.#options;
     if (handshake === null) throw new RheaError("INVALID_ARGUMENT", "a request without a handshake");
     this.#requireOpen();
     const { storeId } = handshake;
-    const refusal = identities.check(handshake, caller);
+    const refusal = handshaker.check(handshake, caller);
     if (refusal !== undefined) {
       logger.log("error", "refused a process", { storeId, code: refusal.code, why: refusal.message });
       if (refusal.code === "STALE_IDENTITY") this.#markLost(storeId);
       throw refusal;
     }
-    await identities.whenRecorded(storeId);
+    await handshaker.whenRecorded(storeId);
     this.#requireOpen();
     this.onStoreSeen(storeId);
     const later = groups.flatMap(({ groupId, confVer }) => {
@@ -422,7 +424,7 @@ export class StaleDiskCheck {
       if (known === undefined || known.confVer <= confVer) return [];
       return [{ groupId, confVer: known.confVer, voterStores: [...known.voterStores], hasAsker: known.hasSelf }];
     });
-    return { handshake: identities.handshake(storeId), later, logEnds: wantsLogEnds ? this.#logEndsFor(storeId) : [] };
+    return { handshake: handshaker.handshake(storeId), later, logEnds: wantsLogEnds ? this.#logEndsFor(storeId) : [] };
   }
 
   /** Covers all groups that the two stores share, not only the requested ones: a stale disk does not know the children of later splits. */
@@ -437,7 +439,7 @@ export class StaleDiskCheck {
   }
 
   async #endWait({ clusterId, storeId, origin }: EndWaitRequest): Promise<EndWaitResponseInit> {
-    const { local } = this.#options.identities;
+    const { local } = this.#options.handshaker;
     this.#requireOpen();
     const isOther = clusterId !== 0 && clusterId !== local.clusterId;
     if (isOther || (storeId !== 0 && storeId !== local.storeId)) {
@@ -456,7 +458,7 @@ export class StaleDiskCheck {
     this.floors.clear();
     this.#stopProbing();
     for (const [groupId, begin] of [...this.#waiting]) this.#begin(groupId, begin);
-    if (this.#isPartly) this.#record(false);
+    if (this.#isProvisional) this.#record(false);
     await this.#recording;
     return waiting;
   }
@@ -466,7 +468,7 @@ export class StaleDiskCheck {
   }
 }
 
-function whomToStart(doubt: Doubt, isAccepted: boolean): string {
+function startAdvice(doubt: Doubt, isAccepted: boolean): string {
   if (doubt.isCopy) return "its files are copies, so start all of these stores, and PD";
   if (!isAccepted) return "start PD or these stores";
   return witnessSets(doubt).length > 0

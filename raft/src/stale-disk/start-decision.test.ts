@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { NO_DOUBT } from "../identity/incarnation-registry.js";
-import { decideStart, type StartFacts, type KnownMembers, type StoreResponse } from "./start-decision.js";
+import { decideStart, type StartInputs, type KnownMembers, type StoreResponse } from "./start-decision.js";
 
 /** A membership: its number, then the stores of its voters; 1 is the store that asks. */
 const members = (confVer: number, ...voterStores: number[]): KnownMembers => ({
@@ -9,16 +9,20 @@ const members = (confVer: number, ...voterStores: number[]): KnownMembers => ({
   hasSelf: voterStores.includes(1),
 });
 
-const COPY = { isAccepted: true, doubt: { isCopy: true, witnesses: [] } };
-const heardBy = (...witnesses: number[]) => ({ isAccepted: true, doubt: { isCopy: false, witnesses } });
+const COPY = { isAccepted: true, requirements: { isCopy: true, witnesses: [] } };
+const witnessedBy = (...witnesses: number[]) => ({ isAccepted: true, requirements: { isCopy: false, witnesses } });
 
-const CASES: readonly [what: string, facts: Partial<StartFacts>, waitsFor?: readonly number[]][] = [
+const CASES: readonly [what: string, facts: Partial<StartInputs>, waitsFor?: readonly number[]][] = [
   ["nobody has answered", {}, [2, 3]],
   ["one has answered", { responses: responses("2 confirmed") }, [3]],
   ["all others have answered", { responses: responses("2 confirmed", "3 confirmed") }],
   [
     "only the witness of one start has answered, not that of the next",
-    { isAccepted: true, doubt: { isCopy: false, witnesses: [2], later: [[3]] }, responses: responses("2 confirmed") },
+    {
+      isAccepted: true,
+      requirements: { isCopy: false, witnesses: [2], later: [[3]] },
+      responses: responses("2 confirmed"),
+    },
     [3],
   ],
   ["one is too old to know", { responses: responses("2 confirmed", "3 unsupported") }, [3]],
@@ -32,13 +36,13 @@ const CASES: readonly [what: string, facts: Partial<StartFacts>, waitsFor?: read
     { ...COPY, reported: members(7, 1, 3, 4), responses: responses("3 confirmed", "4 confirmed") },
   ],
   ["a copy of a lone voter", { ...COPY, own: members(1, 1) }],
-  ["PD and one that were both away at the end", { ...heardBy(2), responses: responses("3 confirmed") }, [2]],
-  ["PD and one that was there at the end", { ...heardBy(2, 3), responses: responses("3 confirmed") }],
+  ["PD and one that were both away at the end", { ...witnessedBy(2), responses: responses("3 confirmed") }, [2]],
+  ["PD and one that was there at the end", { ...witnessedBy(2, 3), responses: responses("3 confirmed") }],
   [
     "the only one that was there has lost its disk",
-    { ...heardBy(2), lost: new Set([2]), responses: responses("3 confirmed") },
+    { ...witnessedBy(2), lost: new Set([2]), responses: responses("3 confirmed") },
   ],
-  ["no voter was there at the end", { ...heardBy(9), responses: responses("3 confirmed") }],
+  ["no voter was there at the end", { ...witnessedBy(9), responses: responses("3 confirmed") }],
   ["a lone voter without PD", { own: members(1, 1) }, []],
   ["a lone voter with PD", { own: members(1, 1), isAccepted: true }],
   [
@@ -89,7 +93,7 @@ const CASES: readonly [what: string, facts: Partial<StartFacts>, waitsFor?: read
   ["members: a lone voter", { authority: "members", own: members(1, 1) }],
 ];
 
-function four(): Partial<StartFacts> {
+function four(): Partial<StartInputs> {
   return { authority: "members", hasTimedOut: true, own: members(7, 1, 2, 3, 4) };
 }
 
@@ -127,7 +131,7 @@ describe("the start of a restarted peer", () => {
         responses: new Map(),
         isAccepted: false,
         hasTimedOut: false,
-        doubt: NO_DOUBT,
+        requirements: NO_DOUBT,
         lost: new Set<number>(),
         ...facts,
       });

@@ -27,7 +27,7 @@ export type Authority =
   /** A majority of the members, after a timeout. */
   | "members";
 
-export interface StartFacts {
+export interface StartInputs {
   /** This process. */
   readonly storeId: number;
   readonly authority: Authority;
@@ -39,7 +39,7 @@ export interface StartFacts {
   /** With `pd`: whether PD knew no newer incarnation and has durably recorded this one. */
   readonly isAccepted: boolean;
   /** With `pd`: what this disk records about further confirmations that it needs. */
-  readonly doubt: Doubt;
+  readonly requirements: Doubt;
   /** Stores whose disks are lost or stale. Waiting for them is pointless. */
   readonly lost: ReadonlySet<number>;
   /** With `members`: whether the timeout for responses has expired. */
@@ -54,37 +54,37 @@ export type StartDecision =
   | { readonly kind: "waits"; readonly stores: readonly number[] };
 
 /** Decides for one group. docs/internals/store-identity.md has the safety argument. */
-export function decideStart(facts: StartFacts): StartDecision {
-  const { storeId, own, reported, responses } = facts;
+export function decideStart(inputs: StartInputs): StartDecision {
+  const { storeId, own, reported, responses } = inputs;
   const latest = reported !== undefined && isLater(reported, own) ? reported : own;
   const voters = new Set([...own.voterStores, ...latest.voterStores]);
   const others = [...voters].filter((id) => id !== storeId);
-  if (facts.authority === "members") {
-    const silent = others.filter((id) => !responses.has(id));
-    const isMajority = voters.size - silent.length > voters.size / 2;
-    return decision(silent.length === 0 || (facts.hasTimedOut && isMajority), silent);
+  if (inputs.authority === "members") {
+    const unresponsive = others.filter((id) => !responses.has(id));
+    const isMajority = voters.size - unresponsive.length > voters.size / 2;
+    return decision(unresponsive.length === 0 || (inputs.hasTimedOut && isMajority), unresponsive);
   }
-  const isAlone = own.voterStores.length === 1 && own.voterStores[0] === storeId;
-  if (facts.doubt.isCopy && isAlone && others.length > 0) return { kind: "stale" };
-  if (facts.isAccepted) return decideWithPd(facts, others, latest);
-  const doubtful = others.filter((id) => responses.get(id) !== "confirmed");
+  const isSoleVoter = own.voterStores.length === 1 && own.voterStores[0] === storeId;
+  if (inputs.requirements.isCopy && isSoleVoter && others.length > 0) return { kind: "stale" };
+  if (inputs.isAccepted) return decideWithPd(inputs, others, latest);
+  const unconfirmed = others.filter((id) => responses.get(id) !== "confirmed");
   const isKnown = others.length > 0 && latest.voterStores.length > 0 && latest.hasSelf;
-  return decision(doubtful.length === 0 && isKnown, doubtful);
+  return decision(unconfirmed.length === 0 && isKnown, unconfirmed);
 }
 
 /** PD's confirmation replaces that of silent stores, except for periods that PD did not observe. */
 function decideWithPd(
-  { responses, doubt, lost }: StartFacts,
+  { responses, requirements, lost }: StartInputs,
   others: readonly number[],
   latest: KnownMembers,
 ): StartDecision {
   const present = others.filter((id) => latest.voterStores.includes(id));
-  const silent = others.filter((id) => !responses.has(id));
-  if (doubt.isCopy && present.some((id) => !responses.has(id))) return decision(false, silent);
+  const unresponsive = others.filter((id) => !responses.has(id));
+  if (requirements.isCopy && present.some((id) => !responses.has(id))) return decision(false, unresponsive);
   // Every other voter knows an incarnation that ran without PD, but only its witnesses (the stores connected then) know how far its log got.
-  const sets = witnessSets(doubt).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
-  const hasAnswered = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => responses.has(id));
-  return decision([others, ...sets].every(hasAnswered), silent);
+  const sets = witnessSets(requirements).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
+  const hasResponded = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => responses.has(id));
+  return decision([others, ...sets].every(hasResponded), unresponsive);
 }
 
 function decision(isAdmitted: boolean, stores: readonly number[]): StartDecision {

@@ -14,7 +14,7 @@ export interface LogEnd {
 /** The longest log reported for each group. `StaleDiskCheck` raises the floors, and `MessageRouter` enforces them. */
 export class VoteFloors {
   readonly #floors = new Map<number, LogEnd & { readonly storeId: number }>();
-  readonly #spentTerms = new Map<number, number>();
+  readonly #maybeVotedTerms = new Map<number, number>();
   /** Groups whose local peer has stopped. Their floors stay, in case the peer is created again. */
   readonly #ended = new Set<number>();
   readonly #ownEnd: (groupId: number) => LogEnd | undefined;
@@ -29,14 +29,14 @@ export class VoteFloors {
     storeId: number,
     { term, index, currentTerm }: LogEnd & { readonly currentTerm: number },
   ): void {
-    this.#spentTerms.set(groupId, Math.max(currentTerm, this.#spentTerms.get(groupId) ?? 0));
+    this.#maybeVotedTerms.set(groupId, Math.max(currentTerm, this.#maybeVotedTerms.get(groupId) ?? 0));
     const floor = this.#floors.get(groupId);
     if (floor === undefined || isBefore(floor, { term, index })) this.#floors.set(groupId, { storeId, term, index });
   }
 
   /** Whether a message would make this peer help a leader that may lack what the original disk acknowledged. */
   mustDrop(groupId: number, { type, term, index, logTerm, reject }: Message): boolean {
-    if ((type === "vote" || type === "voteResp") && !reject && term <= (this.#spentTerms.get(groupId) ?? 0))
+    if ((type === "vote" || type === "voteResp") && !reject && term <= (this.#maybeVotedTerms.get(groupId) ?? 0))
       return true;
     const floor = this.#floors.get(groupId);
     if (floor === undefined || !this.#isBehind(groupId, floor)) return false;
@@ -57,7 +57,7 @@ export class VoteFloors {
    * an entry of that term, because no rival candidate has one.
    */
   areReached(): boolean {
-    for (const [groupId, term] of this.#spentTerms) if ((this.#ownEnd(groupId)?.term ?? term) < term) return false;
+    for (const [groupId, term] of this.#maybeVotedTerms) if ((this.#ownEnd(groupId)?.term ?? term) < term) return false;
     return this.behind().length === 0 && [...this.#floors.keys()].every((groupId) => this.#ended.has(groupId));
   }
 
@@ -67,7 +67,7 @@ export class VoteFloors {
 
   clear(): void {
     this.#floors.clear();
-    this.#spentTerms.clear();
+    this.#maybeVotedTerms.clear();
   }
 
   #isBehind(groupId: number, floor: LogEnd): boolean {

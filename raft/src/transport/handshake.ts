@@ -71,7 +71,7 @@ export class Handshaker {
   }
 
   /** Records the newest durable log frame that a store reported. */
-  hearOfLog(from: Handshake, logFrame: number): void {
+  recordLogPosition(from: Handshake, logFrame: number): void {
     // Recording an impossible value would make every later start of that store look stale.
     if (logFrame <= MAX_FRAME) this.#incarnations.hearOfLog(from.storeId, from, logFrame);
   }

@@ -4,7 +4,7 @@ import { RaftMethods, type Handshake, type RaftBatch, type RaftBatchReplyInit } 
 import type { Handshaker } from "./handshake.js";
 
 export interface InboundOptions {
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   readonly logger: Logger;
   /** A store dialled in: it is alive. */
   onConnected(storeId: number, incarnation: number): void;
@@ -37,23 +37,23 @@ export class Inbound {
 
   #accept(stream: BatchStream): void {
     let caller: Handshake | undefined;
-    let isOver = false;
+    let isEnded = false;
     /** Batches that arrived before the caller's incarnation was durably recorded. */
     let early: RaftBatch[] | undefined;
     const take = (batch: RaftBatch): void => {
       // Raft tolerates late messages from a replaced stream, but nothing may be delivered after close().
       if (caller === undefined || this.#isClosed) return;
-      if (!this.#options.identities.isNewest(caller)) {
+      if (!this.#options.handshaker.isNewest(caller)) {
         // A disk and its copy may both be running, and the newer boot would not know what the older one promises. Its next handshake is rejected.
         stream.close();
         return;
       }
       const { storeId, incarnation } = caller;
-      if (batch.logFrame !== 0) this.#options.identities.hearOfLog(caller, batch.logFrame);
+      if (batch.logFrame !== 0) this.#options.handshaker.recordLogPosition(caller, batch.logFrame);
       this.#options.onBatch(storeId, incarnation, batch);
     };
     const establish = (handshake: Handshake): void => {
-      if (isOver || this.#isClosed) return;
+      if (isEnded || this.#isClosed) return;
       this.#establish(stream, handshake);
       const waiting = early ?? [];
       early = undefined;
@@ -66,16 +66,16 @@ export class Inbound {
         else {
           const handshake = (caller = this.#handshake(stream, batch));
           if (handshake === undefined) return;
-          const noted = this.#options.identities.whenRecorded(handshake.storeId);
-          if (noted === undefined) establish(handshake);
+          const recorded = this.#options.handshaker.whenRecorded(handshake.storeId);
+          if (recorded === undefined) establish(handshake);
           else {
             early = [];
-            void noted.then(() => establish(handshake));
+            void recorded.then(() => establish(handshake));
           }
         }
       },
       onClose: () => {
-        isOver = true;
+        isEnded = true;
         if (caller !== undefined && this.#streams.get(caller.storeId) === stream) this.#streams.delete(caller.storeId);
       },
     });
@@ -83,12 +83,12 @@ export class Inbound {
 
   /** Returns the caller's handshake, or undefined after refusing it. */
   #handshake(stream: BatchStream, { handshake }: RaftBatch): Handshake | undefined {
-    const { identities, logger } = this.#options;
+    const { handshaker, logger } = this.#options;
     const refusal = this.#isClosed
       ? new RheaError("SHUTTING_DOWN", "the store is closing")
       : handshake === null
         ? new RheaError("INVALID_ARGUMENT", `${stream.remote}: the first message of a raft stream must be a handshake`)
-        : identities.check(handshake, stream.caller);
+        : handshaker.check(handshake, stream.caller);
     if (refusal !== undefined || handshake === null) {
       const error = refusal ?? new RheaError("INVALID_ARGUMENT", "no handshake");
       const { remote } = stream;
@@ -104,7 +104,7 @@ export class Inbound {
   #establish(stream: BatchStream, { storeId, incarnation }: Handshake): void {
     this.#streams.get(storeId)?.close();
     this.#streams.set(storeId, stream);
-    stream.send({ handshake: this.#options.identities.handshake(storeId) });
+    stream.send({ handshake: this.#options.handshaker.handshake(storeId) });
     this.#options.onConnected(storeId, incarnation);
   }
 }

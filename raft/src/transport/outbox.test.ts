@@ -45,8 +45,8 @@ describe("outbox", () => {
 
   it("joins the answers of several heartbeats: the oldest time, and all that was found", () => {
     const outbox = new Outbox(MIB);
-    outbox.answer({ sentMs: 7, compared: false, differing: [], left: [3] });
-    outbox.answer({ sentMs: 5, compared: true, differing: [1], left: [3, 4] });
+    outbox.addHeartbeatAck({ sentMs: 7, compared: false, differing: [], left: [3] });
+    outbox.addHeartbeatAck({ sentMs: 5, compared: true, differing: [1], left: [3, 4] });
     deepEqual(outbox.takeBatch(true, 0).heartbeatAck, { sentMs: 5, compared: true, differing: [1], left: [3, 4] });
     equal(outbox.isEmpty(), true);
   });

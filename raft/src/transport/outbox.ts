@@ -31,9 +31,9 @@ export class Outbox {
   #acks: HeartbeatAckItemInit[] = [];
   #digest: Uint8Array | undefined;
   #woken: number[] = [];
-  #answer: HeartbeatAck | undefined;
+  #heartbeatAck: HeartbeatAck | undefined;
   #condition: ProcessConditionInit | undefined;
-  #owesCondition = false;
+  #isConditionDue = false;
   #messages: RaftMessageInit[] = [];
   #sizes: number[] = [];
   #bytes = 0;
@@ -60,11 +60,11 @@ export class Outbox {
 
   get hasHeartbeats(): boolean {
     return (
-      this.#owesCondition ||
+      this.#isConditionDue ||
       this.#heartbeats.length > 0 ||
       this.#acks.length > 0 ||
       this.#digest !== undefined ||
-      this.#answer !== undefined
+      this.#heartbeatAck !== undefined
     );
   }
 
@@ -83,9 +83,9 @@ export class Outbox {
   }
 
   /** Queues a heartbeat ack. Several in one batch are merged, keeping the oldest send time. */
-  answer({ sentMs, compared, differing, left }: HeartbeatAck): void {
-    const earlier = this.#answer;
-    this.#answer =
+  addHeartbeatAck({ sentMs, compared, differing, left }: HeartbeatAck): void {
+    const earlier = this.#heartbeatAck;
+    this.#heartbeatAck =
       earlier === undefined
         ? { sentMs, compared, differing, left }
         : {
@@ -99,7 +99,7 @@ export class Outbox {
   /** Sends this store's condition (stopping, low on space, loading) now and with every later heartbeat and ack, since any of them may be lost. */
   setCondition(condition: ProcessConditionInit): void {
     this.#condition = condition;
-    this.#owesCondition = true;
+    this.#isConditionDue = true;
   }
 
   /** Queues a message with `entryBytes` of payload; false (and not queued) when the queue is full for its kind. */
@@ -128,7 +128,7 @@ export class Outbox {
             woken: this.#woken,
           }
         : undefined,
-      heartbeatAck: this.#answer,
+      heartbeatAck: this.#heartbeatAck,
       condition: this.hasHeartbeats ? this.#condition : undefined,
       messages: heartbeatsOnly ? [] : this.#takeMessages(),
     };
@@ -142,8 +142,8 @@ export class Outbox {
     this.#acks = [];
     this.#digest = undefined;
     this.#woken = [];
-    this.#answer = undefined;
-    this.#owesCondition = false;
+    this.#heartbeatAck = undefined;
+    this.#isConditionDue = false;
   }
 
   /** Drops everything and returns the messages that were waiting. */

@@ -23,7 +23,7 @@ const CONNECT_TIMEOUT_MS = 5_000;
 /** Bytes given to a stream and not yet sent, above which heartbeats are dropped. */
 const MAX_UNSENT_BYTES = 16 * 1024 * 1024;
 /** Batches that may be sent before the handshake response arrives. */
-const UNANSWERED_BATCHES = 64;
+const MAX_EARLY_BATCHES = 64;
 
 /** The minimum time between log lines about failures: for the same failure, and for a new outage or rejection. */
 const LOG_MS = { again: 60_000, changed: 2_000 } as const;
@@ -34,7 +34,7 @@ export interface LinkOptions extends Pick<Environment, "net" | "clock" | "schedu
   readonly storeId: number;
   /** Bytes of entries that may wait; more are dropped. */
   readonly maxQueuedBytes: number;
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   resolve(storeId: number): string | undefined;
   /** A message could not be sent. */
   onDropped(message: RaftMessageInit): void;
@@ -81,12 +81,12 @@ export class PeerLink {
   readonly outbox: Outbox;
   readonly #options: LinkOptions;
   #state: LinkState = { kind: "idle" };
-  #isAnswered = false;
+  #isEstablished = false;
   #isWritable = true;
-  #waitsForTurn = false;
-  #unanswered = 0;
+  #isFlushDeferred = false;
+  #earlyBatches = 0;
   #failures = 0;
-  /** The last line about a failure; `level` is undefined once the log has said that the store is back. */
+  /** The last line about a failure; `level` is undefined once the store's recovery has been logged. */
   #lastWarning: { readonly atMs: number; level: "warn" | "error" | undefined } = { atMs: -Infinity, level: undefined };
   /** Why the other side, or this one, ended the handshake. */
   #refusal: RheaError | undefined;
@@ -106,7 +106,7 @@ export class PeerLink {
 
   /** Whether the other side has answered on the present connection. */
   get isUp(): boolean {
-    return this.#isAnswered;
+    return this.#isEstablished;
   }
 
   stats(): LinkStats {
@@ -115,7 +115,7 @@ export class PeerLink {
     const unsentBytes = this.#state.kind === "open" ? this.#state.stream.queuedBytes : 0;
     return {
       storeId,
-      state: kind === "open" && !this.#isAnswered ? "connecting" : kind,
+      state: kind === "open" && !this.#isEstablished ? "connecting" : kind,
       queuedMessages: this.outbox.messages,
       queuedBytes: this.outbox.bytes + unsentBytes,
       failures: this.#failures,
@@ -127,7 +127,7 @@ export class PeerLink {
     this.#flush(this.outbox.bytes > LONG_STEP_BYTES);
   }
 
-  #flush(needsOwnTurn: boolean): void {
+  #flush(isLarge: boolean): void {
     if (this.outbox.isEmpty()) return;
     if (this.#state.kind === "idle") this.#dial();
     if (this.#state.kind !== "open") {
@@ -135,19 +135,19 @@ export class PeerLink {
       return;
     }
     const { stream } = this.#state;
-    if (!this.#isAnswered && ++this.#unanswered > UNANSWERED_BATCHES) {
+    if (!this.#isEstablished && ++this.#earlyBatches > MAX_EARLY_BATCHES) {
       this.#dropAll();
       return;
     }
-    if (needsOwnTurn && this.#isWritable && !this.#waitsForTurn) {
-      this.#waitsForTurn = true;
+    if (isLarge && this.#isWritable && !this.#isFlushDeferred) {
+      this.#isFlushDeferred = true;
       scheduleLongStep(this.#options.scheduler, () => {
-        this.#waitsForTurn = false;
+        this.#isFlushDeferred = false;
         this.#flush(false);
       });
     }
     // Heartbeats do not wait behind queued entries, unless even they pile up.
-    if (!this.#isWritable || needsOwnTurn) {
+    if (!this.#isWritable || isLarge) {
       if (stream.queuedBytes > MAX_UNSENT_BYTES) this.outbox.dropHeartbeats();
       else if (this.outbox.hasHeartbeats) stream.send(this.#take(true));
       return;
@@ -181,7 +181,7 @@ export class PeerLink {
     const batch = this.outbox.takeBatch(heartbeatsOnly, this.#options.clock.monotonicMs());
     this.#options.onSent(batch.messages?.length ?? 0);
     const isHeartbeat = batch.heartbeat !== undefined || batch.heartbeatAck !== undefined;
-    return isHeartbeat ? { ...batch, logFrame: this.#options.identities.local.durableFrame() ?? 0 } : batch;
+    return isHeartbeat ? { ...batch, logFrame: this.#options.handshaker.local.durableFrame() ?? 0 } : batch;
   }
 
   #dropAll(): void {
@@ -189,7 +189,7 @@ export class PeerLink {
   }
 
   #dial(): void {
-    const { net, scheduler, identities, storeId } = this.#options;
+    const { net, scheduler, handshaker, storeId } = this.#options;
     const address = this.#options.resolve(storeId);
     if (address === undefined) {
       this.#backOff(new RheaError("UNAVAILABLE", "its address is unknown"));
@@ -198,13 +198,13 @@ export class PeerLink {
     const channel = net.connect(address);
     const stream = channel.stream(RaftMethods.Messages);
     const timer = scheduler.setTimer(CONNECT_TIMEOUT_MS, () => {
-      if (!this.#isAnswered)
+      if (!this.#isEstablished)
         stream.close(new RheaError("UNAVAILABLE", `store ${storeId} at ${address} does not answer`));
     });
     this.#refusal = undefined;
-    this.#isAnswered = false;
+    this.#isEstablished = false;
     this.#isWritable = true;
-    this.#unanswered = 0;
+    this.#earlyBatches = 0;
     this.#state = { kind: "open", channel, stream, timer };
     stream.listen({
       onMessage: (reply) => this.#onReply(reply, stream),
@@ -216,7 +216,7 @@ export class PeerLink {
         }
       },
     });
-    stream.send({ handshake: identities.handshake(storeId) });
+    stream.send({ handshake: handshaker.handshake(storeId) });
   }
 
   #isCurrent(stream: RpcStream<RaftBatchReply, RaftBatchInit>): boolean {
@@ -225,12 +225,12 @@ export class PeerLink {
 
   #onReply(reply: RaftBatchReply, stream: RpcStream<RaftBatchReply, RaftBatchInit>): void {
     if (!this.#isCurrent(stream)) return;
-    const { storeId, identities } = this.#options;
+    const { storeId, handshaker } = this.#options;
     const refusal =
       reply.error === null
         ? reply.handshake === null
           ? undefined
-          : identities.checkReply(reply.handshake, storeId)
+          : handshaker.checkReply(reply.handshake, storeId)
         : errorFromWire(reply.error);
     if (refusal !== undefined) {
       this.#refusal = refusal;
@@ -241,7 +241,7 @@ export class PeerLink {
     if (this.#lastWarning.level !== undefined)
       this.#options.logger.log("info", "store is reachable again", { storeId });
     this.#lastWarning.level = undefined;
-    this.#isAnswered = true;
+    this.#isEstablished = true;
     this.#wasReset = false;
     this.#failures = 0;
     if (this.#state.kind === "open") this.#state.timer.cancel();
@@ -252,10 +252,10 @@ export class PeerLink {
     if (this.#state.kind !== "open" || this.#state.stream !== stream) return;
     this.#state.timer.cancel();
     this.#state.channel.close();
-    const worked = this.#isAnswered;
-    this.#isAnswered = false;
+    const wasEstablished = this.#isEstablished;
+    this.#isEstablished = false;
     this.#dropAll();
-    if (worked) {
+    if (wasEstablished) {
       // Redial at once, to find out whether the process died or only the connection.
       this.#wasReset = true;
       this.#state = { kind: "idle" };

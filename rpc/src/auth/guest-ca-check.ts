@@ -32,7 +32,7 @@ export function checkGuestAuthorities(pem: string, others: readonly string[]): v
 
 type Authorities = readonly X509Certificate[];
 
-const shown = ({ subject }: X509Certificate): string => JSON.stringify(subject.slice(0, 200));
+const quotedSubject = ({ subject }: X509Certificate): string => JSON.stringify(subject.slice(0, 200));
 
 function whyTooLong(own: Authorities, theirs: Authorities): string | undefined {
   const bytesOf = (all: Authorities) =>
@@ -63,7 +63,7 @@ function whyAmbiguous(own: Authorities, theirs: Authorities): string | undefined
       // Anybody can copy a public key. A renewal is signed by who signed the original.
       const isRenewal =
         one.publicKey.equals(other.publicKey) && theirs.some((issuer) => signs(issuer, other) && signs(issuer, one));
-      if (!isRenewal) return `TLS cannot tell ${shown(one)} from another cluster's CA: give it another subject`;
+      if (!isRenewal) return `TLS cannot tell ${quotedSubject(one)} from another cluster's CA: give it another subject`;
     }
   }
   return undefined;
@@ -72,15 +72,15 @@ function whyAmbiguous(own: Authorities, theirs: Authorities): string | undefined
 /** Node follows a peer's chain through the trusted CAs until it finds a self-issued one, so a cycle would hang it. */
 function whyCyclic(own: Authorities, theirs: Authorities): string | undefined {
   const all = [...own, ...theirs].filter((one) => !one.checkIssued(one));
-  const [path, ending] = [new Set<X509Certificate>(), new Set<X509Certificate>()];
-  const ends = (one: X509Certificate): boolean => {
-    if (ending.has(one)) return true;
+  const [path, acyclic] = [new Set<X509Certificate>(), new Set<X509Certificate>()];
+  const isAcyclic = (one: X509Certificate): boolean => {
+    if (acyclic.has(one)) return true;
     if (path.has(one)) return false;
     path.add(one);
-    if (!all.every((issuer) => !one.checkIssued(issuer) || ends(issuer))) return false;
-    ending.add(one);
+    if (!all.every((issuer) => !one.checkIssued(issuer) || isAcyclic(issuer))) return false;
+    acyclic.add(one);
     return true;
   };
-  const endless = all.find((one) => !ends(one));
-  return endless && `the issuers of ${shown(endless)} form a circle: leave out CAs that sign each other`;
+  const cyclic = all.find((one) => !isAcyclic(one));
+  return cyclic && `the issuers of ${quotedSubject(cyclic)} form a circle: leave out CAs that sign each other`;
 }

@@ -93,7 +93,7 @@ class GrpcChannel implements RpcChannel {
     const dialled = this.#dial(this.address);
     if (dialled !== this.#dialled) {
       this.#dialled = dialled;
-      this.#renew();
+      this.#reconnect();
     }
     if (!this.#isWatched) this.#watch(this.#client);
     this.#wait(CONNECT_TIMEOUT_MS);
@@ -123,12 +123,12 @@ class GrpcChannel implements RpcChannel {
     this.#connectTimer = setTimeout(() => {
       this.#connectTimer = undefined;
       const { progress } = this.#security;
-      const isAnswering = progress === "handshake" || progress === "preface";
-      if (isAnswering && delayMs === CONNECT_TIMEOUT_MS) this.#wait(HANDSHAKE_TIMEOUT_MS - CONNECT_TIMEOUT_MS);
+      const isResponding = progress === "handshake" || progress === "preface";
+      if (isResponding && delayMs === CONNECT_TIMEOUT_MS) this.#wait(HANDSHAKE_TIMEOUT_MS - CONNECT_TIMEOUT_MS);
       else if (client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY) return;
       // The timer fired late, so this process was paused or busy and may not have read the response yet.
       else if (performance.now() - beganMs > 2 * delayMs) this.#wait(delayMs);
-      else this.#renew();
+      else this.#reconnect();
     }, delayMs);
     this.#connectTimer.unref();
   }
@@ -139,7 +139,7 @@ class GrpcChannel implements RpcChannel {
   }
 
   /** Replaces the client, which resolves the name again. Waiting calls fail with UNAVAILABLE. */
-  #renew(): void {
+  #reconnect(): void {
     this.#stopWaiting();
     this.#isWatched = false;
     const hung = this.#client;
@@ -174,14 +174,14 @@ class GrpcChannel implements RpcChannel {
         asBuffer(method.encodeRequest(request)),
         this.#headers(),
         { deadline: Date.now() + options.timeoutMs },
-        (error, answer) => {
+        (error, response) => {
           options.signal?.removeEventListener("abort", onAbort);
           if (error !== null) reject(this.#toError(error, `${method.path} at ${this.address}`));
-          else if (answer === undefined)
+          else if (response === undefined)
             reject(new RheaError("INTERNAL", `${method.path} at ${this.address}: no answer`));
           else {
             try {
-              resolve(method.decodeResponse(answer));
+              resolve(method.decodeResponse(response));
             } catch (cause) {
               reject(
                 new RheaError("INVALID_ARGUMENT", `${method.path} at ${this.address}: malformed answer`, { cause }),

@@ -152,7 +152,7 @@ export class GrpcServer implements RpcServer {
         const work = (): void => {
           if (call.writable) void respond(call, bytes, context, flow);
         };
-        // A tiny request can ping for megabytes of routes. Run concurrently, all responses would be built before the first is counted.
+        // A tiny request can fetch megabytes of routes. Run concurrently, all responses would be built before the first is counted.
         if (isLookup) flow.runThrottled(work);
         else work();
       });
@@ -245,17 +245,20 @@ export class GrpcServer implements RpcServer {
 
   #authorize(call: Call, method: MethodRules): Caller | RheaError | undefined {
     const { source, key } = this.#options;
-    const proven =
+    const authenticated =
       source === undefined
         ? key?.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString())
         : this.#sessionIdentity(streamOf(call).session);
-    if (proven === undefined) return this.#authorizeRoleless(call, method);
+    if (authenticated === undefined) return this.#authorizeRoleless(call, method);
     const own = source?.material.owner ?? key?.owner;
     // Its cluster or CA may be trusted later, and identities are cached per connection, so make it reconnect.
     const isUnknown =
-      proven instanceof RheaError || (proven.isGuest !== true && this.#guests.of(proven.clusterId) !== undefined);
+      authenticated instanceof RheaError ||
+      (authenticated.isGuest !== true && this.#guests.of(authenticated.clusterId) !== undefined);
     if (source !== undefined && isUnknown) streamOf(call).session?.close();
-    return proven instanceof RheaError ? proven : (refusalOf(method, proven, own) ?? proven);
+    return authenticated instanceof RheaError
+      ? authenticated
+      : (refusalOf(method, authenticated, own) ?? authenticated);
   }
 
   /** Returns the certificate's identity, provided that it is signed by a CA of the cluster that it names. */

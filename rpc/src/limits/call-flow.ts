@@ -132,7 +132,7 @@ export class CallFlow {
   #headerBytes = 0;
   #size = 0;
   #missing = 0;
-  #pieces = 0;
+  #chunks = 0;
   #body: Buffer | undefined;
   #onMessage: ((bytes: Buffer) => void) | undefined;
   /** Size of the last whole message; undefined before the first. */
@@ -143,7 +143,7 @@ export class CallFlow {
   #missingAtProgress = 0;
   #receiveTicks = 0;
   #sendTicks = 0;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(stream: Duplex, options: CallOptions, usage: MethodUsage, account: Account) {
     this.#stream = stream;
@@ -163,7 +163,7 @@ export class CallFlow {
     stream.on("resume", () => {
       if (this.#heldBytes !== undefined || usage.waiting.has(this) || account.throttled.has(stream)) stream.pause();
     });
-    stream.once("close", () => this.#leave());
+    stream.once("close", () => this.#end());
   }
 
   /** Must be called in the event-loop iteration in which the call was opened. */
@@ -173,7 +173,7 @@ export class CallFlow {
 
   /** Applies backpressure while the service processes the last message, whose bytes stay reserved meanwhile. */
   hold(isHeld: boolean): void {
-    if (this.#isOver || isHeld === (this.#heldBytes !== undefined)) return;
+    if (this.#isEnded || isHeld === (this.#heldBytes !== undefined)) return;
     const before = this.#heldBytes ?? 0;
     this.#heldBytes = isHeld ? (this.#lastSize ?? 0) : undefined;
     this.#count((this.#heldBytes ?? 0) - before);
@@ -213,8 +213,8 @@ export class CallFlow {
 
   /** Fails the call, and discards any further input. */
   abort(error: RheaError): void {
-    if (this.#isOver) return;
-    this.#leave();
+    if (this.#isEnded) return;
+    this.#end();
     this.#sendTicks = 0;
     this.#options.onAbort(error);
     this.#stream.removeAllListeners("data").on("data", this.#afterChunk).resume();
@@ -222,14 +222,14 @@ export class CallFlow {
 
   /** See {@link CallFlows.tick}. */
   tick(): void {
-    const decision = this.#isOver ? undefined : this.#options.reauthorize?.();
+    const decision = this.#isEnded ? undefined : this.#options.reauthorize?.();
     if (decision instanceof RheaError) this.abort(decision);
     const { writableLength, writableEnded } = this.#stream;
-    const timeoutTicks = this.#isOver ? TIMEOUT_TICKS.ended : TIMEOUT_TICKS.stalled + writableLength / BYTES_PER_TICK;
-    if ((this.#isOver || writableEnded || writableLength > 0) && ++this.#sendTicks > timeoutTicks)
+    const timeoutTicks = this.#isEnded ? TIMEOUT_TICKS.ended : TIMEOUT_TICKS.stalled + writableLength / BYTES_PER_TICK;
+    if ((this.#isEnded || writableEnded || writableLength > 0) && ++this.#sendTicks > timeoutTicks)
       this.#stream.destroy();
     const expectsInput = this.#headerBytes > 0 || (this.#options.isUnary && this.#lastSize === undefined);
-    if (this.#isOver || !expectsInput || this.#heldBytes !== undefined) return;
+    if (this.#isEnded || !expectsInput || this.#heldBytes !== undefined) return;
     if (this.#missingAtProgress - this.#missing >= SMALL_BYTES) this.#progress();
     const { waiting } = this.#usage;
     const blocksOthers = this.#incomingBytes > 0 && waiting.size > 0;
@@ -242,7 +242,7 @@ export class CallFlow {
   }
 
   #take(chunk: Buffer): void {
-    for (let at = 0; at < chunk.length && !this.#isOver;) {
+    for (let at = 0; at < chunk.length && !this.#isEnded;) {
       if (this.#headerBytes < HEADER_BYTES) this.#takeHeader(chunk.readUInt8(at++));
       else if (this.#usage.waiting.has(this)) {
         this.#stream.pause().unshift(chunk.subarray(at));
@@ -254,7 +254,7 @@ export class CallFlow {
         at += taken;
         this.#missing -= taken;
         // Every chunk costs CPU time, however short it is.
-        if (++this.#pieces > 64 + this.#size / 256) this.#refuse("UNAVAILABLE", `comes in over ${this.#pieces} pieces`);
+        if (++this.#chunks > 64 + this.#size / 256) this.#refuse("UNAVAILABLE", `comes in over ${this.#chunks} pieces`);
       }
       if (this.#headerBytes === HEADER_BYTES && this.#missing === 0) this.#complete();
     }
@@ -282,15 +282,15 @@ export class CallFlow {
     this.#account.messages++;
     this.#lastSize = this.#size;
     if (this.#size > SMALL_BYTES) this.#release();
-    this.#headerBytes = this.#size = this.#pieces = this.#receiveTicks = 0;
+    this.#headerBytes = this.#size = this.#chunks = this.#receiveTicks = 0;
     const body = this.#body ?? Buffer.alloc(0);
     this.#body = undefined;
-    if (!this.#isOver) this.#onMessage?.(body);
+    if (!this.#isEnded) this.#onMessage?.(body);
   }
 
-  #leave(): void {
+  #end(): void {
     this.hold(false);
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#body = undefined;
     this.#release();
   }

@@ -7,12 +7,12 @@ const keyOf = ({ remoteAddress = "", remotePort = 0 }: Remote): string => `${rem
 
 /** A bounded set of sockets. When it is full, the holder with the most sockets loses its oldest. */
 class Pool {
-  readonly #most: number;
+  readonly #max: number;
   readonly #byHolder = new Map<string, Set<Socket>>();
   readonly #holders = new Map<Socket, string>();
 
-  constructor(most: number) {
-    this.#most = most;
+  constructor(max: number) {
+    this.#max = max;
   }
 
   add(socket: Socket, holder: string): void {
@@ -21,7 +21,7 @@ class Pool {
     this.#byHolder.delete(holder);
     this.#byHolder.set(holder, own.add(socket));
     this.#holders.set(socket, holder);
-    if (this.#holders.size <= this.#most) return;
+    if (this.#holders.size <= this.#max) return;
     const [oldest = socket] = [...this.#byHolder.values()].reduce((a, b) => (b.size > a.size ? b : a));
     this.delete(oldest);
     oldest.destroy();
@@ -44,10 +44,10 @@ export class ConnectionLimit {
   readonly #unauthenticated: Pool;
   readonly #authenticated: Pool;
 
-  /** `maxUnauthenticated` is part of `most`: an unfinished TLS handshake may hold 180 KiB. */
-  constructor(most: number, maxUnauthenticated = most) {
+  /** `maxUnauthenticated` is part of `max`: an unfinished TLS handshake may hold 180 KiB. */
+  constructor(max: number, maxUnauthenticated = max) {
     this.#unauthenticated = new Pool(maxUnauthenticated);
-    this.#authenticated = new Pool(most - maxUnauthenticated);
+    this.#authenticated = new Pool(max - maxUnauthenticated);
   }
 
   watch(server: Server): void {

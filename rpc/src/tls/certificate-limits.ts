@@ -15,7 +15,7 @@ const MAX_BYTES = {
   "RSA exponent": 4,
 } as const;
 /** With 165 of them a certificate takes a MiB for as long as its connection is open. */
-const DISTRIBUTION_POINTS = { oid: "551d1f", most: 4 } as const;
+const DISTRIBUTION_POINTS = { oid: "551d1f", max: 4 } as const;
 const RSA = "06092a864886f70d0101010500";
 /** Ed25519, and P-256, P-384 and P-521 by name. */
 const CURVES = [
@@ -38,13 +38,13 @@ function checkKey(key: Reader): void {
 }
 
 function checkExtension(extension: Reader): void {
-  const { oid, most } = DISTRIBUTION_POINTS;
+  const { oid, max } = DISTRIBUTION_POINTS;
   requireShort("extension", extension.rest);
   if (extension.der(DER.oid).rest.toString("hex") !== oid) return;
   if (extension.rest[0] === DER.boolean) extension.der(DER.boolean);
   const points = extension.der(DER.octets).der(DER.sequence);
-  for (let count = 0; count < most && points.rest.length > 0; count++) points.der(DER.sequence);
-  if (points.rest.length > 0) throw new Error(`a certificate has over ${most} CRL distribution points`);
+  for (let count = 0; count < max && points.rest.length > 0; count++) points.der(DER.sequence);
+  if (points.rest.length > 0) throw new Error(`a certificate has over ${max} CRL distribution points`);
 }
 
 function checkShape(der: Buffer): void {

@@ -181,19 +181,19 @@ function checkHello(hello: Reader): void {
 
 /** Each certificate must be signed by a trusted CA, or by a CA among the others. */
 function checkChain(chain: readonly Buffer[], trusted: readonly X509Certificate[]): void {
-  const unproven = new Set(chain);
-  if (unproven.size > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
+  const unverified = new Set(chain);
+  if (unverified.size > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
   const signers = [...trusted];
   for (const signer of signers) {
-    for (const der of unproven) {
+    for (const der of unverified) {
       if (!isSignedBy(der, signer)) continue;
-      unproven.delete(der);
-      if (unproven.size === 0) return;
-      const proven = certificateOf(der);
-      if (proven.ca) signers.push(proven);
+      unverified.delete(der);
+      if (unverified.size === 0) return;
+      const verified = certificateOf(der);
+      if (verified.ca) signers.push(verified);
     }
   }
-  if (unproven.size > 0) throw new Error("a certificate that no trusted CA has signed");
+  if (unverified.size > 0) throw new Error("a certificate that no trusted CA has signed");
 }
 
 /** Converts to PEM first, because Node would prefer a PEM block embedded in the DER bytes. */

@@ -39,10 +39,10 @@ export class RetainedBuffers {
     if (bytes < COUNTED_BYTES) return;
     const before = this.#buffers.get(connection) ?? { largest: 0, bytes: 0 };
     if (2 * bytes < before.largest) return;
-    const kept = bytes > before.largest ? { largest: bytes, bytes: bytes + before.largest } : before;
+    const retained = bytes > before.largest ? { largest: bytes, bytes: bytes + before.largest } : before;
     this.forget(connection);
-    this.#buffers.set(connection, { ...kept, usedMs: this.#clock.monotonicMs() });
-    this.#bytes += kept.bytes;
+    this.#buffers.set(connection, { ...retained, usedMs: this.#clock.monotonicMs() });
+    this.#bytes += retained.bytes;
     this.#trim();
   }
 

@@ -7,7 +7,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: "skipSync",
     file: `${LOG}/frame-pipeline.ts`,
-    find: "await this.#sync(() => this.#syncAlone(file));\n    } catch (cause) {\n      this.#fail(`frame",
+    find: "await this.#sync(() => this.#syncSerially(file));\n    } catch (cause) {\n      this.#fail(`frame",
     replace: "await this.#sync(() => Promise.resolve());\n    } catch (cause) {\n      this.#fail(`frame",
     breaks: "frames are never synced",
     profile: "crashes",
@@ -61,7 +61,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: "nothingIsTorn",
     file: `${LOG}/damage.ts`,
-    find: "  if (sequence <= place.markedFrame) return false;",
+    find: "  if (sequence <= site.markedFrame) return false;",
     replace: "  if (sequence > 0) return false;",
     breaks: "an end that was never durable condemns groups",
     profile: "crashes",

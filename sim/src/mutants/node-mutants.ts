@@ -133,8 +133,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     also: [
       {
         file: "raft/src/identity/incarnation-registry.ts",
-        find: "if (heard !== undefined && logEnd > 0 &&",
-        replace: "if (heard !== undefined && logEnd < 0 &&",
+        find: "if (reported !== undefined && logEnd > 0 &&",
+        replace: "if (reported !== undefined && logEnd < 0 &&",
       },
       {
         file: "raft/src/identity/incarnation-registry.ts",

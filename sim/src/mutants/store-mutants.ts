@@ -4,7 +4,7 @@ import type { Mutant } from "./mutant.js";
 
 const PROPOSALS = "store/src/region/proposals.ts";
 const REGISTRATION = "store/src/pd-client/registration.ts";
-const RECORDS_LOSS = "pd/src/service/records-loss.ts";
+const RECORDS_LOSS = "pd/src/service/metadata-loss.ts";
 
 /** They are looked for in store simulations. */
 export const STORE_MUTANTS: readonly Mutant[] = [

@@ -22,7 +22,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "copyVotesByItsLog",
     file: "raft/src/stale-disk/stale-disk-check.ts",
-    find: "wantsLogEnds: this.#doubt.isCopy",
+    find: "wantsLogEnds: this.#requirements.isCopy",
     replace: "wantsLogEnds: false",
     breaks: "a copy too young to be known elects a leader that lacks what it had acknowledged",
     test: ["raft/src/node/stale-disk.test.ts", "copies too young to be known"],

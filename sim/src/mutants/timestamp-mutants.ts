@@ -10,7 +10,7 @@ export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   {
     name: "startsAtOwnClock",
     file: ORACLE,
-    find: "if (recordedMs !== this.#ownEndMs) this.#timeline.skipTo(recordedMs);",
+    find: "if (recordedMs !== this.#ownEndMs) this.#hybridClock.skipTo(recordedMs);",
     replace: "",
     breaks: "a new PD leader starts its timestamps inside the window of the last one",
     test: WORLDS,
@@ -18,7 +18,7 @@ export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   {
     name: "windowOnlyOnce",
     file: ORACLE,
-    find: "this.#timeline.lastMsOf(count) >= this.#ownEndMs",
+    find: "this.#hybridClock.lastMsOf(count) >= this.#ownEndMs",
     replace: "this.#ownEndMs === 0",
     breaks: "timestamps are given out beyond the recorded window",
     test: WORLDS,
@@ -50,7 +50,7 @@ export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   {
     name: "countsPushTime",
     file: ORACLE,
-    find: "!this.#timeline.hasCapacityFor(count)",
+    find: "!this.#hybridClock.hasCapacityFor(count)",
     replace: "false",
     breaks: "a client pushes timestamps into the future",
     test: [ORACLE_TEST, "push time more than"],

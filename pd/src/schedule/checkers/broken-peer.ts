@@ -3,7 +3,7 @@
  * adding peers failed there recently. A learner is only removed; another checker replaces it if needed.
  */
 import { describeRegion, isLiveStore, isolationRefusal, isVoter } from "../../cluster/index.js";
-import { PRIORITY, proveRemoval } from "../../operations/index.js";
+import { PRIORITY, checkRemovalQuorum } from "../../operations/index.js";
 import type { Checker } from "../context.js";
 import { addVoterSteps, planReplacement, removePeerStep } from "../move-steps.js";
 import { placementRefusal } from "../placement.js";
@@ -19,16 +19,16 @@ export const brokenPeerChecker: Checker = (region, context) => {
     if (fault.code === "SERVER_BUSY" && isVoter(peer)) continue;
     const head = { kind: "rebuild-peer", priority: PRIORITY.urgent } as const;
     const broken = `${describeRegion(region)} has peer ${peer.peerId} broken on live store ${peer.storeId} (${fault.code}: ${fault.message})`;
-    const proof = proveRemoval(region, peer.peerId, view, nowMs);
+    const quorum = checkRemovalQuorum(region, peer.peerId, view, nowMs);
     const isAllowed = !isVoter(peer) || isolationRefusal(region, peer.storeId, [], view) === undefined;
-    const canStay = proof.holds && isAllowed && placementRefusal(store, context) === undefined;
+    const canStay = quorum.isSafe && isAllowed && placementRefusal(store, context) === undefined;
     if (!canStay || !isVoter(peer) || context.addFailures(region.regionId, store.storeId) > 0) {
       const plan = planReplacement(region, peer, context);
-      if (plan.kind === "steps") return { ...head, steps: plan.steps, reason: `${broken}: ${plan.fact}` };
+      if (plan.kind === "steps") return { ...head, steps: plan.steps, reason: `${broken}: ${plan.rationale}` };
     }
     if (!canStay) continue;
     const steps = [removePeerStep(peer), ...addVoterSteps(peer.storeId)];
-    return { ...head, steps, reason: `${broken}: removed and added again, ${proof.fact}` };
+    return { ...head, steps, reason: `${broken}: removed and added again, ${quorum.rationale}` };
   }
   return undefined;
 };

@@ -14,7 +14,7 @@ export const downStoreChecker: Checker = (region, context) => {
       kind: "replace-down-peer",
       steps: plan.steps,
       priority: PRIORITY.urgent,
-      reason: `${describeRegion(region)} has peer ${peer.peerId} on store ${peer.storeId}, ${why}: ${plan.fact}`,
+      reason: `${describeRegion(region)} has peer ${peer.peerId} on store ${peer.storeId}, ${why}: ${plan.rationale}`,
     };
   }
   return undefined;

@@ -20,7 +20,7 @@ export const drainingStoreChecker: Checker = (region, context) => {
     }
     const plan = planReplacement(region, peer, context);
     if (plan.kind === "none") continue;
-    const reason = `${drain}: ${describeRegion(region)} leaves it, ${plan.fact}`;
+    const reason = `${drain}: ${describeRegion(region)} leaves it, ${plan.rationale}`;
     return { ...head, kind: "drain-region", steps: plan.steps, reason };
   }
   return undefined;

@@ -2,19 +2,19 @@
 import {
   describeRegion,
   learnersOf,
-  spareLearners,
+  surplusLearners,
   storeHealth,
   votersOf,
   wantedLearners,
   type RegionPeer,
   type RegionView,
 } from "../../cluster/index.js";
-import { isLivePeer, PRIORITY, proveRemoval } from "../../operations/index.js";
+import { isLivePeer, PRIORITY, checkRemovalQuorum } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
-import { isStuckLearner, isKeptForIsolation, removePeerStep } from "../move-steps.js";
+import { isStuckLearner, isNeededForIsolation, removePeerStep } from "../move-steps.js";
 import { sharedDomains, storeScore } from "../placement.js";
 
-/** Up to this usefulness a voter is lost, broken or about to leave. */
+/** At or below this score, a voter is lost, broken or on a draining store. */
 const LEAVING = -1e13;
 
 export const extraPeerChecker: Checker = (region, context) => {
@@ -22,43 +22,48 @@ export const extraPeerChecker: Checker = (region, context) => {
   if (region.peers.length <= wanted) return undefined;
   const voters = votersOf(region);
   if (voters.length < wanted) return undefined;
-  const isOneShort = voters.some((peer) => usefulness(region, peer, voters, context) <= LEAVING);
-  const learner = chooseLearner(region, isOneShort, context);
-  const isChoice = voters.length > wanted && !voters.some((peer) => isUnheard(peer, context));
-  const surplus = learner ?? (isChoice ? chooseSurplus(region, voters, context) : undefined);
+  const needsReplacement = voters.some((peer) => retentionScore(region, peer, voters, context) <= LEAVING);
+  const learner = chooseLearner(region, needsReplacement, context);
+  const canRemoveVoter = voters.length > wanted && !voters.some((peer) => mayReconnect(peer, context));
+  const surplus = learner ?? (canRemoveVoter ? chooseSurplus(region, voters, context) : undefined);
   if (surplus === undefined) return undefined;
-  const proof = proveRemoval(region, surplus.peerId, context.view, context.nowMs);
-  if (!proof.holds) return undefined;
+  const quorum = checkRemovalQuorum(region, surplus.peerId, context.view, context.nowMs);
+  if (!quorum.isSafe) return undefined;
   const counted = `${describeRegion(region)} has ${voters.length} voters and ${region.peers.length - voters.length} learners, ${wanted} and ${wantedLearners(region, context.view)} wanted`;
   return {
     kind: "remove-extra-peer",
     steps: [removePeerStep(surplus)],
     priority: PRIORITY.normal,
-    reason: `${counted}: peer ${surplus.peerId} on store ${surplus.storeId} is removed, ${proof.fact}`,
+    reason: `${counted}: peer ${surplus.peerId} on store ${surplus.storeId} is removed, ${quorum.rationale}`,
   };
 };
 
 /** A stuck learner, or else the least useful surplus one. A manually added (pinned) learner is never surplus. */
-function chooseLearner(region: RegionView, isOneShort: boolean, context: ScheduleContext): RegionPeer | undefined {
+function chooseLearner(
+  region: RegionView,
+  needsReplacement: boolean,
+  context: ScheduleContext,
+): RegionPeer | undefined {
   const learners = learnersOf(region);
   const stuck = learners.find((peer) => isStuckLearner(region, peer, context));
-  if (stuck !== undefined || spareLearners(region, context.view) <= 0) return stuck;
-  const rank = (peer: RegionPeer) => usefulness(region, peer, region.peers, context);
+  if (stuck !== undefined || surplusLearners(region, context.view) <= 0) return stuck;
+  const rank = (peer: RegionPeer) => retentionScore(region, peer, region.peers, context);
   return learners
     .filter(
-      (peer) => !context.view.pins.has(peer.storeId, region) && !(isOneShort && mayComeToVote(region, peer, context)),
+      (peer) =>
+        !context.view.pins.has(peer.storeId, region) && !(needsReplacement && isPromotable(region, peer, context)),
     )
     .sort((a, b) => rank(a) - rank(b) || b.peerId - a.peerId)[0];
 }
 
 /** Whether the peer's store may come (back) any moment, as after a change of PD's leader: until then nobody knows which peer is the least useful. */
-function isUnheard({ storeId }: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
+function mayReconnect({ storeId }: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
   const store = view.stores.get(storeId);
   return store?.isConnected === false && storeHealth(store, nowMs, view.settings) === "up";
 }
 
-/** Whether a learner may take the place of a voter that is lost or leaves: whoever put it there was interrupted, and its store may be away for a moment. */
-function mayComeToVote(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
+/** Whether a learner could replace a lost or leaving voter. It may remain from an interrupted operation, and its store may be briefly disconnected. */
+function isPromotable(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
   const store = context.view.stores.get(peer.storeId);
   if (store?.lifecycle !== "up" || isStuckLearner(region, peer, context)) return false;
   return storeHealth(store, context.nowMs, context.view.settings) !== "down";
@@ -69,15 +74,15 @@ function chooseSurplus(
   voters: readonly RegionPeer[],
   context: ScheduleContext,
 ): RegionPeer | undefined {
-  const rank = (peer: RegionPeer) => usefulness(region, peer, voters, context);
+  const rank = (peer: RegionPeer) => retentionScore(region, peer, voters, context);
   return voters
-    .filter((peer) => peer.peerId !== region.leaderPeerId && !isKeptForIsolation(region, peer, context))
+    .filter((peer) => peer.peerId !== region.leaderPeerId && !isNeededForIsolation(region, peer, context))
     .map((peer) => ({ peer, rank: rank(peer) }))
     .sort((a, b) => a.rank - b.rank || b.peer.peerId - a.peer.peerId)[0]?.peer;
 }
 
-/** The least useful goes: lost store, then broken or lagging, then draining, then shared failure domain, then the fullest store. */
-function usefulness(
+/** The peer with the lowest score is removed: lost store, then broken or lagging, then draining, then shared failure domain, then the fullest store. */
+function retentionScore(
   region: RegionView,
   peer: RegionPeer,
   among: readonly RegionPeer[],

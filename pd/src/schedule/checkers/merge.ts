@@ -1,6 +1,6 @@
 /** Merges a small region into a neighbour once both have been idle for `mergeAfterMs`. The result stays well below the split thresholds. */
 import { MERGE_LEVEL } from "@rhea/proto";
-import { borderOf, describeRegion, isBusyStore, peerOnStore, type RegionView } from "../../cluster/index.js";
+import { sharedBoundary, describeRegion, isBusyStore, peerOnStore, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import { limitOf } from "../admission.js";
 import type { Checker, ScheduleContext } from "../context.js";
@@ -25,7 +25,7 @@ export const mergeChecker: Checker = (region, context) => {
       !context.isBusy(other.regionId) &&
       isIdle(other, context) &&
       fitsTogether(region, other, context) &&
-      nowMs - view.regions.history.manualSplitAtMs(borderOf(region, other) ?? "") >= 2 * mergeAfterMs &&
+      nowMs - view.regions.history.manualSplitAtMs(sharedBoundary(region, other) ?? "") >= 2 * mergeAfterMs &&
       other.peers.every(({ storeId }) => context.addFailures(region.regionId, storeId) === 0) &&
       other.peers.every(({ storeId }) => peerOnStore(region, storeId) ?? !isBusyStore(view.stores.get(storeId))),
   );
@@ -33,7 +33,7 @@ export const mergeChecker: Checker = (region, context) => {
   if (plan?.kind !== "steps") return undefined;
   const idleS = Math.floor((nowMs - region.quietSinceMs) / 1000);
   const state = `has ${mebibytes(approximateSize)} and ${approximateKeys} keys, and has been idle for ${idleS} s`;
-  const reason = `${describeRegion(region)} ${state}: ${plan.fact}`;
+  const reason = `${describeRegion(region)} ${state}: ${plan.rationale}`;
   return { kind: "merge", steps: plan.steps, priority: PRIORITY.balance, reason };
 };
 

@@ -13,9 +13,11 @@ export const splitSizeChecker: Checker = (region, { view }) => {
   const size = isLarge
     ? `${mebibytes(region.approximateSize)}, ${mebibytes(regionMaxBytes)} allowed`
     : `${region.approximateKeys} keys, ${regionMaxKeys} allowed`;
-  const held = { bytes: region.approximateSize, keys: region.approximateKeys };
+  const current = { bytes: region.approximateSize, keys: region.approximateKeys };
   const children =
-    view.featureLevel < SEVERAL_CHILDREN_LEVEL ? 1 : childrenFor(held, { bytes: regionMaxBytes, keys: regionMaxKeys });
+    view.featureLevel < SEVERAL_CHILDREN_LEVEL
+      ? 1
+      : childrenFor(current, { bytes: regionMaxBytes, keys: regionMaxKeys });
   return {
     kind: "split",
     steps: [splitStep(Array<string>(children).fill(""))],

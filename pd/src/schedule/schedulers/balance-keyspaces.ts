@@ -9,17 +9,17 @@ import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import {
   addTo,
-  isFree,
+  isSchedulable,
   isSmallKeyspace,
-  mayGoTo,
+  canMovePeerTo,
   movablePeer,
   movePeerSteps,
   storesWithSpace,
   scattering,
 } from "../balance-filters.js";
-import { placesAfter } from "../places-after.js";
+import { projectedPlacement } from "../projected-placement.js";
 import { StoreLoads } from "../store-loads.js";
-import { evenLeaders, MIN_DIFFERENCE } from "./balance-leaders.js";
+import { balanceLeaders, MIN_DIFFERENCE } from "./balance-leaders.js";
 import { balanceLeaderLoad, balanceReplicaUsage } from "./keyspace-usage.js";
 
 const isKeyspace = (region: RegionView) => keyspaceOf(region) !== undefined;
@@ -28,15 +28,18 @@ const regionsAmongKeyspaces = ({ view }: ScheduleContext) =>
 
 export const keyspaceLeadersScheduler: ClusterScheduler = {
   kind: "balance-keyspace-leader",
-  canWait: true,
+  backsOffWhenIdle: true,
   limit: (settings) => settings.leaderBalanceLimit,
   *propose(context) {
     const led = new Map<number, number>();
     for (const region of regionsAmongKeyspaces(context).filter(isKeyspace))
-      addTo(led, placesAfter(region, context.stepsLeft(region.regionId)).leaderId, 1);
+      addTo(led, projectedPlacement(region, context.stepsLeft(region.regionId)).leaderId, 1);
     if (led.size === 0 || (yield* balanceLeaderLoad(context))) return;
     const countOn = (storeId: number) => led.get(storeId) ?? 0;
-    yield* evenLeaders({ kind: "balance-keyspace-leader", noun: "keyspaces", countOn, mayMove: isKeyspace }, context);
+    yield* balanceLeaders(
+      { kind: "balance-keyspace-leader", noun: "keyspaces", countOn, mayMove: isKeyspace },
+      context,
+    );
   },
 };
 
@@ -52,7 +55,7 @@ interface RunState {
 
 export const keyspacePeersScheduler: ClusterScheduler = {
   kind: "balance-keyspace",
-  canWait: true,
+  backsOffWhenIdle: true,
   limit: (settings) => settings.regionBalanceLimit,
   *propose(context) {
     const all = regionsAmongKeyspaces(context).filter(isKeyspace);
@@ -61,7 +64,8 @@ export const keyspacePeersScheduler: ClusterScheduler = {
     if (small.length === 0) return;
     const counts = new Map<number, number>();
     for (const region of small)
-      for (const storeId of placesAfter(region, context.stepsLeft(region.regionId)).storeIds) addTo(counts, storeId, 1);
+      for (const storeId of projectedPlacement(region, context.stepsLeft(region.regionId)).storeIds)
+        addTo(counts, storeId, 1);
     const isScattering = scattering(context);
     const regions = small.filter((region) => !isScattering(region));
     const run = { context, loads: new StoreLoads(context), counts, regions, targets: storesWithSpace(context) };
@@ -101,10 +105,12 @@ function findPeer(fromId: number, target: StoreView, { context, loads, regions }
   for (const leads of [false, true]) {
     for (const region of regions) {
       if ((region.leaderStoreId === fromId) !== leads || !regionIds.has(region.regionId)) continue;
-      const peer = isFree(region, "balance-keyspace", context) ? movablePeer(region, fromId, context) : undefined;
+      const peer = isSchedulable(region, "balance-keyspace", context)
+        ? movablePeer(region, fromId, context)
+        : undefined;
       if (
         peer !== undefined &&
-        mayGoTo(region, peer, target, context) &&
+        canMovePeerTo(region, peer, target, context) &&
         loads.allowsPeer(region, fromId, target.storeId)
       )
         return { region, peer };

@@ -5,7 +5,7 @@
 import { describeRegion, keyspaceOf, type RegionPeer, type RegionView } from "../../cluster/index.js";
 import { leaderRefusal, PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
-import { addTo, isFree, leaderCount, scattering, transferStep } from "../balance-filters.js";
+import { addTo, isSchedulable, leaderCount, scattering, transferStep } from "../balance-filters.js";
 import { acceptsLeaders } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 
@@ -13,7 +13,7 @@ import { StoreLoads } from "../store-loads.js";
 export const MIN_DIFFERENCE = 2;
 
 /** What a scheduler counts, and what it moves to even that out. No region is moved by two. */
-interface Pool {
+interface BalanceScope {
   readonly kind: SchedulerKind;
   /** What is counted, in the plural. */
   readonly noun: string;
@@ -22,7 +22,7 @@ interface Pool {
 }
 
 interface RunState {
-  readonly pool: Pool;
+  readonly scope: BalanceScope;
   readonly context: ScheduleContext;
   /** Leaders by store, of the stores that may lead. */
   readonly counts: Map<number, number>;
@@ -37,22 +37,22 @@ interface Transfer {
 
 export const balanceLeadersScheduler: ClusterScheduler = {
   kind: "balance-leader",
-  canWait: true,
+  backsOffWhenIdle: true,
   limit: (settings) => settings.leaderBalanceLimit,
   propose(context) {
     const countOn = (storeId: number) => leaderCount(storeId, context);
     const mayMove = (region: RegionView) => keyspaceOf(region) === undefined;
-    return evenLeaders({ kind: "balance-leader", noun: "regions", countOn, mayMove }, context);
+    return balanceLeaders({ kind: "balance-leader", noun: "regions", countOn, mayMove }, context);
   },
 };
 
 /** Yields the transfers that even out a pool's leaders. */
-export function* evenLeaders(pool: Pool, context: ScheduleContext): Generator<Move> {
+export function* balanceLeaders(scope: BalanceScope, context: ScheduleContext): Generator<Move> {
   const counts = new Map<number, number>();
   for (const store of context.view.stores.all()) {
-    if (acceptsLeaders(store, context)) counts.set(store.storeId, pool.countOn(store.storeId));
+    if (acceptsLeaders(store, context)) counts.set(store.storeId, scope.countOn(store.storeId));
   }
-  const run = { pool, context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
+  const run = { scope, context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
   for (;;) {
     const byCount = [...counts].sort((a, b) => b[1] - a[1]);
     const chain = findDirect(byCount, run) ?? findChain(byCount, run);
@@ -64,11 +64,11 @@ export function* evenLeaders(pool: Pool, context: ScheduleContext): Generator<Mo
 function mayTransfer(
   region: RegionView,
   successor: RegionPeer,
-  { pool, context, loads, isScattering }: RunState,
+  { scope, context, loads, isScattering }: RunState,
 ): boolean {
   return (
-    pool.mayMove(region) &&
-    isFree(region, pool.kind, context) &&
+    scope.mayMove(region) &&
+    isSchedulable(region, scope.kind, context) &&
     leaderRefusal(region, successor, context.view, context.nowMs) === undefined &&
     loads.allows("lead", region, region.leaderStoreId, successor.storeId) &&
     !isScattering(region)
@@ -86,7 +86,7 @@ function findDirect(byCount: readonly (readonly [number, number])[], run: RunSta
     const { leaderRegionIds } = regions.usage(sourceId);
     let best: Transfer | undefined;
     let below = Math.min(mean, count - MIN_DIFFERENCE + 1);
-    for (const regionId of context.someOf(`${run.pool.kind}/${sourceId}`, leaderRegionIds)) {
+    for (const regionId of context.nextBatch(`${run.scope.kind}/${sourceId}`, leaderRegionIds)) {
       const region = regions.get(regionId);
       for (const successor of region?.peers ?? []) {
         const successorCount = counts.get(successor.storeId) ?? Infinity;
@@ -100,7 +100,7 @@ function findDirect(byCount: readonly (readonly [number, number])[], run: RunSta
   return undefined;
 }
 
-/** The shortest chain from the fullest stores that have one, by a breadth-first search that looks at each region once at most. */
+/** The shortest chain from the fullest stores that have one, by a breadth-first search that visits each region at most once. */
 function findChain(byCount: readonly (readonly [number, number])[], run: RunState): readonly Transfer[] | undefined {
   const { context, counts } = run;
   const least = byCount.at(-1)?.[1] ?? 0;
@@ -132,9 +132,9 @@ function chainTo(storeId: number, reached: ReadonlyMap<number, Transfer | undefi
   return last === undefined ? [] : [...chainTo(last.region.leaderStoreId, reached), last];
 }
 
-function recordMove(chain: readonly Transfer[], { pool, counts, loads }: RunState): readonly Move[] {
+function recordMove(chain: readonly Transfer[], { scope, counts, loads }: RunState): readonly Move[] {
   const [fromId, toId] = [chain[0]?.region.leaderStoreId ?? 0, chain.at(-1)?.successor.storeId ?? 0];
-  const uneven = `store ${fromId} leads ${counts.get(fromId) ?? 0} ${pool.noun}, store ${toId} ${counts.get(toId) ?? 0}`;
+  const uneven = `store ${fromId} leads ${counts.get(fromId) ?? 0} ${scope.noun}, store ${toId} ${counts.get(toId) ?? 0}`;
   addTo(counts, fromId, -1);
   addTo(counts, toId, 1);
   return chain.map(({ region, successor }, at) => {

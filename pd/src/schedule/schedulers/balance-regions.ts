@@ -12,9 +12,9 @@ import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import {
   addTo,
   USAGE_MARGIN_RATIO,
-  isFree,
+  isSchedulable,
   isSmallKeyspace,
-  mayGoTo,
+  canMovePeerTo,
   movablePeer,
   movePeerSteps,
   peerTargets,
@@ -26,7 +26,7 @@ import { StoreLoads } from "../store-loads.js";
 
 /** Differences below this share of the larger store are left alone. */
 export const TOLERANCE_RATIO = 0.05;
-/** A disk that is fuller gives peers away. From 70 % up to this it neither takes nor gives. */
+/** Peers move off a disk above this usage. Between 70 % and this, the store is neither source nor target. */
 const LOW_SPACE_RATIO = 0.8;
 
 interface Candidate {
@@ -34,7 +34,7 @@ interface Candidate {
   readonly peer: RegionPeer;
 }
 
-interface Found extends Candidate {
+interface PlannedMove extends Candidate {
   readonly target: StoreView;
   readonly why: string;
 }
@@ -50,7 +50,7 @@ interface RunState {
 
 export const balanceRegionsScheduler: ClusterScheduler = {
   kind: "balance-region",
-  canWait: true,
+  backsOffWhenIdle: true,
   limit: (settings) => settings.regionBalanceLimit,
   *propose(given) {
     const { view, nowMs } = given;
@@ -64,13 +64,13 @@ export const balanceRegionsScheduler: ClusterScheduler = {
     };
     const loads = new StoreLoads(context);
     const live = view.stores.all().filter((one) => one.lifecycle === "up" && isLiveStore(one, nowMs, view.settings));
-    const open = peerTargets(context);
+    const eligible = peerTargets(context);
     for (;;) {
       const scores = new Map(live.map((store) => [store, storeScore(store.storeId, context)]));
       const scoreOf = (store: StoreView) => scores.get(store) ?? 0;
       const sources = live.sort((a, b) => scoreOf(b) - scoreOf(a));
-      const run = { context, loads, sources, targets: open.sort((a, b) => scoreOf(a) - scoreOf(b)), scoreOf };
-      const found = relieve(run) ?? level(run);
+      const run = { context, loads, sources, targets: eligible.sort((a, b) => scoreOf(a) - scoreOf(b)), scoreOf };
+      const found = findLowSpaceMove(run) ?? findSizeMove(run);
       if (found === undefined) return;
       addTo(plannedBytes, found.peer.storeId, -regionScore(found.region));
       addTo(plannedBytes, found.target.storeId, regionScore(found.region));
@@ -80,7 +80,7 @@ export const balanceRegionsScheduler: ClusterScheduler = {
   },
 };
 
-function moveOf({ region, peer, target, why }: Found): Move {
+function moveOf({ region, peer, target, why }: PlannedMove): Move {
   return {
     regionId: region.regionId,
     steps: movePeerSteps(peer, target),
@@ -90,7 +90,7 @@ function moveOf({ region, peer, target, why }: Found): Move {
 }
 
 /** From the fullest disk to one that is clearly emptier even afterwards, whatever their sizes. */
-function relieve(run: RunState): Found | undefined {
+function findLowSpaceMove(run: RunState): PlannedMove | undefined {
   const { context } = run;
   const used = (store: StoreView, bytes = 0) => usedRatio(store, context, bytes);
   // A removed peer's data is retained for some minutes. Counting it would empty the store meanwhile, and then refill it.
@@ -107,8 +107,8 @@ function relieve(run: RunState): Found | undefined {
       const found = candidates.find(
         ({ region, peer }) =>
           fits(regionScore(region)) &&
-          mayGoTo(region, peer, target, context) &&
-          run.loads.allowsRelief(region, peer.storeId, target.storeId),
+          canMovePeerTo(region, peer, target, context) &&
+          run.loads.allowsLowSpaceMove(region, peer.storeId, target.storeId),
       );
       if (found === undefined) continue;
       const why = `the disk of store ${source.storeId} is ${percent(source)} full, that of store ${target.storeId} ${percent(target)}`;
@@ -118,7 +118,7 @@ function relieve(run: RunState): Found | undefined {
   return undefined;
 }
 
-function level(run: RunState): Found | undefined {
+function findSizeMove(run: RunState): PlannedMove | undefined {
   const { context, scoreOf } = run;
   const targets = storesWithSpace(context, [...run.targets]);
   for (const source of run.sources) {
@@ -137,7 +137,7 @@ function level(run: RunState): Found | undefined {
 }
 
 function mayMove({ region, peer }: Candidate, target: StoreView, { context, loads }: RunState): boolean {
-  return mayGoTo(region, peer, target, context) && loads.allowsPeer(region, peer.storeId, target.storeId);
+  return canMovePeerTo(region, peer, target, context) && loads.allowsPeer(region, peer.storeId, target.storeId);
 }
 
 /** Some of the store's peers that may move, the largest first; followers before leaders. */
@@ -145,9 +145,9 @@ function candidatesOn({ storeId }: StoreView, context: ScheduleContext): readonl
   const { regions } = context.view;
   const isScattering = scattering(context);
   const candidates: Candidate[] = [];
-  for (const regionId of context.someOf(`peers/${storeId}`, regions.usage(storeId).regionIds)) {
+  for (const regionId of context.nextBatch(`peers/${storeId}`, regions.usage(storeId).regionIds)) {
     const region = regions.get(regionId);
-    if (region === undefined || !isFree(region, "balance-region", context) || isScattering(region)) continue;
+    if (region === undefined || !isSchedulable(region, "balance-region", context) || isScattering(region)) continue;
     const peer = movablePeer(region, storeId, context);
     if (peer !== undefined) candidates.push({ region, peer });
   }

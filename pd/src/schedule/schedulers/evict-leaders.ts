@@ -5,7 +5,7 @@ import type { ClusterScheduler } from "../context.js";
 
 export const evictLeadersScheduler: ClusterScheduler = {
   kind: "evict-leader",
-  canWait: false,
+  backsOffWhenIdle: false,
   limit: (settings) => settings.operationLimit,
   *propose(context) {
     const { view, nowMs } = context;

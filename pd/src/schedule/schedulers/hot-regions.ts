@@ -6,8 +6,8 @@ import { describeRegion, type RegionView, type StoreView } from "../../cluster/i
 import { PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import {
-  isFree,
-  mayGoTo,
+  isSchedulable,
+  canMovePeerTo,
   movablePeer,
   movePeerSteps,
   leaderTargets,
@@ -32,53 +32,53 @@ interface Relocation extends Pick<Move, "steps"> {
   readonly successorId: number;
 }
 
-/** Finds the move to the least loaded store that `isCool` accepts. */
+/** Finds the move to the least loaded store that `hasHeadroom` accepts. */
 type FindRelocation = (
   region: RegionView,
   fromId: number,
-  isCool: (storeId: number) => boolean,
+  hasHeadroom: (storeId: number) => boolean,
 ) => Relocation | undefined;
 
 export const hotReadScheduler: ClusterScheduler = {
   kind: "hot-read",
-  canWait: true,
+  backsOffWhenIdle: true,
   limit: (settings) => settings.hotReadLimit,
   *propose(context) {
     const regions = hotRegions("hot-read", context);
     if (regions.length === 0) return;
     const run = { context, loads: new StoreLoads(context) };
-    yield* coolDown("lead", regions, leaderRelocation(run), run);
+    yield* shedLoad("lead", regions, leaderRelocation(run), run);
   },
 };
 
 export const hotWriteScheduler: ClusterScheduler = {
   kind: "hot-write",
-  canWait: true,
+  backsOffWhenIdle: true,
   limit: (settings) => settings.hotWriteLimit,
   *propose(context) {
     const regions = hotRegions("hot-write", context);
     if (regions.length === 0) return;
     const run = { context, loads: new StoreLoads(context) };
     // Peers first: where they end up decides which stores can lead.
-    yield* coolDown("write", regions, peerRelocation(run), run);
-    yield* coolDown("lead", regions, leaderRelocation(run), run);
+    yield* shedLoad("write", regions, peerRelocation(run), run);
+    yield* shedLoad("lead", regions, leaderRelocation(run), run);
   },
 };
 
 /** The regions whose reads, or writes, have been above the limit for a while; the hottest first. */
 function hotRegions(kind: SchedulerKind, context: ScheduleContext): readonly RegionView[] {
-  const { heat, regions, settings } = context.view;
+  const { regionLoad, regions, settings } = context.view;
   const hot: { region: RegionView; load: number }[] = [];
-  for (const regionId of heat.regionIds()) {
-    const [region, found] = [regions.get(regionId), heat.of(regionId, context.nowMs)];
+  for (const regionId of regionLoad.regionIds()) {
+    const [region, found] = [regions.get(regionId), regionLoad.of(regionId, context.nowMs)];
     if (region === undefined || found?.isSteady !== true) continue;
     const load = kind === "hot-read" ? found.read : found.write;
-    if (load >= settings.hotRegionLoad && isFree(region, kind, context)) hot.push({ region, load });
+    if (load >= settings.hotRegionLoad && isSchedulable(region, kind, context)) hot.push({ region, load });
   }
   return hot.sort((a, b) => b.load - a.load).map(({ region }) => region);
 }
 
-function* coolDown(
+function* shedLoad(
   kind: LoadKind,
   regions: readonly RegionView[],
   findRelocation: FindRelocation,
@@ -107,8 +107,9 @@ function proposeOne(
       const load = loads.ofRegion(kind, region);
       const capacity = loadOf(fromId) * GAIN_RATIO - load;
       if (capacity < 0 || context.isBusy(region.regionId)) continue;
-      const isCool = (toId: number) => loadOf(toId) <= capacity && loads.keyspaces.allows(kind, region, fromId, toId);
-      const relocation = findRelocation(region, fromId, isCool);
+      const hasHeadroom = (toId: number) =>
+        loadOf(toId) <= capacity && loads.keyspaces.allows(kind, region, fromId, toId);
+      const relocation = findRelocation(region, fromId, hasHeadroom);
       if (relocation === undefined) continue;
       const [from, to, own, mean] = [loadOf(fromId), loadOf(relocation.toId), load, loads.mean(kind)].map(Math.round);
       const [does, what] = kind === "lead" ? ["serves", "its leader"] : ["writes", "a peer"];
@@ -122,27 +123,27 @@ function proposeOne(
 }
 
 function leaderRelocation({ context, loads }: RunState): FindRelocation {
-  return (region, _fromId, isCool) => {
+  return (region, _fromId, hasHeadroom) => {
     const [successor] = leaderTargets(region, context)
-      .filter(({ storeId }) => isCool(storeId))
+      .filter(({ storeId }) => hasHeadroom(storeId))
       .sort((a, b) => loads.of("lead", a.storeId) - loads.of("lead", b.storeId));
     return successor && { toId: successor.storeId, successorId: successor.storeId, steps: [transferStep(successor)] };
   };
 }
 
 function peerRelocation({ context, loads }: RunState): FindRelocation {
-  const open = storesWithSpace(context);
-  return (region, fromId, isCool) => {
+  const eligible = storesWithSpace(context);
+  return (region, fromId, hasHeadroom) => {
     const peer = movablePeer(region, fromId, context);
     if (peer === undefined) return undefined;
     const leads = region.leaderStoreId === fromId;
     // The leadership goes along with the peer, and must not pile up there.
     const fits = ({ storeId }: StoreView) =>
-      isCool(storeId) && (!leads || loads.allows("lead", region, fromId, storeId));
-    const target = open
+      hasHeadroom(storeId) && (!leads || loads.allows("lead", region, fromId, storeId));
+    const target = eligible
       .filter(fits)
       .sort((a, b) => loads.of("write", a.storeId) - loads.of("write", b.storeId))
-      .find((store) => mayGoTo(region, peer, store, context));
+      .find((store) => canMovePeerTo(region, peer, store, context));
     if (target === undefined) return undefined;
     const { storeId } = target;
     const steps = movePeerSteps(peer, target);

@@ -7,8 +7,8 @@ import { PRIORITY, type Step } from "../../operations/index.js";
 import type { Move, ScheduleContext } from "../context.js";
 import type { Distribution } from "../distribution.js";
 import {
-  isFree,
-  mayGoTo,
+  isSchedulable,
+  canMovePeerTo,
   movablePeer,
   movePeerSteps,
   leaderTargets,
@@ -24,7 +24,7 @@ const LEADER_GAIN_RATIO = 0.5;
 
 interface Goal {
   readonly kind: LoadKind;
-  readonly spread: Distribution;
+  readonly distribution: Distribution;
   readonly noun: string;
   readonly format: (amount: number) => string;
   /** Undefined if the move is not possible. */
@@ -37,12 +37,16 @@ const keysPerSecond = (load: number): string => `${Math.round(load)} keys/s`;
 export function* balanceLeaderLoad(context: ScheduleContext): Generator<Move, boolean> {
   const loads = new StoreLoads(context);
   const plan: Goal["plan"] = (region, fromId, toId) => {
-    if (!isFree(region, "balance-keyspace-leader", context)) return undefined;
+    if (!isSchedulable(region, "balance-keyspace-leader", context)) return undefined;
     const successor = leaderTargets(region, context).find(({ storeId }) => storeId === toId);
     return successor && loads.allows("lead", region, fromId, toId) ? [transferStep(successor)] : undefined;
   };
-  const spread = loads.keyspaces.leaderLoad;
-  return yield* balance({ kind: "lead", spread, noun: "leader load", format: keysPerSecond, plan }, loads, context);
+  const distribution = loads.keyspaces.leaderLoad;
+  return yield* balance(
+    { kind: "lead", distribution, noun: "leader load", format: keysPerSecond, plan },
+    loads,
+    context,
+  );
 }
 
 /** Returns whether it has yielded any move. */
@@ -52,14 +56,15 @@ export function* balanceReplicaUsage(context: ScheduleContext): Generator<Move, 
   const targets = new Map(storesWithSpace(context).map((store) => [store.storeId, store]));
   const plan: Goal["plan"] = (region, fromId, toId) => {
     const target = targets.get(toId);
-    if (!target || !isFree(region, "balance-keyspace", context) || !keyspaces.fits(region, toId)) return undefined;
+    if (!target || !isSchedulable(region, "balance-keyspace", context) || !keyspaces.fits(region, toId))
+      return undefined;
     const peer = movablePeer(region, fromId, context);
-    return peer && mayGoTo(region, peer, target, context) ? movePeerSteps(peer, target) : undefined;
+    return peer && canMovePeerTo(region, peer, target, context) ? movePeerSteps(peer, target) : undefined;
   };
-  const memory: Goal = { kind: "write", spread: keyspaces.memory, noun: "index memory", format: mebibytes, plan };
+  const memory: Goal = { kind: "write", distribution: keyspaces.memory, noun: "index memory", format: mebibytes, plan };
   const load: Goal = {
     kind: "write",
-    spread: keyspaces.replicaLoad,
+    distribution: keyspaces.replicaLoad,
     noun: "replica load",
     format: keysPerSecond,
     plan: (...move) => (loads.allowsPeer(...move) ? plan(...move) : undefined),
@@ -68,28 +73,29 @@ export function* balanceReplicaUsage(context: ScheduleContext): Generator<Move, 
 }
 
 function* balance(goal: Goal, loads: StoreLoads, context: ScheduleContext): Generator<Move, boolean> {
-  const { kind, spread, noun, format } = goal;
+  const { kind, distribution, noun, format } = goal;
   for (let hasMoved = false; ; hasMoved = true) {
     const found = findMove(goal, context);
     if (found === undefined) return hasMoved;
     const { region, fromId, toId, steps } = found;
     const { regionId } = region;
-    const uneven = `keyspaces' ${noun} is ${format(spread.totalOn(fromId))} on store ${fromId}, ${format(spread.totalOn(toId))} on store ${toId}`;
-    const reason = `${uneven}: ${describeRegion(region)} with ${format(spread.weightOf(regionId))} moves`;
+    const uneven = `keyspaces' ${noun} is ${format(distribution.totalOn(fromId))} on store ${fromId}, ${format(distribution.totalOn(toId))} on store ${toId}`;
+    const reason = `${uneven}: ${describeRegion(region)} with ${format(distribution.weightOf(regionId))} moves`;
     loads.recordMove(kind, region, fromId, toId);
     yield { regionId, steps, priority: PRIORITY.balance, reason };
   }
 }
 
 /** The best move of the most uneven pair of stores that has one. */
-function findMove({ kind, spread, plan }: Goal, context: ScheduleContext) {
+function findMove({ kind, distribution, plan }: Goal, context: ScheduleContext) {
   const { regions } = context.view;
   const isScattering = scattering(context);
-  for (const [fromId, toId] of spread.unevenPairs()) {
+  for (const [fromId, toId] of distribution.unevenPairs()) {
     const { regionIds, leaderRegionIds } = regions.usage(fromId);
     let best: { region: RegionView; steps: readonly Step[]; gain: number } | undefined;
     for (const regionId of kind === "lead" ? leaderRegionIds : regionIds) {
-      const gain = spread.improves(regionId, fromId, toId) * (leaderRegionIds.has(regionId) ? LEADER_GAIN_RATIO : 1);
+      const gain =
+        distribution.improves(regionId, fromId, toId) * (leaderRegionIds.has(regionId) ? LEADER_GAIN_RATIO : 1);
       const region = gain > (best?.gain ?? 0) ? regions.get(regionId) : undefined;
       if (region === undefined || isScattering(region)) continue;
       const steps = plan(region, fromId, toId);

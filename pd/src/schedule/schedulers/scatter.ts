@@ -4,9 +4,9 @@ import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import {
   addTo,
-  isFree,
+  isSchedulable,
   leaderCount,
-  mayGoTo,
+  canMovePeerTo,
   movablePeer,
   movePeerSteps,
   leaderTargets,
@@ -35,11 +35,11 @@ interface RunState {
 
 export const scatterScheduler: ClusterScheduler = {
   kind: "scatter-region",
-  canWait: false,
+  backsOffWhenIdle: false,
   limit: (settings) => settings.scatterLimit,
   *propose(context) {
     const { splitGroups, regions, settings } = context.view;
-    const open = splitGroups.open(context.nowMs);
+    const open = splitGroups.pending(context.nowMs);
     if (open.length === 0) return;
     const shared = { context, loads: new StoreLoads(context), plannedBytes: new Map(), plannedLeaders: new Map() };
     for (const group of open) {
@@ -59,34 +59,36 @@ export const scatterScheduler: ClusterScheduler = {
 
 function isReady(group: SplitGroup, pieces: readonly RegionView[], context: ScheduleContext): boolean {
   if (context.nowMs - group.lastSplitMs >= WAIT_MS) return true;
-  const isWhole = pieces.every(({ startKey }, at) => startKey === (pieces[at - 1]?.endKey ?? group.startKey));
-  const isIdle = pieces.every((piece) => isFree(piece, "scatter-region", context));
-  return isWhole && isIdle && pieces.at(-1)?.endKey === group.endKey;
+  const isContiguous = pieces.every(({ startKey }, at) => startKey === (pieces[at - 1]?.endKey ?? group.startKey));
+  const isIdle = pieces.every((piece) => isSchedulable(piece, "scatter-region", context));
+  return isContiguous && isIdle && pieces.at(-1)?.endKey === group.endKey;
 }
 
 /** Returns whether it moved any. */
 function* spreadPeers({ context, loads, pieces, plannedBytes }: RunState): Generator<Move, boolean> {
-  const held = new Map<number, number>();
-  for (const { peers } of pieces) for (const { storeId } of peers) addTo(held, storeId, 1);
-  const heldBy = (storeId: number) => held.get(storeId) ?? 0;
+  const peerCounts = new Map<number, number>();
+  for (const { peers } of pieces) for (const { storeId } of peers) addTo(peerCounts, storeId, 1);
+  const peersOn = (storeId: number) => peerCounts.get(storeId) ?? 0;
   const sizeOf = (storeId: number) => storeScore(storeId, context) + (plannedBytes.get(storeId) ?? 0);
   const open = storesWithSpace(context);
   const share = Math.max(PIECES_TOGETHER, Math.ceil(pieces.flatMap(({ peers }) => peers).length / open.length));
   let hasMoved = false;
   for (const region of pieces) {
-    if (!isFree(region, "scatter-region", context)) continue;
-    for (const { storeId: fromId } of region.peers.toSorted((a, b) => heldBy(b.storeId) - heldBy(a.storeId))) {
-      const peer = heldBy(fromId) > share ? movablePeer(region, fromId, context) : undefined;
+    if (!isSchedulable(region, "scatter-region", context)) continue;
+    for (const { storeId: fromId } of region.peers.toSorted((a, b) => peersOn(b.storeId) - peersOn(a.storeId))) {
+      const peer = peersOn(fromId) > share ? movablePeer(region, fromId, context) : undefined;
       if (peer === undefined) continue;
       const target = open
-        .filter(({ storeId }) => heldBy(storeId) < share && sizeOf(storeId) < sizeOf(fromId) * (1 + TOLERANCE_RATIO))
-        .sort((a, b) => heldBy(a.storeId) - heldBy(b.storeId) || sizeOf(a.storeId) - sizeOf(b.storeId))
-        .find((store) => mayGoTo(region, peer, store, context) && loads.allowsPeer(region, fromId, store.storeId));
+        .filter(({ storeId }) => peersOn(storeId) < share && sizeOf(storeId) < sizeOf(fromId) * (1 + TOLERANCE_RATIO))
+        .sort((a, b) => peersOn(a.storeId) - peersOn(b.storeId) || sizeOf(a.storeId) - sizeOf(b.storeId))
+        .find(
+          (store) => canMovePeerTo(region, peer, store, context) && loads.allowsPeer(region, fromId, store.storeId),
+        );
       if (target === undefined) continue;
       const toId = target.storeId;
-      const reason = `store ${fromId} has ${heldBy(fromId)} of the ${pieces.length} pieces of a split, store ${toId} ${heldBy(toId)}: ${describeRegion(region)} moves`;
-      addTo(held, fromId, -1);
-      addTo(held, toId, 1);
+      const reason = `store ${fromId} has ${peersOn(fromId)} of the ${pieces.length} pieces of a split, store ${toId} ${peersOn(toId)}: ${describeRegion(region)} moves`;
+      addTo(peerCounts, fromId, -1);
+      addTo(peerCounts, toId, 1);
       addTo(plannedBytes, fromId, -regionScore(region));
       addTo(plannedBytes, toId, regionScore(region));
       loads.recordMove("write", region, fromId, toId);
@@ -107,11 +109,11 @@ function* spreadLeaders({ context, loads, pieces, plannedLeaders }: RunState): G
   let hasMoved = false;
   for (const region of pieces) {
     const fromId = region.leaderStoreId;
-    if (ledBy(fromId) < 2 || !isFree(region, "scatter-region", context)) continue;
+    if (ledBy(fromId) < 2 || !isSchedulable(region, "scatter-region", context)) continue;
     // The last step of evenness is not worth a transfer that balancing would have to make up for.
-    const isWorth = (toId: number) => ledBy(fromId) - ledBy(toId) >= (total(fromId) > total(toId) ? 2 : 3);
+    const isWorthMoving = (toId: number) => ledBy(fromId) - ledBy(toId) >= (total(fromId) > total(toId) ? 2 : 3);
     const [successor] = leaderTargets(region, context)
-      .filter(({ storeId }) => isWorth(storeId) && loads.allows("lead", region, fromId, storeId))
+      .filter(({ storeId }) => isWorthMoving(storeId) && loads.allows("lead", region, fromId, storeId))
       .sort((a, b) => ledBy(a.storeId) - ledBy(b.storeId));
     if (successor === undefined) continue;
     const toId = successor.storeId;

@@ -39,7 +39,7 @@ export function idleModel({ stores, regions }: Omit<Size, "seed">): { tick(): vo
   const planner = new Planner({
     ...options,
     plugins: new PluginRunner(undefined, 1, silentLogger),
-    isHeld: () => false,
+    isBlocked: () => false,
     dispatch: () => undefined,
   });
   return {

@@ -37,12 +37,12 @@ function isEven(sim: ScaleSimulation, stores = sim.liveStores): boolean {
 }
 
 /** How many of these regions it takes to make up so many bytes, if the largest are taken. */
-function fewestFor(bytes: number, regions: readonly VirtualRegion[]): number {
+function minMovesFor(bytes: number, regions: readonly VirtualRegion[]): number {
   let left = bytes;
   return regions.toSorted((a, b) => b.size - a.size).findIndex(({ size }) => (left -= size) <= 0) + 1;
 }
 
-function die(sim: ScaleSimulation, stores: readonly VirtualStore[]): Event {
+function killStore(sim: ScaleSimulation, stores: readonly VirtualStore[]): Event {
   for (const store of stores) sim.kill(store);
   return { least: sum(stores.map((store) => sim.regionsOn(store).length)), isDone: () => isEven(sim) };
 }
@@ -53,11 +53,11 @@ async function join(sim: ScaleSimulation): Promise<Event> {
   for (const zone of ZONES.slice(0, 3)) await sim.addStore({ zone });
   // The least that a new store may end with: the old ones are all as much larger as isEven allows.
   const bytes = Math.min(total / (old / 0.95 + 3), (total - old * 2 * LARGEST) / (old + 3));
-  return { least: 3 * fewestFor(bytes, sim.ordered), isDone: () => isEven(sim) };
+  return { least: 3 * minMovesFor(bytes, sim.ordered), isDone: () => isEven(sim) };
 }
 
 /** As many neighbouring regions as there are stores get 1,000 writes and 1,000 reads a second each; those before fall silent. */
-function heatUp(sim: ScaleSimulation, share: number): Event {
+function addHotLoad(sim: ScaleSimulation, share: number): Event {
   const from = Math.floor(sim.ordered.length * share);
   const hot = sim.ordered.slice(from, from + sim.liveStores.length);
   sim.traffic.clear();
@@ -77,24 +77,24 @@ function fill(sim: ScaleSimulation): Event {
     const held = () => sum([...store.held.keys()].map((regionId) => sim.regions.get(regionId)?.size ?? 0));
     store.disk = () => ({ capacity, available: Math.max(0, capacity - others - held()) });
     const excess = () => others + sim.bytesOn(store) - 0.8 * capacity;
-    return { store, excess, least: others === 0 ? 0 : fewestFor(excess(), sim.regionsOn(store)) };
+    return { store, excess, least: others === 0 ? 0 : minMovesFor(excess(), sim.regionsOn(store)) };
   });
-  const roomy = needs.filter(({ least }) => least === 0).map(({ store }) => store);
-  const isDone = () => needs.every(({ excess }) => excess() <= 0) && isEven(sim, roomy);
+  const withSpace = needs.filter(({ least }) => least === 0).map(({ store }) => store);
+  const isDone = () => needs.every(({ excess }) => excess() <= 0) && isEven(sim, withSpace);
   return { least: sum(needs.map(({ least }) => least)), isDone };
 }
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
-  "a store dies": [(sim) => die(sim, sim.liveStores.slice(0, 1))],
+  "a store dies": [(sim) => killStore(sim, sim.liveStores.slice(0, 1))],
   "a zone dies": [
     (sim) =>
-      die(
+      killStore(
         sim,
         sim.liveStores.filter(({ labels }) => labels["zone"] === "a"),
       ),
   ],
   "three stores join": [join],
-  "a hot range wanders": [0.1, 0.4, 0.7].map((share) => (sim: ScaleSimulation) => heatUp(sim, share)),
+  "a hot range wanders": [0.1, 0.4, 0.7].map((share) => (sim: ScaleSimulation) => addHotLoad(sim, share)),
   "disks fill": [fill],
 };
 

@@ -90,7 +90,7 @@ export class ScaleSimulation extends VirtualCluster {
     return new Set(peers.filter(isVoter).map(({ storeId }) => this.stores.get(storeId)?.labels["zone"])).size;
   }
 
-  /** Lets time pass until no step was taken for 30 s and `isDone`. Returns the ms up to the last step. Throws after `limitMs`. */
+  /** Advances the clock until no step was taken for 30 s and `isDone`. Returns the ms up to the last step. Throws after `limitMs`. */
   async untilSettled(what: string, isDone: () => boolean, limitMs: number): Promise<number> {
     const startMs = this.time.nowMs;
     for (let steps = this.stepCount, lastMs = startMs; this.time.nowMs - startMs < limitMs + 30_000;) {
@@ -107,10 +107,10 @@ export class ScaleSimulation extends VirtualCluster {
   /** The operations that PD begins in ten minutes. */
   async operationsWhileIdle(): Promise<number> {
     const { operations } = this.leading;
-    const begun = () => operations.totals().reduce((sum, { count }) => sum + count, operations.runningCount);
-    const before = begun() - operations.runningCount;
+    const started = () => operations.totals().reduce((sum, { count }) => sum + count, operations.runningCount);
+    const before = started() - operations.runningCount;
     await this.time.advance(600_000);
-    return begun() - before;
+    return started() - before;
   }
 
   async #populate(count: number): Promise<void> {
@@ -124,11 +124,11 @@ export class ScaleSimulation extends VirtualCluster {
     const headStart = this.stores.size % 3 === 0 ? RUN * 72 * MIB : 0;
     const bytes = new Map(this.liveStores.map((store) => [store, headStart && headStart * this.random.fraction()]));
     const keyOf = (at: number) => (at % count === 0 ? "" : `k${String(at).padStart(15, "0")}`);
-    let places: readonly VirtualStore[] = [];
+    let placements: readonly VirtualStore[] = [];
     for (let at = 0; at < count; at++) {
-      if (at % RUN === 0) places = this.#emptiest(bytes);
+      if (at % RUN === 0) placements = this.#emptiest(bytes);
       const id = await this.leading.ids.allocate(4);
-      const peers = places.map(({ storeId }, index) => ({ peerId: id + 1 + index, storeId, role: 0 as const }));
+      const peers = placements.map(({ storeId }, index) => ({ peerId: id + 1 + index, storeId, role: 0 as const }));
       const region: VirtualRegion = {
         ...firstRegion(id, id + 1 + (at % 3), 0, Math.floor((48 + 48 * this.random.fraction()) * MIB)),
         startKey: keyOf(at),
@@ -138,7 +138,7 @@ export class ScaleSimulation extends VirtualCluster {
         peers,
         caughtUp: new Set(peers.map(({ peerId }) => peerId)),
       };
-      for (const [index, store] of places.entries()) {
+      for (const [index, store] of placements.entries()) {
         store.held.set(id, new Set([id + 1 + index]));
         bytes.set(store, (bytes.get(store) ?? 0) + region.size);
       }
@@ -151,10 +151,10 @@ export class ScaleSimulation extends VirtualCluster {
 
   /** The smallest stores of three zones. */
   #emptiest(bytes: ReadonlyMap<VirtualStore, number>): readonly VirtualStore[] {
-    const places: VirtualStore[] = [];
+    const placements: VirtualStore[] = [];
     for (const [store] of [...bytes].sort((a, b) => a[1] - b[1]))
-      if (!places.some(({ labels }) => labels["zone"] === store.labels["zone"])) places.push(store);
-    return places.slice(0, 3);
+      if (!placements.some(({ labels }) => labels["zone"] === store.labels["zone"])) placements.push(store);
+    return placements.slice(0, 3);
   }
 
   #reportLater(): void {

@@ -41,7 +41,7 @@ export interface Member {
 export class Group {
   readonly members = new Map<PeerId, Member>();
   /** Messages sent but not yet delivered or lost. */
-  inTransit: Message[] = [];
+  inFlight: Message[] = [];
   /** Whether a message reaches its receiver; tests replace it to cut links. */
   passes: (m: Message) => boolean = () => true;
   /** Say whether a peer's storage threads do what they are told, in the asynchronous mode. */
@@ -109,11 +109,11 @@ export class Group {
     const member = this.get(id);
     if (!member.raw.hasReady()) return;
     const { messages, readStates } = member.raw.ready();
-    noteReads(member, readStates);
+    recordReads(member, readStates);
     for (const m of messages) {
       if (m.to === LOCAL_APPEND_THREAD) member.writes.push(m);
       else if (m.to === LOCAL_APPLY_THREAD) member.applies.push(m);
-      else if (this.passes(m)) this.inTransit.push(m);
+      else if (this.passes(m)) this.inFlight.push(m);
     }
   }
 
@@ -141,7 +141,7 @@ export class Group {
   #respond(member: Member, order: Message): void {
     for (const m of order.responses ?? []) {
       if (m.to === member.id) member.raw.step(m);
-      else if (this.passes(m)) this.inTransit.push(m);
+      else if (this.passes(m)) this.inFlight.push(m);
     }
   }
 
@@ -150,15 +150,15 @@ export class Group {
     if (ready.hardState !== undefined) member.storage.setHardState(ready.hardState);
     if (ready.snapshot !== undefined) member.storage.applySnapshot(ready.snapshot);
     member.storage.append(ready.entries);
-    this.inTransit.push(...ready.messages.filter((m) => this.passes(m)));
+    this.inFlight.push(...ready.messages.filter((m) => this.passes(m)));
     applyTo(member, ready.committedEntries);
-    noteReads(member, ready.readStates);
+    recordReads(member, ready.readStates);
     member.raw.advance();
   }
 
   /** Takes out all that is in transit. */
   takeMessages(): Message[] {
-    return this.inTransit.splice(0);
+    return this.inFlight.splice(0);
   }
 
   /** Delivers one message, if its receiver exists. */
@@ -170,7 +170,7 @@ export class Group {
   settle(): void {
     for (;;) {
       for (const id of this.members.keys()) this.work(id);
-      if (this.inTransit.length === 0) return;
+      if (this.inFlight.length === 0) return;
       for (const m of this.takeMessages()) this.deliver(m);
     }
   }
@@ -258,7 +258,7 @@ function applyTo(member: Member, entries: readonly Entry[]): void {
   }
 }
 
-function noteReads(member: Member, readStates: readonly ReadState[]): void {
+function recordReads(member: Member, readStates: readonly ReadState[]): void {
   for (const { requestCtx, index } of readStates)
     member.reads.push({ context: Buffer.from(requestCtx).toString(), index });
 }

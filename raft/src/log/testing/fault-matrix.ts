@@ -8,7 +8,7 @@ import { viewOf } from "../byte-io.js";
 import { markPath } from "../durable-mark.js";
 import { findFrameHeaders, frameEnd, FRAME_HEADER_BYTES, readLists, type FrameHeader } from "../frame-codec.js";
 import { recordBytesAt } from "../record-codec.js";
-import { HEAD_BYTES, readSegmentHead } from "../segment-head.js";
+import { HEADER_BYTES, readSegmentHeader } from "../segment-header.js";
 import { listSegments } from "../segment-files.js";
 import {
   created,
@@ -92,7 +92,7 @@ export async function makeFixture(name: Fixture["name"]): Promise<Fixture> {
       void append();
       await settle();
       states.push(dumpLog(log));
-      inFlight.push(framesOf(disk, newest).at(-1)?.sequence ?? 0);
+      inFlight.push(lastWriterIncarnation(disk, newest).at(-1)?.sequence ?? 0);
     }
   }
   assert.equal(await segmentCount(), 3, "the newest segment must not be full");
@@ -102,9 +102,9 @@ export async function makeFixture(name: Fixture["name"]): Promise<Fixture> {
 }
 
 /** All frames of a healthy segment. */
-export function framesOf(disk: TestDisk, path: string): FrameHeader[] {
+export function lastWriterIncarnation(disk: TestDisk, path: string): FrameHeader[] {
   const bytes = disk.content(path);
-  const reading = readSegmentHead(bytes, path);
+  const reading = readSegmentHeader(bytes, path);
   assert.ok(reading.state !== "bad");
   return findFrameHeaders(bytes, reading.bytes, reading.salt);
 }
@@ -112,7 +112,7 @@ export function framesOf(disk: TestDisk, path: string): FrameHeader[] {
 /** Groups that have a record in a frame. */
 export function groupsOf(disk: TestDisk, path: string, frame: FrameHeader): number[] {
   const bytes = disk.content(path);
-  const reading = readSegmentHead(bytes, path);
+  const reading = readSegmentHeader(bytes, path);
   assert.ok(reading.state !== "bad");
   return (readLists(bytes, frame, reading.salt) ?? []).map(({ groupId }) => groupId);
 }
@@ -126,13 +126,13 @@ export interface Target {
 }
 
 /** The classes of bytes of a segment's header. */
-export function headTargets(disk: TestDisk, path: string): Target[] {
-  const reading = readSegmentHead(disk.content(path), path);
+export function headerTargets(disk: TestDisk, path: string): Target[] {
+  const reading = readSegmentHeader(disk.content(path), path);
   assert.ok(reading.state === "good");
   return [
     { what: "segment head", path, start: 0, end: 56 },
-    { what: "segment head: CRCs", path, start: 56, end: HEAD_BYTES },
-    { what: "segment head: table", path, start: HEAD_BYTES, end: reading.bytes },
+    { what: "segment head: CRCs", path, start: 56, end: HEADER_BYTES },
+    { what: "segment head: table", path, start: HEADER_BYTES, end: reading.bytes },
   ];
 }
 
@@ -272,7 +272,7 @@ export const SEGMENT_FAULTS: readonly FileFault[] = [
     apply: (fixture, disk, sequence) => {
       const bytes = fixture.disk.content(segmentFile(sequence));
       const wasNewest = sequence === 4;
-      const frames = framesOf(fixture.disk, segmentFile(sequence));
+      const frames = lastWriterIncarnation(fixture.disk, segmentFile(sequence));
       const middle = frames[Math.floor(frames.length / 2)]?.offset ?? Math.floor(bytes.length / 2);
       disk.put(segmentFile(sequence), wasNewest ? fixture.earlier : bytes.subarray(0, middle));
     },

@@ -4,7 +4,7 @@ import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
 import type { Task } from "../api.js";
 import type { PeerLocation } from "../group-host.js";
-import type { HostTime } from "../messages/contacts.js";
+import type { HostTime } from "../messages/peer-activity.js";
 import { leadershipLost, noLeader, notApplied, notLeader } from "../node-errors.js";
 import type { CallbackQueue } from "../reports/callback-queue.js";
 import type { ProposalBudget } from "./proposal-budget.js";

@@ -46,7 +46,7 @@ export class ProposalBudget {
   }
 
   /** Cancels a `wait`. */
-  leave(wake: () => void): void {
+  cancelWait(wake: () => void): void {
     this.#waiting.delete(wake);
   }
 }

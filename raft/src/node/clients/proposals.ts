@@ -128,7 +128,7 @@ export class ProposalQueue {
       this.#busy++;
       this.#options.onDropped(task.context, this.#busyError());
     }
-    if (this.#parked.length === 0) this.#options.budget.leave(this.#options.onCapacity);
+    if (this.#parked.length === 0) this.#options.budget.cancelWait(this.#options.onCapacity);
   }
 
   /** Passes all queued proposals to the core. Drops those that it rejects or whose expected term has passed. */
@@ -232,7 +232,7 @@ export class ProposalQueue {
     }
     this.#parked = this.#parked.slice(admitted);
     if (this.#parked.length > 0) this.#options.budget.wait(this.#options.onCapacity);
-    else this.#options.budget.leave(this.#options.onCapacity);
+    else this.#options.budget.cancelWait(this.#options.onCapacity);
   }
 
   /** Proposes tasks as consecutive entries; false when there is no capacity for that many, but there may be for some. */
@@ -270,7 +270,7 @@ export class ProposalQueue {
     const parked = this.#parked;
     this.#parked = [];
     this.#parkedBytes = 0;
-    this.#options.budget.leave(this.#options.onCapacity);
+    this.#options.budget.cancelWait(this.#options.onCapacity);
     for (const { task } of parked) this.#drop(task, why());
   }
 

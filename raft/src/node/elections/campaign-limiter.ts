@@ -5,8 +5,8 @@
 import type { RawNode } from "../../core/index.js";
 
 /** Groups that may campaign at once in a process that keeps up with its ticks, and in one that does not. */
-const USUAL_CAMPAIGNS = 256;
-const LATE_CAMPAIGNS = 32;
+const MAX_CAMPAIGNS = 256;
+const MAX_CAMPAIGNS_OVERLOADED = 32;
 /** A campaign that has not been decided after this many ticks does not count any more. */
 const UNDECIDED_TICKS = 3;
 
@@ -18,11 +18,11 @@ export class CampaignLimiter {
   readonly #since = new Map<Candidate, number>();
   /** The refused groups, oldest first. They may have found a leader since. */
   readonly #waiting = new Set<Candidate>();
-  #limit = USUAL_CAMPAIGNS;
+  #limit = MAX_CAMPAIGNS;
 
   /** Called before the groups are ticked. Frees the slots of finished campaigns and gives them to queued groups. `isLate`: the process is overloaded. */
   onTick(tick: number, isLate: boolean): void {
-    this.#limit = isLate ? LATE_CAMPAIGNS : Math.min(USUAL_CAMPAIGNS, 2 * this.#limit);
+    this.#limit = isLate ? MAX_CAMPAIGNS_OVERLOADED : Math.min(MAX_CAMPAIGNS, 2 * this.#limit);
     for (const [group, since] of this.#since) {
       const state = group.core?.basicStatus().state;
       const isUndecided = state === "candidate" || state === "preCandidate";

@@ -52,9 +52,9 @@ export class FastFailover {
 
   /** Called when a store's process is known to be dead. The groups that it led elect new leaders. */
   onGone(storeId: number): void {
-    const orphans: Group[] = [];
-    for (const group of this.#options.groups()) if (group.forgetLeader(storeId)) orphans.push(group);
-    this.#elect(orphans);
+    const leaderless: Group[] = [];
+    for (const group of this.#options.groups()) if (group.forgetLeader(storeId)) leaderless.push(group);
+    this.#elect(leaderless);
   }
 
   close(): void {
@@ -63,36 +63,37 @@ export class FastFailover {
   }
 
   #elect(groups: readonly Group[]): void {
-    if (this.#options.takesLeadership()) this.#try(groups, ATTEMPTS);
+    if (this.#options.takesLeadership()) this.#tryCampaigns(groups, ATTEMPTS);
   }
 
   /** Lets groups campaign, spread over about a tick; again later where another candidate was heard from meanwhile. */
-  #try(orphans: readonly Group[], attempts: number): void {
-    if (attempts === 0 || orphans.length === 0) return;
+  #tryCampaigns(leaderless: readonly Group[], attempts: number): void {
+    if (attempts === 0 || leaderless.length === 0) return;
     const { rng, limits } = this.#options;
     const steps = new Map<number, Group[]>();
-    for (const orphan of orphans) {
+    for (const candidate of leaderless) {
       const step = rng.int(STEPS);
-      const sharing = steps.get(step);
-      if (sharing === undefined) steps.set(step, [orphan]);
-      else sharing.push(orphan);
+      const batch = steps.get(step);
+      if (batch === undefined) steps.set(step, [candidate]);
+      else batch.push(candidate);
     }
-    for (const [step, sharing] of steps) {
-      this.#later(((step + 1) * limits.tickMs) / STEPS, () => {
+    for (const [step, batch] of steps) {
+      this.#schedule(((step + 1) * limits.tickMs) / STEPS, () => {
         const waiting: Group[] = [];
-        for (const orphan of sharing) {
-          const decision = orphan.core === undefined ? "no" : orphan.candidacy.shouldCampaign(orphan.core);
-          if (decision === "later") waiting.push(orphan);
+        for (const candidate of batch) {
+          const decision =
+            candidate.core === undefined ? "no" : candidate.campaignPolicy.shouldCampaign(candidate.core);
+          if (decision === "later") waiting.push(candidate);
           else if (decision === "no") continue;
-          else if (this.#options.mayCampaign(orphan)) orphan.campaign();
-          else orphan.core?.expireElectionTimeout(); // retried at a later tick
+          else if (this.#options.mayCampaign(candidate)) candidate.campaign();
+          else candidate.core?.expireElectionTimeout(); // retried at a later tick
         }
-        this.#try(waiting, attempts - 1);
+        this.#tryCampaigns(waiting, attempts - 1);
       });
     }
   }
 
-  #later(delayMs: number, step: () => void): void {
+  #schedule(delayMs: number, step: () => void): void {
     const timer = this.#options.scheduler.setTimer(delayMs, () => {
       this.#timers.delete(timer);
       this.#options.run(step);

@@ -17,7 +17,7 @@ export class FirstElection {
   readonly #options: FirstElectionOptions;
   readonly #waiting = new Set<Group>();
   /** The tick at which each store was first seen connected. */
-  readonly #reachedTicks = new Map<number, number>();
+  readonly #connectedTicks = new Map<number, number>();
 
   constructor(options: FirstElectionOptions) {
     this.#options = options;
@@ -32,7 +32,7 @@ export class FirstElection {
     this.#waiting.delete(group);
   }
 
-  /** Once per heartbeat interval: connects to the members' stores, and lets groups campaign whose majority was silent for long enough. */
+  /** Once per heartbeat interval: connects to the members' stores, and starts campaigns where a majority is connected but no leader has made contact. */
   onHeartbeatTick(tick: number): void {
     if (this.#waiting.size === 0) return;
     const due: Group[] = [];
@@ -40,31 +40,31 @@ export class FirstElection {
       const status = group.core?.basicStatus();
       if (status === undefined) continue;
       if (status.lead !== 0 || status.state !== "follower") this.#waiting.delete(group);
-      else if (this.#hasSilentMajority(group, tick)) due.push(group);
+      else if (this.#hasConnectedMajority(group, tick)) due.push(group);
     }
     for (const group of due) this.#waiting.delete(group);
     if (due.length > 0) this.#options.elect(due);
-    if (this.#waiting.size === 0) this.#reachedTicks.clear();
+    if (this.#waiting.size === 0) this.#connectedTicks.clear();
   }
 
-  #hasSilentMajority(group: Group, tick: number): boolean {
-    const asked = new Set([group.peerId]);
+  #hasConnectedMajority(group: Group, tick: number): boolean {
+    const connected = new Set([group.peerId]);
     for (const { peerId, storeId } of group.members.all) {
-      if (peerId !== group.peerId && this.#isSilent(storeId, tick)) asked.add(peerId);
+      if (peerId !== group.peerId && this.#isConnectedLongEnough(storeId, tick)) connected.add(peerId);
     }
-    return group.core?.isMajority(asked) ?? false;
+    return group.core?.isMajority(connected) ?? false;
   }
 
   /** Whether a store has been connected for more than a heartbeat interval. */
-  #isSilent(storeId: number, tick: number): boolean {
+  #isConnectedLongEnough(storeId: number, tick: number): boolean {
     const { links, heartbeatTicks } = this.#options;
     if (!links.isUp(storeId)) {
-      this.#reachedTicks.delete(storeId);
+      this.#connectedTicks.delete(storeId);
       links.ping(storeId);
       return false;
     }
-    const reachedTick = this.#reachedTicks.get(storeId);
-    if (reachedTick === undefined) this.#reachedTicks.set(storeId, tick);
-    return reachedTick !== undefined && tick - reachedTick >= heartbeatTicks;
+    const connectedTick = this.#connectedTicks.get(storeId);
+    if (connectedTick === undefined) this.#connectedTicks.set(storeId, tick);
+    return connectedTick !== undefined && tick - connectedTick >= heartbeatTicks;
   }
 }

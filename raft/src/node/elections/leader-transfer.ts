@@ -13,13 +13,13 @@ export function pickSuccessor(
   activeWithinMs: number,
   among: (peer: PeerStatus) => boolean = () => true,
 ): PeerId | undefined {
-  const able = status.progress.filter(
+  const eligible = status.progress.filter(
     (peer) => mayTakeOver(status, peer, activeWithinMs) && peer.state === "replicate" && among(peer),
   );
-  able.sort(
+  eligible.sort(
     (a, b) => Number(b.hasSpace) - Number(a.hasSpace) || b.match - a.match || (b.priority ?? -1) - (a.priority ?? -1),
   );
-  return able[0]?.peerId;
+  return eligible[0]?.peerId;
 }
 
 /** Whether a peer could lead in this one's place, now or when it has caught up. */
@@ -29,7 +29,7 @@ function mayTakeOver({ peerId: self }: NodeStatus, peer: PeerStatus, activeWithi
 }
 
 /** The view of a group that a transfer needs. */
-interface Leading {
+interface LeaderGroup {
   readonly core: RawNode | undefined;
   readonly knownIsLeader: boolean;
   status(): NodeStatus;
@@ -39,7 +39,7 @@ interface Leading {
 
 /** Starts a transfer to the best voter that satisfies `among`. Does nothing if there is none, or a transfer is in progress. */
 export function tryTransferLeadership(
-  group: Leading,
+  group: LeaderGroup,
   activeWithinMs: number,
   among: (peer: PeerStatus, core: RawNode) => boolean,
 ): void {
@@ -68,7 +68,7 @@ export interface DrainOptions {
 export async function drainLeaders(options: DrainOptions): Promise<void> {
   const { clock, scheduler, timeoutMs, stepMs, activeWithinMs, nodes } = options;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
-  const asked = new Set<number>();
+  const transferring = new Set<number>();
   for (;;) {
     let remaining = 0;
     for (const node of nodes()) {
@@ -76,13 +76,13 @@ export async function drainLeaders(options: DrainOptions): Promise<void> {
       const status = node.status();
       if (!status.progress.some((peer) => mayTakeOver(status, peer, activeWithinMs))) continue;
       remaining++;
-      const successor = asked.has(node.groupId) ? undefined : pickSuccessor(status, activeWithinMs);
+      const successor = transferring.has(node.groupId) ? undefined : pickSuccessor(status, activeWithinMs);
       if (successor === undefined) continue;
-      asked.add(node.groupId);
-      const again = (): void => {
-        asked.delete(node.groupId);
+      transferring.add(node.groupId);
+      const allowRetry = (): void => {
+        transferring.delete(node.groupId);
       };
-      node.transferLeadershipTo(successor).then(again, again);
+      node.transferLeadershipTo(successor).then(allowRetry, allowRetry);
     }
     if (remaining === 0 || clock.monotonicMs() >= deadlineMs) return;
     await new Promise<void>((resolve) => {

@@ -80,7 +80,7 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
 
 function addMemberChanges(change: (method: Method, run: Handler) => void): void {
   change(CliMethods.AddPeer, (node, request) =>
-    node.addPeer(requirePlace(requirePeer(request)), changeOptions(request)),
+    node.addPeer(requireStoreId(requirePeer(request)), changeOptions(request)),
   );
   change(CliMethods.RemovePeer, async (node, request) => {
     const member = memberOf(node, requirePeer(request));
@@ -94,7 +94,9 @@ function addMemberChanges(change: (method: Method, run: Handler) => void): void 
     return node.removeLearners(members.flatMap((member) => (member === undefined ? [] : [member.peerId])));
   });
   // An empty list is valid here.
-  change(CliMethods.ResetLearners, (node, { peers }) => node.resetLearners(peers.map(peerFromWire).map(requirePlace)));
+  change(CliMethods.ResetLearners, (node, { peers }) =>
+    node.resetLearners(peers.map(peerFromWire).map(requireStoreId)),
+  );
   change(CliMethods.LearnerToFollower, (node, request) =>
     node.learnerToFollower(requireMember(node, requirePeer(request)).peerId, changeOptions(request)),
   );
@@ -155,7 +157,7 @@ function requireNamed({ peers, groupId }: CliRequest): PeerInfo[] {
 
 /** Peers that are to be members: each with the store it is on. */
 function requirePeers(request: CliRequest): PeerInfo[] {
-  return requireNamed(request).map(requirePlace);
+  return requireNamed(request).map(requireStoreId);
 }
 
 function requireName(wire: CliPeer): PeerInfo {
@@ -166,7 +168,7 @@ function requireName(wire: CliPeer): PeerInfo {
   return peerFromWire(wire);
 }
 
-function requirePlace(peer: PeerInfo): PeerInfo {
+function requireStoreId(peer: PeerInfo): PeerInfo {
   if (peer.storeId !== 0) return peer;
   throw new RheaError("INVALID_ARGUMENT", `peer ${peer.peerId} (${peer.address ?? "no address"}) needs a store id`);
 }

@@ -1,7 +1,7 @@
 /** Decides whether learners have caught up enough to be promoted, or have stalled. Used by `ConfChanges` on the leader. */
 import type { PeerId, RaftStatus } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
-import type { Deliveries } from "../snapshots/deliveries.js";
+import type { OutgoingSnapshots } from "../snapshots/outgoing-snapshots.js";
 
 /** Entries a learner may lack when it is made a voter. */
 const DEFAULT_MARGIN = 1_000;
@@ -11,7 +11,7 @@ const DEFAULT_ELECTION_TIMEOUTS = 10;
 const SNAPSHOT_TIMEOUT_FACTOR = 10;
 
 interface Leader {
-  readonly deliveries: Deliveries;
+  readonly outgoingSnapshots: OutgoingSnapshots;
   silentMs(peerId: PeerId): number;
 }
 
@@ -55,14 +55,14 @@ export class CatchUp {
       const of = progress.get(peerId);
       const match = of?.match ?? 0;
       const watched = this.#watched.get(peerId);
-      const bytes = Math.max(leader.deliveries.of(peerId, term)?.writtenBytes ?? 0, watched?.bytes ?? 0);
+      const bytes = Math.max(leader.outgoingSnapshots.of(peerId, term)?.writtenBytes ?? 0, watched?.bytes ?? 0);
       if (watched === undefined || match > watched.match || bytes > watched.bytes) {
         this.#watched.set(peerId, { match, bytes, sinceTick: tick });
         continue;
       }
       // Not by `recentActive`: every check of the quorum clears that for a moment.
-      const isThere = leader.silentMs(peerId) <= this.#electionMs;
-      const limitTicks = this.timeoutTicks * (of?.state === "snapshot" && isThere ? SNAPSHOT_TIMEOUT_FACTOR : 1);
+      const isActive = leader.silentMs(peerId) <= this.#electionMs;
+      const limitTicks = this.timeoutTicks * (of?.state === "snapshot" && isActive ? SNAPSHOT_TIMEOUT_FACTOR : 1);
       const waitedTicks = tick - watched.sinceTick;
       if (waitedTicks < limitTicks) continue;
       const has = match === 0 ? "has no log entries" : `has the log up to ${match} of ${lastIndex}`;

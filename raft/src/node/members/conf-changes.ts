@@ -6,10 +6,10 @@ import { deferred, RheaError, type Deferred } from "@rhea/common";
 import { isJoint, type RawNode } from "../../core/index.js";
 import type { ConfChangeV2, ConfState, Entry, PeerId } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
-import type { Deliveries } from "../snapshots/deliveries.js";
+import type { OutgoingSnapshots } from "../snapshots/outgoing-snapshots.js";
 import { CatchUp } from "./catch-up.js";
 import type { CurrentConfig, DesiredConfig } from "./conf-goals.js";
-import { LEAVE_JOINT, planStep, type Goal, type Position } from "./conf-plan.js";
+import { LEAVE_JOINT, planStep, type Goal, type PlanInput } from "./conf-plan.js";
 import type { MemberList } from "./membership.js";
 import { changeBusy } from "../node-errors.js";
 
@@ -18,7 +18,7 @@ export interface ChangeTarget {
   readonly groupId: number;
   readonly peerId: PeerId;
   readonly members: MemberList;
-  readonly deliveries: Deliveries;
+  readonly outgoingSnapshots: OutgoingSnapshots;
   readonly confState: ConfState;
   readonly isLeader: boolean;
   /** The highest index the state machine has. */
@@ -277,14 +277,14 @@ export class ConfChanges {
     return !isJoint(confState) && planStep({ ...goal, withoutCatchUp: true }, this.#view(0)).kind === "done";
   }
 
-  #position(raw: RawNode, operation: Operation | undefined): Position {
+  #position(raw: RawNode, operation: Operation | undefined): PlanInput {
     const status = raw.status();
     const isCaughtUp = (peerId: PeerId): boolean =>
       operation?.catchUp.isCaughtUp(peerId, status, this.#target.silentMs(peerId)) ?? false;
     return { ...this.#view(status.lastIndex + 1), isCaughtUp };
   }
 
-  #view(nextIndex: number): Position {
+  #view(nextIndex: number): PlanInput {
     const { peerId: self, confState, members } = this.#target;
     return { self, confState, members: members.all, nextIndex, isCaughtUp: () => false };
   }

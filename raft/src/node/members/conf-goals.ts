@@ -15,70 +15,70 @@ export interface CurrentConfig {
 export type DesiredConfig = Omit<Goal, "withoutCatchUp">;
 
 /** Adds a voter or learner, or promotes a learner. */
-export function addPeerGoal(present: CurrentConfig, peer: PeerInfo): DesiredConfig {
-  const existing = requirePlace(present, peer);
+export function addPeerGoal(current: CurrentConfig, peer: PeerInfo): DesiredConfig {
+  const existing = matchMember(current, peer);
   if (existing?.role === "voter" && peer.role === "learner") {
     const why = `peer ${existing.peerId} is already a voter: change the configuration to one in which it is a learner`;
-    throw refused(present, why);
+    throw refused(current, why);
   }
-  return merge(present, "addPeer", [peer]);
+  return merge(current, "addPeer", [peer]);
 }
 
 /** Removes a peer. Removing a non-member succeeds. */
-export function removePeerGoal(present: CurrentConfig, peerId: PeerId): DesiredConfig {
-  const { self, members } = present;
+export function removePeerGoal(current: CurrentConfig, peerId: PeerId): DesiredConfig {
+  const { self, members } = current;
   const existing = members.find((member) => member.peerId === peerId);
   const voters = members.filter(({ role }) => role === "voter");
   if (existing?.role === "voter" && voters.length === 1) {
-    throw refused(present, `peer ${peerId} is its only voter: add another first`);
+    throw refused(current, `peer ${peerId} is its only voter: add another first`);
   }
   // The other one may never learn that this committed, and could not be elected without the vote of the peer that is gone.
   if (existing?.role === "voter" && voters.length === 2 && peerId === self) {
-    throw refused(present, `peer ${peerId} leads it and is one of two voters: transfer leadership to the other first`);
+    throw refused(current, `peer ${peerId} leads it and is one of two voters: transfer leadership to the other first`);
   }
   const left = members.filter((member) => member.peerId !== peerId);
   return { ...goal("removePeer", left), transfersLeadership: false };
 }
 
 /** Sets the voters; peers named as learners become or stay learners, learners that are not named stay what they are. */
-export function changePeersGoal(present: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
-  requireList(present, peers);
+export function changePeersGoal(current: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
+  requireList(current, peers);
   if (!peers.some(({ role }) => role === "voter")) {
-    throw refused(present, `the configuration has no voter`);
+    throw refused(current, `the configuration has no voter`);
   }
-  const named = new Set(peers.map((peer) => requirePlace(present, peer)?.peerId));
-  const rest = present.members.filter(({ peerId, role }) => role === "learner" && !named.has(peerId));
+  const named = new Set(peers.map((peer) => matchMember(current, peer)?.peerId));
+  const rest = current.members.filter(({ peerId, role }) => role === "learner" && !named.has(peerId));
   return goal("changePeers", [...peers, ...rest]);
 }
 
-export function addLearnersGoal(present: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
-  return merge(present, "addLearners", requireLearners(present, peers));
+export function addLearnersGoal(current: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
+  return merge(current, "addLearners", requireLearners(current, peers));
 }
 
 /** Removes learners, ignoring non-members. */
-export function removeLearnersGoal(present: CurrentConfig, peerIds: readonly PeerId[]): DesiredConfig {
-  const { members } = present;
+export function removeLearnersGoal(current: CurrentConfig, peerIds: readonly PeerId[]): DesiredConfig {
+  const { members } = current;
   const voter = members.find(({ peerId, role }) => role === "voter" && peerIds.includes(peerId));
-  if (voter !== undefined) throw refused(present, `peer ${voter.peerId} is a voter, not a learner`);
+  if (voter !== undefined) throw refused(current, `peer ${voter.peerId} is a voter, not a learner`);
   const left = members.filter(({ peerId }) => !peerIds.includes(peerId));
   return goal("removeLearners", left);
 }
 
 /** Makes these, and no others, the learners. */
-export function resetLearnersGoal(present: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
-  const voters = present.members.filter(({ role }) => role === "voter");
-  return goal("resetLearners", [...voters, ...requireLearners(present, peers)]);
+export function resetLearnersGoal(current: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
+  const voters = current.members.filter(({ role }) => role === "voter");
+  return goal("resetLearners", [...voters, ...requireLearners(current, peers)]);
 }
 
 /** Makes a voter of a learner. */
-export function promoteGoal(present: CurrentConfig, peerId: PeerId): DesiredConfig {
-  const learner = present.members.find((member) => member.peerId === peerId);
+export function promoteGoal(current: CurrentConfig, peerId: PeerId): DesiredConfig {
+  const learner = current.members.find((member) => member.peerId === peerId);
   if (learner === undefined) {
-    throw new RheaError("NOT_FOUND", `group ${present.groupId}: peer ${peerId} is not a member: add it first`, {
-      details: { regionId: present.groupId },
+    throw new RheaError("NOT_FOUND", `group ${current.groupId}: peer ${peerId} is not a member: add it first`, {
+      details: { regionId: current.groupId },
     });
   }
-  return merge(present, "learnerToFollower", [{ ...learner, role: "voter" }]);
+  return merge(current, "learnerToFollower", [{ ...learner, role: "voter" }]);
 }
 
 /**
@@ -101,30 +101,30 @@ export function requireList({ groupId }: { readonly groupId: number }, peers: re
   }
 }
 
-function requireLearners(present: CurrentConfig, peers: readonly PeerInfo[]): PeerInfo[] {
-  requireList(present, peers);
+function requireLearners(current: CurrentConfig, peers: readonly PeerInfo[]): PeerInfo[] {
+  requireList(current, peers);
   return peers.map((peer) => {
-    const existing = requirePlace(present, peer);
-    if (existing?.role === "voter") throw refused(present, `peer ${existing.peerId} is a voter, not a learner`);
+    const existing = matchMember(current, peer);
+    if (existing?.role === "voter") throw refused(current, `peer ${existing.peerId} is a voter, not a learner`);
     return { ...peer, role: "learner" };
   });
 }
 
 /** Returns the existing member that matches `peer`. Throws if that member is on another store. */
-function requirePlace(present: CurrentConfig, peer: PeerInfo): PeerInfo | undefined {
-  requireList(present, [peer]);
-  const existing = findMember(present.members, peer);
+function matchMember(current: CurrentConfig, peer: PeerInfo): PeerInfo | undefined {
+  requireList(current, [peer]);
+  const existing = findMember(current.members, peer);
   if (existing !== undefined && existing.storeId !== peer.storeId) {
     const why = `peer ${peer.peerId} is on store ${existing.storeId}, not ${peer.storeId}: use a new peer id`;
-    throw refused(present, why);
+    throw refused(current, why);
   }
   return existing;
 }
 
 /** The present configuration with some peers added, or in another role. */
-function merge(present: CurrentConfig, what: string, peers: readonly PeerInfo[]): DesiredConfig {
-  const replaced = new Set(peers.map((peer) => findMember(present.members, peer)?.peerId));
-  return goal(what, [...present.members.filter(({ peerId }) => !replaced.has(peerId)), ...peers]);
+function merge(current: CurrentConfig, what: string, peers: readonly PeerInfo[]): DesiredConfig {
+  const replaced = new Set(peers.map((peer) => findMember(current.members, peer)?.peerId));
+  return goal(what, [...current.members.filter(({ peerId }) => !replaced.has(peerId)), ...peers]);
 }
 
 function goal(what: string, peers: readonly PeerInfo[]): DesiredConfig {

@@ -9,7 +9,7 @@ import type { PeerInfo } from "../api.js";
 import { encodeChangeContext } from "./change-context.js";
 
 /** Ids that leaders give begin above this; those of a group's first members lie below. */
-const FIRST_GIVEN_ID = 1_000;
+const FIRST_ASSIGNED_ID = 1_000;
 
 /** A whole configuration to reach. A peer id of 0 stands for "whoever is on that store, else a new one". */
 export interface Goal {
@@ -23,7 +23,7 @@ export interface Goal {
   readonly transfersLeadership: boolean;
 }
 
-export interface Position {
+export interface PlanInput {
   readonly self: PeerId;
   readonly confState: ConfState;
   readonly members: readonly PeerInfo[];
@@ -47,7 +47,7 @@ export type PlanStep =
 export const LEAVE_JOINT: ConfChangeV2 = { transition: "auto", changes: [], context: EMPTY_BYTES };
 
 /** Returns the next step towards `goal`. */
-export function planStep(goal: Goal, position: Position): PlanStep {
+export function planStep(goal: Goal, position: PlanInput): PlanStep {
   const { confState, self, members } = position;
   if (isJoint(confState)) {
     if (confState.autoLeave) return { kind: "wait" };
@@ -67,16 +67,16 @@ export function planStep(goal: Goal, position: Position): PlanStep {
   return changeRoles(goal, voters, wanted.slice(goal.voters.length), position);
 }
 
-/** Finds the member that a peer names: by its id, or by its store where no id is said. */
+/** Finds the member that a peer names: by its id, or by its store if it has no id. */
 export function findMember(members: readonly PeerInfo[], { peerId, storeId }: PeerInfo): PeerInfo | undefined {
   if (peerId !== 0) return members.find((member) => member.peerId === peerId);
   return members.find((member) => member.storeId === storeId);
 }
 
-function addLearner(peer: PeerInfo, { nextIndex, members }: Position): PlanStep {
+function addLearner(peer: PeerInfo, { nextIndex, members }: PlanInput): PlanStep {
   const highest = Math.max(0, ...members.map(({ peerId }) => peerId));
   // The index of the entry that adds it: no other peer of this group ever gets it.
-  const peerId = peer.peerId === 0 ? Math.max(FIRST_GIVEN_ID + nextIndex, highest + 1) : peer.peerId;
+  const peerId = peer.peerId === 0 ? Math.max(FIRST_ASSIGNED_ID + nextIndex, highest + 1) : peer.peerId;
   const learner: PeerInfo = { ...peer, peerId, role: "learner" };
   const change = changeOf([{ type: "addLearnerNode", nodeId: peerId }], [learner], "auto");
   return { kind: "propose", change, adds: peerId };
@@ -87,7 +87,7 @@ function changeRoles(
   goal: Goal,
   voters: readonly PeerInfo[],
   learners: readonly PeerInfo[],
-  { confState, members, self }: Position,
+  { confState, members, self }: PlanInput,
 ): PlanStep {
   const changes: ConfChangeSingle[] = [];
   const named: PeerInfo[] = [];
@@ -112,12 +112,12 @@ function updateMetadata({ voters, learners }: Goal, members: readonly PeerInfo[]
     if (member === undefined) continue;
     const { address = member.address, priority = member.priority } = peer;
     if (address === member.address && priority === member.priority) continue;
-    const told: PeerInfo = {
+    const updated: PeerInfo = {
       ...member,
       ...(address === undefined ? {} : { address }),
       ...(priority === undefined ? {} : { priority }),
     };
-    const change = changeOf([{ type: "updateNode", nodeId: member.peerId }], [told], "auto");
+    const change = changeOf([{ type: "updateNode", nodeId: member.peerId }], [updated], "auto");
     return { kind: "propose", change, adds: undefined };
   }
   return { kind: "done" };

@@ -36,9 +36,9 @@ export function checkReset({ groupId, peerId, members }: ResetPeer, peers: reado
   const self = peers.find((peer) => peer.peerId === peerId);
   if (self === undefined) throw refuse(`peer ${peerId} is here and not in the list`);
   if (self.role !== "voter") throw refuse(`peer ${peerId} is here and would not vote`);
-  const nameless = peers.find((peer) => peer.peerId === 0);
-  if (nameless !== undefined)
-    throw refuse(`the peer on store ${nameless.storeId} is not a member, and has no id: add it afterwards`);
+  const withoutId = peers.find((peer) => peer.peerId === 0);
+  if (withoutId !== undefined)
+    throw refuse(`the peer on store ${withoutId.storeId} is not a member, and has no id: add it afterwards`);
   for (const peer of peers) {
     const member = members.find((known) => known.peerId === peer.peerId);
     if (member === undefined || member.storeId === peer.storeId) continue;
@@ -74,16 +74,16 @@ export interface ResetRecords {
   readonly index: number;
 }
 
-/** Builds the records that append a reset to `log`. `lot` is a random number in [0, 256) that goes into the new term. */
+/** Builds the records that append a reset to `log`. `salt` is a random number in [0, 256) that goes into the new term. */
 export function resetRecords(
   log: GroupLog,
   present: { readonly term: number; readonly members: readonly PeerInfo[] },
   peers: readonly PeerInfo[],
-  lot: number,
+  salt: number,
 ): ResetRecords {
   const { groupId } = log;
   const index = log.lastIndex + 1;
-  const term = nextGenerationTerm(present.term, lot);
+  const term = nextGenerationTerm(present.term, salt);
   const data = encodeConfChangeV2({
     transition: "auto",
     changes: describeReset(present.members, peers),

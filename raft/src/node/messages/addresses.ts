@@ -6,7 +6,7 @@ import type { MemberList } from "../members/membership.js";
 /** The resolver returns `host:port`, or undefined if unknown. It is called for every connection attempt, not per message. */
 export function addressResolver(
   options: RaftHostOptions,
-  identities: Handshaker,
+  handshaker: Handshaker,
   groups: () => Iterable<{ readonly members: MemberList }>,
 ): (storeId: number) => string | undefined {
   const amongMembers = (storeId: number): string | undefined => {
@@ -16,5 +16,5 @@ export function addressResolver(
     }
     return undefined;
   };
-  return (storeId) => options.resolveStore?.(storeId) ?? amongMembers(storeId) ?? identities.addressOf(storeId);
+  return (storeId) => options.resolveStore?.(storeId) ?? amongMembers(storeId) ?? handshaker.addressOf(storeId);
 }

@@ -20,7 +20,7 @@ export interface LinksOptions {
   readonly host: RaftHostOptions;
   /** The limit from one group to one follower. */
   readonly maxInflightBytes: number;
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   /** Where a store is reached. */
   readonly resolve: (storeId: number) => string | undefined;
   /** Schedules a Ready cycle, which ends with {@link Links.flush}. */
@@ -40,7 +40,7 @@ export interface LinksOptions {
 export class Links {
   readonly #options: LinksOptions;
   readonly #links = new Map<number, PeerLink>();
-  readonly #touched = new Set<PeerLink>();
+  readonly #dirty = new Set<PeerLink>();
   readonly #awaitingHeartbeat = new Set<PeerLink>();
   readonly #flushTimers = new Map<PeerLink, TimerHandle>();
   #messagesSent = 0;
@@ -61,23 +61,23 @@ export class Links {
   /** Returns the outbox to a store; what is put into it leaves with the next flush. */
   outboxOf(storeId: number): Outbox {
     const link = this.#links.get(storeId) ?? this.#open(storeId);
-    this.#touched.add(link);
+    this.#dirty.add(link);
     return link.outbox;
   }
 
   /** Like {@link outboxOf}, for items that can wait for the next batch to that store, or at most until {@link onHeartbeatTick}. */
-  laterOutboxOf(storeId: number): Outbox {
+  piggybackOutboxOf(storeId: number): Outbox {
     const link = this.#links.get(storeId) ?? this.#open(storeId);
     this.#awaitingHeartbeat.add(link);
     return link.outbox;
   }
 
-  /** Like {@link laterOutboxOf}, but what is put into it waits for `BATCH_DELAY_MS` at most. */
+  /** Like {@link piggybackOutboxOf}, but what is put into it waits for `BATCH_DELAY_MS` at most. */
   delayedOutboxOf(storeId: number): Outbox {
     const link = this.#links.get(storeId) ?? this.#open(storeId);
-    if (this.#touched.has(link) || this.#flushTimers.has(link)) return link.outbox;
+    if (this.#dirty.has(link) || this.#flushTimers.has(link)) return link.outbox;
     const timer = this.#options.host.scheduler.setTimer(BATCH_DELAY_MS, () => {
-      this.#touched.add(link);
+      this.#dirty.add(link);
       this.#options.schedule();
     });
     this.#flushTimers.set(link, timer);
@@ -85,23 +85,23 @@ export class Links {
   }
 
   onHeartbeatTick(): void {
-    for (const link of this.#awaitingHeartbeat) this.#touched.add(link);
+    for (const link of this.#awaitingHeartbeat) this.#dirty.add(link);
     this.#awaitingHeartbeat.clear();
   }
 
   get needsFlush(): boolean {
-    return this.#touched.size > 0;
+    return this.#dirty.size > 0;
   }
 
   /** Sends what was put into outboxes since the last flush. */
   flush(): void {
-    if (this.#touched.size === 0) return;
-    for (const link of this.#touched) {
+    if (this.#dirty.size === 0) return;
+    for (const link of this.#dirty) {
       this.#flushTimers.get(link)?.cancel();
       this.#flushTimers.delete(link);
       link.flush();
     }
-    this.#touched.clear();
+    this.#dirty.clear();
   }
 
   /** Sends this store's condition (stopping, low on space, loading) to all stores, including those connected later. */
@@ -109,7 +109,7 @@ export class Links {
     this.#condition = condition;
     for (const link of this.#links.values()) {
       link.outbox.setCondition(condition);
-      this.#touched.add(link);
+      this.#dirty.add(link);
     }
   }
 
@@ -139,12 +139,12 @@ export class Links {
   }
 
   #open(storeId: number): PeerLink {
-    const { host, maxInflightBytes, identities, resolve, onDropped, onBroken, onGone, onUp, onStale } = this.#options;
+    const { host, maxInflightBytes, handshaker, resolve, onDropped, onBroken, onGone, onUp, onStale } = this.#options;
     const { net, clock, scheduler, rng, logger } = host;
     const link = new PeerLink({
       storeId,
       maxQueuedBytes: QUEUED_WINDOWS * maxInflightBytes,
-      identities,
+      handshaker,
       net,
       clock,
       scheduler,

@@ -10,7 +10,7 @@ const INTERVAL_MS = 3_000;
 const POLL_MS = 1_000;
 
 export interface LogPositionGossipOptions {
-  /** Undefined if the stale-disk check is disabled. */
+  /** The stale-disk check's settings; undefined if it is disabled. Their `lives` is the incarnation registry. */
   readonly admission: AdmissionSettings | undefined;
   readonly storeId: number;
   readonly tickMs: number;
@@ -24,7 +24,7 @@ export class LogPositionGossip {
   readonly #options: LogPositionGossipOptions;
   #sentFrame: number | undefined;
   /** The stores that were connected at the last poll. Undefined if PD (the placement driver) was reachable. */
-  #reached: readonly number[] | undefined = [];
+  #connected: readonly number[] | undefined = [];
 
   constructor(options: LogPositionGossipOptions) {
     this.#options = options;
@@ -48,13 +48,13 @@ export class LogPositionGossip {
   #noteWitnesses({ lives, isPdAway }: AdmissionSettings): void {
     const { links } = this.#options;
     if (isPdAway?.() !== true) {
-      this.#reached = undefined;
+      this.#connected = undefined;
       lives.noteWitnesses([]);
       return;
     }
     const others = this.#otherStores();
-    const before = this.#reached ?? others;
-    this.#reached = others.filter((id) => links.isUp(id));
+    const before = this.#connected ?? others;
+    this.#connected = others.filter((id) => links.isUp(id));
     for (const id of others) if (!links.isUp(id)) links.ping(id);
     // Drop a store only after two polls, because the machines of a site that loses power do not fail at the same instant.
     const witnesses = others.filter((id) => links.isUp(id) || before.includes(id));

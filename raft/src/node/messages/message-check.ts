@@ -12,7 +12,7 @@ const GENERATION = 2 ** 32;
 const FORWARDED_TYPES = new Set([2, 13, 15]);
 
 /** Throws RangeError for a group or term that cannot be. */
-export function requirePossible({ groupId, term }: RaftMessage | HeartbeatItem | HeartbeatAckItem): void {
+export function requireValidIds({ groupId, term }: RaftMessage | HeartbeatItem | HeartbeatAckItem): void {
   if (!(groupId >= 1 && groupId <= MAX_U48)) throw new RangeError(`there can be no group ${groupId}`);
   if (!(term <= MAX_U48 && term % GENERATION <= MAX_ELECTIONS))
     throw new RangeError(`group ${groupId} cannot have reached term ${term}`);

@@ -7,7 +7,7 @@ import type { RaftHostOptions, UnknownPeerMessage } from "../api.js";
 import type { InstalledSnapshot } from "../apply.js";
 import type { Group } from "../group.js";
 import { mayBeCreated } from "../lifecycle.js";
-import { isFromItsStore, requirePossible } from "./message-check.js";
+import { isFromItsStore, requireValidIds } from "./message-check.js";
 import type { Quiescer } from "../quiesce/quiescer.js";
 import {
   ackFromWire,
@@ -133,7 +133,7 @@ export class MessageRouter {
 
   /** Returns the local group, unless the claimed sender is on another store. */
   #known(fromStore: number, wire: RaftMessage | HeartbeatItem | HeartbeatAckItem): Group | undefined {
-    requirePossible(wire);
+    requireValidIds(wire);
     const group = this.#options.groups.get(wire.groupId);
     if (group === undefined || isFromItsStore(group, fromStore, wire)) return group;
     const { groupId, fromPeer } = wire;

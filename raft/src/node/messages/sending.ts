@@ -25,7 +25,7 @@ export interface Sender {
 }
 
 /** Queues a message; `description` goes with initial ones. False when the outbox is full: the message is lost. */
-export function post(
+export function enqueueMessage(
   outbox: Outbox,
   { groupId, truncatedIndex, offersQuiesce, quiescedAt }: Sender,
   message: Message,
@@ -59,7 +59,7 @@ export function post(
 /** Whether the target peer may not exist yet, so that the message must describe the group. Like TiKV's `is_initial_msg`. */
 export function isInitialMessage(
   { type, commit, to }: Message,
-  contacts: { hasHeard(peerId: PeerId): boolean },
+  activity: { hasContact(peerId: PeerId): boolean },
 ): boolean {
   switch (type) {
     case "vote":
@@ -69,7 +69,7 @@ export function isInitialMessage(
       return commit === 0;
     case "app":
     case "snap":
-      return !contacts.hasHeard(to);
+      return !activity.hasContact(to);
     default:
       return false;
   }

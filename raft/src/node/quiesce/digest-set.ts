@@ -127,19 +127,19 @@ export class RenewableSet<G, E extends QuiescedEntry<G>> extends DigestSet<E> {
     this.#renewed[bucket] = tick;
   }
 
-  heardTick({ groupId, sinceTick }: E): number {
+  lastContactTick({ groupId, sinceTick }: E): number {
     return Math.max(sinceTick, this.#renewed[bucketOf(groupId)] ?? 0);
   }
 
   /** Returns the groups of buckets that were not renewed for `ticks`: whole buckets, until there are `enough`. */
-  silent(tick: number, ticks: number, enough: number): readonly G[] {
-    const silent: G[] = [];
-    if (this.size === 0) return silent;
-    for (let bucket = 0; bucket < BUCKETS && silent.length < enough; bucket++) {
+  expired(tick: number, ticks: number, enough: number): readonly G[] {
+    const expired: G[] = [];
+    if (this.size === 0) return expired;
+    for (let bucket = 0; bucket < BUCKETS && expired.length < enough; bucket++) {
       if (this.isEmptyBucket(bucket) || tick - (this.#renewed[bucket] ?? 0) < ticks) continue;
-      for (const { group } of this.entriesOf(bucket)) silent.push(group);
+      for (const { group } of this.entriesOf(bucket)) expired.push(group);
     }
-    return silent;
+    return expired;
   }
 
   groups(): readonly G[] {

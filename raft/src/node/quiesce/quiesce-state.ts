@@ -46,12 +46,12 @@ export class QuiesceState<G> {
   offer: Offer | undefined;
 
   /** The tick at which a digest last confirmed the peer; -Infinity if no digest covers it. */
-  heardTick(peerId: PeerId): number {
+  lastContactTick(peerId: PeerId): number {
     const { quiesced } = this;
     if (quiesced?.kind === "leads") {
       const entry = quiesced.entries.find(({ follower }) => follower === peerId);
-      return entry?.set.entries.heardTick(entry) ?? -Infinity;
+      return entry?.set.entries.lastContactTick(entry) ?? -Infinity;
     }
-    return quiesced?.entry.leader === peerId ? quiesced.set.entries.heardTick(quiesced.entry) : -Infinity;
+    return quiesced?.entry.leader === peerId ? quiesced.set.entries.lastContactTick(quiesced.entry) : -Infinity;
   }
 }

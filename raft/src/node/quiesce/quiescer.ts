@@ -89,7 +89,7 @@ export class Quiescer {
     const { quiesced } = quiescence;
     if (quiesced === undefined) return;
     const tick = this.#options.tick();
-    group.contacts.onUnquiesce();
+    group.activity.onUnquiesce();
     quiescence.quiesced = undefined;
     this.#awaitingTruncation.delete(group);
     this.#awake.add(group);
@@ -106,7 +106,7 @@ export class Quiescer {
     // A message from the leader's store shows that the group is already awake there.
     if (byStore === set.storeId) set.remove(groupId);
     else set.leave(entry);
-    group.core?.resume(tick - set.entries.heardTick(entry));
+    group.core?.resume(tick - set.entries.lastContactTick(entry));
   }
 
   /** On a leader, before a heartbeat round: quiesces the group if all reachable followers have agreed, else decides whether to offer it. */
@@ -210,7 +210,7 @@ export class Quiescer {
     const mayWait =
       items.length + differing.length + left.length === 0 && this.#led.get(fromStore)?.needsDigest === true;
     const { links } = this.#options;
-    (mayWait ? links.laterOutboxOf(fromStore) : links.outboxOf(fromStore)).answer({
+    (mayWait ? links.piggybackOutboxOf(fromStore) : links.outboxOf(fromStore)).addHeartbeatAck({
       sentMs,
       compared,
       differing,
@@ -270,13 +270,13 @@ export class Quiescer {
   onTick(isLate: boolean): void {
     const { limits, tick } = this.#options;
     const now = tick();
-    const most = this.#awake.size + (isLate ? WAKES_PER_TICK.late : WAKES_PER_TICK.usual);
+    const max = this.#awake.size + (isLate ? WAKES_PER_TICK.late : WAKES_PER_TICK.usual);
     for (const set of this.#followed.values()) {
-      for (const { groupId } of set.entries.silent(now, limits.electionTicks, most - this.#awake.size))
+      for (const { groupId } of set.entries.expired(now, limits.electionTicks, max - this.#awake.size))
         this.#evict(set, groupId);
     }
     for (const set of this.#led.values())
-      for (const group of set.entries.silent(now, limits.electionTicks, most - this.#awake.size)) this.wake(group);
+      for (const group of set.entries.expired(now, limits.electionTicks, max - this.#awake.size)) this.wake(group);
   }
 
   /** Removes a group from the set, and wakes it if it is still quiesced. */

@@ -21,17 +21,17 @@ export function describeHost({ clusterId, storeId, incarnation, stats, log, grou
   const lines = [`raft host of store ${storeId}, cluster ${clusterId}, incarnation ${incarnation}`];
   lines.push(`host: ${pairs(counters)}`, `log: ${pairs(log)}`);
   for (const link of links) lines.push(linkLine(link));
-  const troubled: string[] = [];
-  const fine: string[] = [];
+  const unhealthy: string[] = [];
+  const healthy: string[] = [];
   let omitted = 0;
   for (const group of groups) {
     const status = group.status();
-    const list = needsAttention(status) ? troubled : fine;
+    const list = needsAttention(status) ? unhealthy : healthy;
     if (list.length < MAX_GROUP_LINES) list.push(groupLine(status, group.quiescence.quiesced !== undefined));
     else omitted++;
   }
-  const shown = [...troubled, ...fine].slice(0, MAX_GROUP_LINES);
-  omitted += troubled.length + fine.length - shown.length;
+  const shown = [...unhealthy, ...healthy].slice(0, MAX_GROUP_LINES);
+  omitted += unhealthy.length + healthy.length - shown.length;
   lines.push(...shown);
   if (omitted > 0) lines.push(`and ${omitted} more groups`);
   return `${lines.join("\n")}\n`;

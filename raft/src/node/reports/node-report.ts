@@ -74,10 +74,10 @@ export function describeNode(status: NodeStatus, metrics: NodeMetrics): string {
       `${snapshots.failed} failed, ${snapshots.loaded} loaded, ${snapshots.sent} sent, ${snapshots.notSent} not sent`,
   ];
   for (const { peerId: id, storeId, role, state: sending, lag, inflight, silentMs } of replication) {
-    const heard =
+    const lastContact =
       silentMs >= Number.MAX_SAFE_INTEGER ? "no contact yet" : `last contact ${Math.round(silentMs)} ms ago`;
     lines.push(
-      `to peer ${id} on store ${storeId} (${role}): ${sending}, ${lag} behind, ${inflight} in flight, ${heard}`,
+      `to peer ${id} on store ${storeId} (${role}): ${sending}, ${lag} behind, ${inflight} in flight, ${lastContact}`,
     );
   }
   if (error !== undefined) lines.push(`error ${error.code}: ${error.message}`);

@@ -4,14 +4,14 @@ import type { ConfState, PeerId, RaftStatus } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { NodeStatus, PeerStatus } from "../api.js";
 import type { GroupHost } from "../group-host.js";
-import type { Contacts } from "../messages/contacts.js";
+import type { PeerActivity } from "../messages/peer-activity.js";
 import type { MemberList } from "../members/membership.js";
-import type { Deliveries } from "../snapshots/deliveries.js";
+import type { OutgoingSnapshots } from "../snapshots/outgoing-snapshots.js";
 
 /** Entries a peer may lack and still count as caught up, under writes. */
 const CAUGHT_UP_LAG = 256;
 
-export interface StatusParts {
+export interface StatusInputs {
   readonly groupId: number;
   readonly peerId: PeerId;
   readonly lifecycle: "running" | "error" | "shutting" | "shutdown" | "follower";
@@ -22,16 +22,16 @@ export interface StatusParts {
   readonly applied: number;
   readonly confState: ConfState;
   readonly members: MemberList;
-  readonly contacts: Contacts;
-  readonly deliveries: Deliveries;
+  readonly activity: PeerActivity;
+  readonly outgoingSnapshots: OutgoingSnapshots;
   readonly nowMs: number;
   /** Whether the members' stores are stopping, low on space or loading. */
   readonly conditions: GroupHost<unknown>["conditions"];
 }
 
 /** Builds a group's status. */
-export function nodeStatus(parts: StatusParts): NodeStatus {
-  const { groupId, peerId, raft, log, applied, confState, members, error, lifecycle } = parts;
+export function nodeStatus(inputs: StatusInputs): NodeStatus {
+  const { groupId, peerId, raft, log, applied, confState, members, error, lifecycle } = inputs;
   const role = raft === undefined ? "follower" : raft.leadTransferee === 0 ? raft.state : "transferring";
   return {
     groupId,
@@ -45,24 +45,24 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     truncatedIndex: log.truncatedIndex,
     confState,
     peers: members.all,
-    progress: raft === undefined ? [] : progressOf(parts, raft),
+    progress: raft === undefined ? [] : progressOf(inputs, raft),
     error,
   };
 }
 
-function progressOf(parts: StatusParts, raft: RaftStatus): PeerStatus[] {
-  const { peerId: self, members, contacts, nowMs, conditions } = parts;
+function progressOf(inputs: StatusInputs, raft: RaftStatus): PeerStatus[] {
+  const { peerId: self, members, activity, nowMs, conditions } = inputs;
   const list: PeerStatus[] = [];
   for (const [peerId, { match, state }] of raft.progress) {
     const peer = members.get(peerId);
     if (peer === undefined) continue;
-    const silentMs = peerId === self ? 0 : nowMs - contacts.heardMs(peerId);
+    const silentMs = peerId === self ? 0 : nowMs - activity.lastContactMs(peerId);
     const lastActiveMs = Math.min(Math.max(0, silentMs), Number.MAX_SAFE_INTEGER);
     const isCaughtUp = peerId === self || (state === "replicate" && match + CAUGHT_UP_LAG >= raft.commit);
-    const storeId = contacts.storeOf(peerId);
-    const isLoading = conditions.isLoading(storeId, parts.groupId);
+    const storeId = activity.storeOf(peerId);
+    const isLoading = conditions.isLoading(storeId, inputs.groupId);
     const [takesLeadership, hasSpace] = [conditions.mayTransferTo(storeId) && !isLoading, conditions.hasSpace(storeId)];
-    const snapshotBytes = parts.deliveries.of(peerId, raft.term)?.writtenBytes ?? 0;
+    const snapshotBytes = inputs.outgoingSnapshots.of(peerId, raft.term)?.writtenBytes ?? 0;
     // The spread comes last: fields after one cost microseconds each.
     list.push({ match, state, snapshotBytes, lastActiveMs, isCaughtUp, isLoading, takesLeadership, hasSpace, ...peer });
   }

@@ -9,9 +9,9 @@ import type { SnapshotFiles, SnapshotPosition, SnapshotStorage, StoredSnapshot }
 import { copyFiles } from "../../snapshot/copy-files.js";
 import { snapshotFiles, snapshotWriter } from "../../snapshot/snapshot-files.js";
 import type { NodeMetrics, StateMachine } from "../api.js";
-import type { InstalledSnapshot, Pause } from "../apply.js";
+import type { InstalledSnapshot, ApplyBarrier } from "../apply.js";
 import { closing } from "../node-errors.js";
-import type { SaveSlots } from "./save-slots.js";
+import type { SaveSemaphore } from "./save-semaphore.js";
 import type { ScheduledGroup, SnapshotPolicy } from "./snapshot-schedule.js";
 
 /** What saving needs of its group. */
@@ -23,13 +23,13 @@ export interface NodeSnapshotsOptions {
   readonly keep: number;
   readonly policy: SnapshotPolicy;
   readonly stateMachine: StateMachine;
-  readonly slots: SaveSlots;
+  readonly slots: SaveSemaphore;
   readonly logger: Logger;
   readonly nowMs: () => number;
   /** How far the state machine is. */
   readonly progress: { readonly applied: number; readonly appliedBytes: number };
   /** Runs something between two batches of entries. */
-  betweenBatches(pause: Pause): void;
+  betweenBatches(barrier: ApplyBarrier): void;
   /** A snapshot was stored: the log may be truncated. */
   onStored(): void;
 }
@@ -62,7 +62,7 @@ export class NodeSnapshots implements ScheduledGroup {
   readonly #options: NodeSnapshotsOptions;
   /** Newest first. Invariant: the first is verified, and all reach at least the log's truncated index. */
   #stored: StoredSnapshot[] = [];
-  #useless: string[] = [];
+  #obsolete: string[] = [];
   readonly #pins = new Map<string, number>();
   #current: Save | undefined;
   #next: Promise<number> | undefined;
@@ -103,7 +103,7 @@ export class NodeSnapshots implements ScheduledGroup {
   }
 
   /** Where they are, for messages. */
-  get place(): string {
+  get location(): string {
     return this.#options.storage.name;
   }
 
@@ -130,15 +130,15 @@ export class NodeSnapshots implements ScheduledGroup {
     const unusable: string[] = [];
     const markUnusable = (directory: string, why: string): void => {
       unusable.push(why);
-      this.#useless.push(directory);
+      this.#obsolete.push(directory);
       logger.log("error", "a snapshot is not usable", { groupId, directory, why });
     };
     for (const { directory, error } of damaged) markUnusable(directory, error.message);
     for (const stored of snapshots) {
-      const lost = whatLogLost(stored, log);
+      const lost = describeLogLoss(stored, log);
       if (lost !== undefined) return { newest: undefined, unusable, lost };
       // A snapshot below the truncated index is useless. Only the newest usable one is verified.
-      if (stored.saved.index < log.truncatedIndex) this.#useless.push(stored.directory);
+      if (stored.saved.index < log.truncatedIndex) this.#obsolete.push(stored.directory);
       else {
         const why = this.#stored.length > 0 ? undefined : await this.#damage(stored);
         if (why === undefined) this.#stored.push(stored);
@@ -216,9 +216,9 @@ export class NodeSnapshots implements ScheduledGroup {
 
   /** Removes everything. */
   async discardAll(): Promise<void> {
-    const all = [...this.#stored.map(({ directory }) => directory), ...this.#useless];
+    const all = [...this.#stored.map(({ directory }) => directory), ...this.#obsolete];
     this.#stored = [];
-    this.#useless = [];
+    this.#obsolete = [];
     for (const directory of all) await this.#discard(directory);
   }
 
@@ -242,9 +242,9 @@ export class NodeSnapshots implements ScheduledGroup {
     const { storage, groupId, logger } = this.#options;
     let directory: string | undefined;
     try {
-      const begun = (directory = await storage.begin());
-      const isNew = await this.#betweenBatches((position) => this.#write(begun, position));
-      if (!isNew) await this.#discard(begun);
+      const created = (directory = await storage.begin());
+      const isNew = await this.#betweenBatches((position) => this.#write(created, position));
+      if (!isNew) await this.#discard(created);
       return this.newestIndex;
     } catch (thrown) {
       if (directory !== undefined) await this.#discard(directory);
@@ -261,11 +261,11 @@ export class NodeSnapshots implements ScheduledGroup {
   #betweenBatches(write: (position: SnapshotPosition) => Promise<void>): Promise<boolean> {
     const { groupId, slots } = this.#options;
     return new Promise((resolve, reject) => {
-      let wasCalled = false;
+      let isRetry = false;
       const begin = (position: SnapshotPosition): void => {
         const isNew = position.index > this.newestIndex;
         // The slot comes last: a state machine that is stuck would keep it from all other groups.
-        const release = isNew ? slots.take(retry, wasCalled) : undefined;
+        const release = isNew ? slots.take(retry, isRetry) : undefined;
         if (isNew && release === undefined) return;
         if (this.#current !== undefined) this.#current.isCaptured = true;
         if (isNew) {
@@ -277,7 +277,7 @@ export class NodeSnapshots implements ScheduledGroup {
       const cancel = (): void => reject(closing(groupId));
       const wait = (): void => this.#options.betweenBatches({ begin, cancel });
       const retry = (): void => {
-        wasCalled = true;
+        isRetry = true;
         wait();
       };
       wait();
@@ -318,8 +318,8 @@ export class NodeSnapshots implements ScheduledGroup {
       at >= this.#options.keep && !this.#pins.has(directory);
     const surplus = this.#stored.filter(isSurplus).map(({ directory }) => directory);
     this.#stored = this.#stored.filter((stored, at) => !isSurplus(stored, at));
-    const gone = [...surplus, ...this.#useless];
-    this.#useless = [];
+    const gone = [...surplus, ...this.#obsolete];
+    this.#obsolete = [];
     for (const directory of gone) await this.#discard(directory);
   }
 
@@ -344,7 +344,7 @@ export class NodeSnapshots implements ScheduledGroup {
 }
 
 /** Says what a log has forgotten that a snapshot proves it to have had; undefined if nothing. */
-function whatLogLost({ directory, saved: { index, term } }: StoredSnapshot, log: GroupLog): string | undefined {
+function describeLogLoss({ directory, saved: { index, term } }: StoredSnapshot, log: GroupLog): string | undefined {
   const { truncatedIndex, lastIndex } = log;
   if (index < truncatedIndex) return undefined;
   if (index > lastIndex) return `the snapshot ${directory} reaches ${index}, but the log only ${lastIndex}`;

@@ -5,7 +5,7 @@ const POLL_MS = 1_000;
 /** Delay before a failed save is retried. */
 const RETRY_MS = 60_000;
 /** Thresholds of the log are up to this much higher, differently for each snapshot. */
-const SPREAD = 0.25;
+const JITTER_RATIO = 0.25;
 
 /** When one group's snapshots are due. */
 export interface SnapshotPolicy {
@@ -32,7 +32,7 @@ interface Plan {
   dueMs: number;
   notBeforeMs: number;
   /** Factor on the thresholds of the log. */
-  slack: number;
+  jitter: number;
   isSaving: boolean;
 }
 
@@ -54,7 +54,7 @@ export class SnapshotSchedule {
     if (this.#isClosed) return;
     const half = group.policy.intervalMs / 2;
     const dueMs = this.#options.clock.monotonicMs() + half + half * this.#fraction();
-    this.#plans.set(group, { dueMs, notBeforeMs: 0, slack: this.#slack(), isSaving: false });
+    this.#plans.set(group, { dueMs, notBeforeMs: 0, jitter: this.#jitter(), isSaving: false });
     if (this.#timer === undefined) this.#schedule();
   }
 
@@ -85,7 +85,7 @@ export class SnapshotSchedule {
     const end = (isDone: boolean): void => {
       const nowMs = this.#options.clock.monotonicMs();
       plan.isSaving = false;
-      plan.slack = this.#slack();
+      plan.jitter = this.#jitter();
       const { intervalMs } = group.policy;
       plan.dueMs = nowMs + (isDone ? intervalMs : Math.min(intervalMs, RETRY_MS));
       plan.notBeforeMs = isDone ? 0 : nowMs + RETRY_MS;
@@ -97,8 +97,8 @@ export class SnapshotSchedule {
     );
   }
 
-  #slack(): number {
-    return 1 + SPREAD * this.#fraction();
+  #jitter(): number {
+    return 1 + JITTER_RATIO * this.#fraction();
   }
 
   /** In [0, 1). */
@@ -112,6 +112,6 @@ function isDue({ policy, isReady, newEntries, newBytes }: ScheduledGroup, plan: 
   const { intervalMs, logEntries, logBytes } = policy;
   if (intervalMs > 0 && nowMs >= plan.dueMs) return true;
   return (
-    (logEntries > 0 && newEntries >= logEntries * plan.slack) || (logBytes > 0 && newBytes >= logBytes * plan.slack)
+    (logEntries > 0 && newEntries >= logEntries * plan.jitter) || (logBytes > 0 && newBytes >= logBytes * plan.jitter)
   );
 }

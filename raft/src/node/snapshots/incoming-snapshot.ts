@@ -72,7 +72,7 @@ export class IncomingSnapshot {
     const before = this.#stream;
     this.#stream = stream;
     before?.close(new RheaError("UNAVAILABLE", "the snapshot goes on over another connection"));
-    this.#expectMore();
+    this.#resetTimeout();
     if (this.#options.mayResume) this.#enqueue(async () => this.#acknowledge(stream));
   }
 
@@ -87,7 +87,7 @@ export class IncomingSnapshot {
 
   take(stream: ChunkStream, chunk: SnapshotChunk): void {
     if (stream !== this.#stream || this.#state !== "receiving") return;
-    this.#expectMore();
+    this.#resetTimeout();
     this.#queue(chunk.data.length);
     this.#enqueue(async () => {
       if (chunk.end) return this.#deliver(chunk.totalHash);
@@ -135,7 +135,7 @@ export class IncomingSnapshot {
       .catch((thrown: unknown) => this.abort(writeError("staging a snapshot", thrown)));
   }
 
-  #expectMore(): void {
+  #resetTimeout(): void {
     if (this.#state !== "receiving") return;
     const { scheduler, writer } = this.#options;
     const ms = receiverTimeoutMs(writer.totalBytes);

@@ -13,7 +13,7 @@ export interface RateLimiterOptions {
 export class RateLimiter {
   readonly #options: RateLimiterOptions;
   /** The monotonic time at which all bytes so far would have been sent at the limit. */
-  #paidUntilMs = 0;
+  #nextFreeMs = 0;
 
   constructor(options: RateLimiterOptions) {
     this.#options = options;
@@ -23,9 +23,9 @@ export class RateLimiter {
   async wait(bytes: number): Promise<void> {
     const { maxBytesPerSecond, clock, scheduler } = this.#options;
     const nowMs = clock.monotonicMs();
-    const startMs = Math.max(this.#paidUntilMs, nowMs - BURST_MS);
-    this.#paidUntilMs = startMs + (bytes / maxBytesPerSecond) * 1_000;
-    const delayMs = this.#paidUntilMs - nowMs;
+    const startMs = Math.max(this.#nextFreeMs, nowMs - BURST_MS);
+    this.#nextFreeMs = startMs + (bytes / maxBytesPerSecond) * 1_000;
+    const delayMs = this.#nextFreeMs - nowMs;
     if (delayMs > 0) await sleep(scheduler, delayMs);
   }
 }

@@ -14,9 +14,9 @@ export function snapshotJob(
   description: GroupDescription | undefined,
   staging: SnapshotStaging,
 ): SnapshotJob {
-  const { groupId, deliveries } = group;
+  const { groupId, outgoingSnapshots } = group;
   const { to, term, snapshot } = message;
-  const delivery = deliveries.begin(to, term, snapshot?.metadata.index ?? 0);
+  const delivery = outgoingSnapshots.begin(to, term, snapshot?.metadata.index ?? 0);
   return {
     groupId,
     toStore: group.storeOf(to),
@@ -24,7 +24,7 @@ export function snapshotJob(
     description,
     delivery,
     open: () => group.persistence.open(staging, to),
-    isWanted: () => deliveries.isAwaited(delivery, group.core?.status()),
+    isWanted: () => outgoingSnapshots.isAwaited(delivery, group.core?.status()),
     onDone: (status) => group.onSnapshotSent(delivery, status),
   };
 }

@@ -12,12 +12,12 @@ import { ChunkWriter } from "./chunk-writer.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
 /** How many completed transfers are remembered, for senders that missed the final reply. */
-const DONE_KEPT = 256;
+const MAX_COMPLETED = 256;
 
 export interface SnapshotReceiveOptions {
   readonly maxSnapshots: number;
   readonly staging: SnapshotStaging;
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   /** Why this snapshot is not wanted, or undefined. */
@@ -32,7 +32,7 @@ export interface SnapshotReceiveOptions {
 }
 
 /** What the first message of a connection says. */
-interface Offer {
+interface TransferRequest {
   /** The same for all connections of one transfer, and for no other. */
   readonly key: string;
   readonly mayResume: boolean;
@@ -92,8 +92,8 @@ export class SnapshotReceiver {
   /** Handles a stream's first message. Returns undefined if the stream was closed instead. */
   #handshake(stream: ChunkStream, chunk: SnapshotChunk): IncomingSnapshot | undefined {
     try {
-      const offer = this.#read(chunk, stream.caller);
-      const incoming = this.#done.has(offer.key) ? undefined : this.#admit(offer);
+      const request = this.#read(chunk, stream.caller);
+      const incoming = this.#done.has(request.key) ? undefined : this.#admit(request);
       if (incoming === undefined) replyAndClose(stream, undefined);
       else incoming.attach(stream);
       return incoming;
@@ -105,46 +105,46 @@ export class SnapshotReceiver {
     }
   }
 
-  #read({ handshake, header, files, transfer }: SnapshotChunk, caller: Caller | undefined): Offer {
+  #read({ handshake, header, files, transfer }: SnapshotChunk, caller: Caller | undefined): TransferRequest {
     if (handshake === null || header === null || header.snapshot === null) {
       throw new RheaError("INVALID_ARGUMENT", "a snapshot must begin with a handshake and a header");
     }
-    const refusal = this.#options.identities.check(handshake, caller);
+    const refusal = this.#options.handshaker.check(handshake, caller);
     if (refusal !== undefined) throw refusal;
     for (const { name } of files) checkSnapshotFileName(name);
     const saved: SavedSnapshot = { ...snapshotMetaFromWire(header.snapshot), names: files.map(({ name }) => name) };
     const sizes = files.map(({ size }) => size);
     const senderBoot = [handshake.storeId, handshake.incarnation, [...handshake.bootNonce]];
     const number = transfer > 0 ? transfer : -++this.#unnumbered;
-    const facts = JSON.stringify([senderBoot, number, header.groupId, header.toPeer, header.term, saved, sizes]);
-    const key = createHash("sha256").update(facts).digest("base64");
+    const identity = JSON.stringify([senderBoot, number, header.groupId, header.toPeer, header.term, saved, sizes]);
+    const key = createHash("sha256").update(identity).digest("base64");
     return { key, mayResume: transfer > 0, handshake, header, saved, sizes };
   }
 
-  #admit(offer: Offer): IncomingSnapshot {
+  #admit(request: TransferRequest): IncomingSnapshot {
     const { maxSnapshots } = this.#options;
-    const known = this.#incoming.get(offer.key);
+    const known = this.#incoming.get(request.key);
     if (known?.isDelivered === true) return known;
     if (known === undefined && this.count >= maxSnapshots) {
       throw new RheaError("SERVER_BUSY", `${this.count} snapshots are being received: retry later`);
     }
-    const refusal = this.#options.check(offer.handshake.storeId, offer.header);
+    const refusal = this.#options.check(request.handshake.storeId, request.header);
     if (refusal !== undefined) throw refusal;
     if (known !== undefined) return known;
     const replaced = new RheaError("UNAVAILABLE", "its connection broke, and another snapshot has taken its place");
     const interrupted = () => [...this.#incoming.values()].filter(({ isInterrupted }) => isInterrupted);
-    for (const incoming of interrupted()) if (incoming.groupId === offer.header.groupId) incoming.abort(replaced);
+    for (const incoming of interrupted()) if (incoming.groupId === request.header.groupId) incoming.abort(replaced);
     if (this.#incoming.size >= 2 * maxSnapshots) interrupted()[0]?.abort(replaced);
-    return this.#begin(offer);
+    return this.#begin(request);
   }
 
-  #begin({ key, mayResume, handshake: { storeId }, header, saved, sizes }: Offer): IncomingSnapshot {
-    const { staging, identities, scheduler, logger } = this.#options;
+  #begin({ key, mayResume, handshake: { storeId }, header, saved, sizes }: TransferRequest): IncomingSnapshot {
+    const { staging, handshaker, scheduler, logger } = this.#options;
     const incoming = new IncomingSnapshot({
       groupId: header.groupId,
       writer: new ChunkWriter(staging, saved, sizes),
       mayResume,
-      ready: identities.whenRecorded(storeId),
+      ready: handshaker.whenRecorded(storeId),
       scheduler,
       logger,
       deliver: (staged, done) => this.#options.deliver(storeId, header, staged, done),
@@ -155,7 +155,7 @@ export class SnapshotReceiver {
           this.totals.snapshotsReceived++;
         } else this.#warn(storeId, error);
         const [oldest = ""] = this.#done;
-        if (this.#done.size > DONE_KEPT) this.#done.delete(oldest);
+        if (this.#done.size > MAX_COMPLETED) this.#done.delete(oldest);
       },
     });
     this.#incoming.set(key, incoming);

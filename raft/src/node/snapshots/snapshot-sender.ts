@@ -5,7 +5,7 @@ import type { Message } from "../../core/types.js";
 import type { Handshaker } from "../../transport/handshake.js";
 import type { GroupDescription } from "../api.js";
 import { messageToWire, snapshotMetaToWire } from "../messages/message-codec.js";
-import type { Delivery } from "./deliveries.js";
+import type { OutgoingSnapshot } from "./outgoing-snapshots.js";
 import { RateLimiter } from "./rate-limiter.js";
 import type { SnapshotSource } from "./snapshot-source.js";
 import { Transfer, type SentFile } from "./transfer.js";
@@ -22,7 +22,7 @@ export interface SnapshotJob {
   /** Gives what is sent. */
   open(): Promise<SnapshotSource>;
   readonly description: GroupDescription | undefined;
-  readonly delivery: Delivery;
+  readonly delivery: OutgoingSnapshot;
   /** Whether its leader still waits for it. */
   isWanted(): boolean;
   onDone(status: "finish" | "failure"): void;
@@ -32,7 +32,7 @@ export interface SnapshotSendOptions extends Pick<Environment, "clock" | "net" |
   readonly maxSnapshots: number;
   /** Over all transfers. */
   readonly maxBytesPerSecond: number;
-  readonly identities: Handshaker;
+  readonly handshaker: Handshaker;
   resolve(storeId: number): string | undefined;
 }
 
@@ -135,7 +135,7 @@ export class SnapshotSender {
   }
 
   async #sendFiles(job: SnapshotJob, header: RaftMessageInit, files: readonly SentFile[]): Promise<void> {
-    const { clock, net, scheduler, identities, logger } = this.#options;
+    const { clock, net, scheduler, handshaker, logger } = this.#options;
     const { groupId, toStore, delivery } = job;
     const transfer = new Transfer({
       clock,
@@ -143,7 +143,7 @@ export class SnapshotSender {
       scheduler,
       limiter: this.#limiter,
       files,
-      first: { handshake: identities.handshake(toStore), header, transfer: ++this.#lastNumber },
+      first: { handshake: handshaker.handshake(toStore), header, transfer: ++this.#lastNumber },
       delivery,
       address: () => {
         const address = this.#options.resolve(toStore);

@@ -19,7 +19,7 @@ export interface PersistedGroup {
   readonly peerId: PeerId;
   readonly stateMachine: StateMachine;
   readonly log: GroupLog;
-  readonly host: Pick<GroupHost<never>, "options" | "saveSlots" | "snapshotSchedule" | "registry">;
+  readonly host: Pick<GroupHost<never>, "options" | "saveSemaphore" | "snapshotSchedule" | "registry">;
   /** Schedules a Ready cycle without unquiescing the group. */
   scheduleMaintenance(): void;
   /** Truncates the log as far as it may be. */
@@ -173,10 +173,12 @@ export class StatePersistence {
     if (isAtBeginning && unusable.length === 0) {
       return { kind: hasMembers && log.truncatedIndex > 0 ? "saveFirst" : "ready" };
     }
-    const what = `group ${groupId}: no snapshot in ${snapshots.place} is usable, and the log begins at ${log.truncatedIndex + 1}`;
-    const whys = unusable.length === 0 ? ["none exists"] : unusable;
+    const what = `group ${groupId}: no snapshot in ${snapshots.location} is usable, and the log begins at ${log.truncatedIndex + 1}`;
+    const reasons = unusable.length === 0 ? ["none exists"] : unusable;
     const advice = "put the files back, or remove the peer and add a new one";
-    throw new RheaError("CORRUPTION", `${what}: ${whys.join("; ")}; ${advice}`, { details: { file: snapshots.place } });
+    throw new RheaError("CORRUPTION", `${what}: ${reasons.join("; ")}; ${advice}`, {
+      details: { file: snapshots.location },
+    });
   }
 
   async #readInstall(file: string): Promise<SnapshotToLoad> {
@@ -200,12 +202,12 @@ export class StatePersistence {
       keep,
       policy,
       stateMachine,
-      slots: host.saveSlots,
+      slots: host.saveSemaphore,
       logger,
       nowMs: () => clock.monotonicMs(),
       progress: this.#applier,
-      betweenBatches: (pause) => {
-        this.#applier.addPause(pause);
+      betweenBatches: (barrier) => {
+        this.#applier.addBarrier(barrier);
         this.#group.scheduleMaintenance();
       },
       onStored: () => this.#group.considerTruncation(),

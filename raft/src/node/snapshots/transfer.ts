@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type RpcStream } from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
-import type { Delivery } from "./deliveries.js";
+import type { OutgoingSnapshot } from "./outgoing-snapshots.js";
 import { senderTimeoutMs } from "./timeouts.js";
 import type { RateLimiter } from "./rate-limiter.js";
 
@@ -11,11 +11,11 @@ const CHUNK_BYTES = 256 * 1024;
  * The window of unacknowledged bytes. A broken connection loses them, so the window grows with what the connection has carried. Even short-lived
  * connections then resend little.
  */
-const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, mostBytes: 4 * 1024 * 1024 };
+const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, maxBytes: 4 * 1024 * 1024 };
 /** A connection counts as broken if a reply takes this long. */
-const SILENCE_MS = 15_000;
+const REPLY_TIMEOUT_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */
-const PAUSE_MS = { least: 20, most: 1_000 } as const;
+const BACKOFF_MS = { min: 20, max: 1_000 } as const;
 /** A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again, at most this many times. */
 const MAX_RESTARTS = 3;
 
@@ -31,7 +31,7 @@ export interface TransferOptions extends Pick<Environment, "clock" | "net" | "sc
   /** What every connection begins with, beside the list of files. */
   readonly first: SnapshotChunkInit;
   /** Is kept up to date. */
-  readonly delivery: Delivery;
+  readonly delivery: OutgoingSnapshot;
   /** Where the receiver is now. Throws if that is unknown. */
   address(): string;
   isWanted(): boolean;
@@ -53,38 +53,38 @@ export class Transfer {
   readonly #totalBytes: number;
   readonly #hash = createHash("sha256");
   #hashedBytes = 0;
-  /** Whether the receiver has said that it keeps what it has. An older one answers nothing before the first chunk. */
+  /** Whether the receiver has reported that it supports resuming. An older version sends no reply before the first chunk. */
   #resumes = false;
   #restarts = 0;
-  #movedMs: number;
+  #lastProgressMs: number;
   #aborted: RheaError | undefined;
   #wake: (() => void) | undefined;
 
   constructor(options: TransferOptions) {
     this.#options = options;
     this.#totalBytes = options.files.reduce((sum, { size }) => sum + size, 0);
-    this.#movedMs = options.clock.monotonicMs();
+    this.#lastProgressMs = options.clock.monotonicMs();
     options.delivery.totalBytes = this.#totalBytes;
   }
 
   /** Ms since the receiver last got something new. */
   get stuckMs(): number {
-    return this.#options.clock.monotonicMs() - this.#movedMs;
+    return this.#options.clock.monotonicMs() - this.#lastProgressMs;
   }
 
   /** Resolves when the snapshot is durable at the receiver. */
   async run(): Promise<void> {
-    let pauseMs: number = PAUSE_MS.least;
+    let backoffMs: number = BACKOFF_MS.min;
     for (let windowBytes = WINDOW.firstBytes; ; windowBytes = WINDOW.afterBreakBytes) {
-      const movedBeforeMs = this.#movedMs;
+      const previousProgressMs = this.#lastProgressMs;
       const outcome = await this.#connect(windowBytes);
       if (outcome.kind === "done") return;
-      const hasMoved = this.#movedMs > movedBeforeMs;
-      const hasTimedOut = !hasMoved && this.stuckMs >= senderTimeoutMs(this.#totalBytes);
+      const hasProgressed = this.#lastProgressMs > previousProgressMs;
+      const hasTimedOut = !hasProgressed && this.stuckMs >= senderTimeoutMs(this.#totalBytes);
       if (outcome.kind === "failed" || hasTimedOut || this.#restarts >= MAX_RESTARTS) throw outcome.error;
       this.#options.onBreak(outcome.error);
-      pauseMs = hasMoved ? PAUSE_MS.least : Math.min(2 * pauseMs, PAUSE_MS.most);
-      await this.#wait(pauseMs);
+      backoffMs = hasProgressed ? BACKOFF_MS.min : Math.min(2 * backoffMs, BACKOFF_MS.max);
+      await this.#wait(backoffMs);
     }
   }
 
@@ -94,7 +94,7 @@ export class Transfer {
     this.#wake?.();
   }
 
-  async #connect(leastWindowBytes: number): Promise<Outcome> {
+  async #connect(minWindowBytes: number): Promise<Outcome> {
     const { net, first, files } = this.#options;
     this.#requireWanted();
     const channel = net.connect(this.#options.address());
@@ -115,7 +115,7 @@ export class Transfer {
     try {
       stream.send({ ...first, files: files.map(({ name, size }) => ({ name, size })), totalBytes: this.#totalBytes });
       if (this.#resumes) await this.#until(connection, () => connection.writtenBytes !== undefined);
-      await this.#sendRest(connection, leastWindowBytes);
+      await this.#sendRest(connection, minWindowBytes);
       while (connection.outcome === undefined) await this.#awaitReply(connection);
       return connection.outcome;
     } finally {
@@ -126,7 +126,7 @@ export class Transfer {
   }
 
   /** Sends what the receiver lacks, and the end; less if the connection ends. */
-  async #sendRest(connection: Connection, leastWindowBytes: number): Promise<void> {
+  async #sendRest(connection: Connection, minWindowBytes: number): Promise<void> {
     const written = (): number => connection.writtenBytes ?? 0;
     const isOver = (): boolean => connection.outcome !== undefined;
     const from = written();
@@ -134,8 +134,8 @@ export class Transfer {
     for (const [fileIndex, { name, file, size }] of this.#options.files.entries()) {
       for (let offset = Math.max(0, from - start); offset < size && !isOver();) {
         this.#requireWanted();
-        const earned = Math.floor(WINDOW.share * (written() - from));
-        const windowBytes = Math.min(Math.max(earned, leastWindowBytes), WINDOW.mostBytes);
+        const grownBytes = Math.floor(WINDOW.share * (written() - from));
+        const windowBytes = Math.min(Math.max(grownBytes, minWindowBytes), WINDOW.maxBytes);
         const length = Math.min(CHUNK_BYTES, windowBytes >> 1, size - offset);
         const data = await file.read(offset, length);
         if (data.length < length) throw new RheaError("CORRUPTION", `file ${name} of a snapshot has become shorter`);
@@ -169,19 +169,19 @@ export class Transfer {
       return { kind: "failed", error: new RheaError("INVALID_ARGUMENT", what) };
     }
     if (writtenBytes < delivery.writtenBytes) this.#restarts++;
-    if (writtenBytes > delivery.writtenBytes) this.#movedMs = clock.monotonicMs();
+    if (writtenBytes > delivery.writtenBytes) this.#lastProgressMs = clock.monotonicMs();
     this.#resumes = resumes;
     connection.writtenBytes = delivery.writtenBytes = writtenBytes;
     return undefined;
   }
 
-  async #until(connection: Connection, holds: () => boolean): Promise<void> {
-    while (connection.outcome === undefined && !holds()) await this.#awaitReply(connection);
+  async #until(connection: Connection, condition: () => boolean): Promise<void> {
+    while (connection.outcome === undefined && !condition()) await this.#awaitReply(connection);
   }
 
   async #awaitReply(connection: Connection): Promise<void> {
-    if ((await this.#wait(SILENCE_MS)) === "woken") return;
-    const error = new RheaError("DEADLINE_EXCEEDED", `the receiver has not answered for ${SILENCE_MS} ms`);
+    if ((await this.#wait(REPLY_TIMEOUT_MS)) === "woken") return;
+    const error = new RheaError("DEADLINE_EXCEEDED", `the receiver has not answered for ${REPLY_TIMEOUT_MS} ms`);
     connection.outcome ??= { kind: "broken", error };
   }
 

@@ -1,7 +1,7 @@
 /** The log compaction policy: how far a group's log may be truncated without forcing snapshots on live followers. `LogTruncator` applies it. */
 import type { PeerId, ProgressStatus, RaftStatus } from "../../core/types.js";
-import type { Contacts } from "../messages/contacts.js";
-import type { Deliveries } from "./deliveries.js";
+import type { PeerActivity } from "../messages/peer-activity.js";
+import type { OutgoingSnapshots } from "./outgoing-snapshots.js";
 
 /** A follower that is silent for this long no longer delays truncation. */
 const PINS_LOG_FOR_MS = 30_000;
@@ -22,7 +22,7 @@ export interface TruncationInput {
   readonly maxBytes: number;
   /** On a leader: the progress of the other members that were heard from recently. */
   readonly followers: readonly Follower[] | undefined;
-  /** On a follower: where its leader's log begins, as the last heartbeat said. */
+  /** On a follower: where its leader's log begins, according to the last heartbeat. */
   readonly leaderTruncatedIndex: number;
 }
 
@@ -56,23 +56,26 @@ export function truncationTarget(input: TruncationInput): number {
 }
 
 /** What a leader knows of its followers, beside its core. */
-interface Leading {
+interface LeaderState {
   readonly self: PeerId;
-  readonly contacts: Contacts;
-  readonly deliveries: Deliveries;
+  readonly activity: PeerActivity;
+  readonly outgoingSnapshots: OutgoingSnapshots;
   /** Whether its disk has space for more log than usual. */
   readonly hasSpace: boolean;
 }
 
 /** Returns the followers to retain log for: those that were recently active, may still be starting, or are receiving a snapshot. */
-export function liveFollowers(status: RaftStatus, { self, contacts, deliveries, hasSpace }: Leading): Follower[] {
+export function liveFollowers(
+  status: RaftStatus,
+  { self, activity, outgoingSnapshots, hasSpace }: LeaderState,
+): Follower[] {
   const live: Follower[] = [];
-  deliveries.forgetCaughtUp(status.commit, status);
+  outgoingSnapshots.forgetCaughtUp(status.commit, status);
   for (const [peerId, progress] of status.progress) {
     if (peerId === self) continue;
-    const delivery = deliveries.of(peerId, status.term);
-    const isHeard = progress.recentActive || !contacts.isSilentFor(peerId, PINS_LOG_FOR_MS);
-    if (!isHeard && delivery?.isSent !== false) continue;
+    const delivery = outgoingSnapshots.of(peerId, status.term);
+    const isActive = progress.recentActive || !activity.isInactiveFor(peerId, PINS_LOG_FOR_MS);
+    if (!isActive && delivery?.isSent !== false) continue;
     if (delivery === undefined) live.push(progress);
     else live.push({ ...progress, delivery: { index: delivery.index, bytes: hasSpace ? delivery.totalBytes : 0 } });
   }

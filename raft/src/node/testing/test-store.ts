@@ -242,7 +242,7 @@ export class TestStore {
     const { time, net, rng } = this.cluster;
     const disk = this.disk;
     const { bootNonce, ...noting } = await this.#beginIncarnation(rng.bytes(16));
-    const logger = keepingLogger(this.lines);
+    const logger = recordingLogger(this.lines);
     const onFailed = (error: RheaError): void => void this.fatal.push(error);
     const log = await openLog({ disk, directory: "log", clock: time.clock, logger, onFailed });
     const { admission: authority } = this.cluster;
@@ -479,8 +479,8 @@ export function follow(promise: Promise<unknown>): { done: boolean; error: RheaE
   return state;
 }
 
-/** A logger that keeps what is said from `warn` on. */
-function keepingLogger(lines: string[]): Logger {
+/** A logger that records warnings and errors. */
+function recordingLogger(lines: string[]): Logger {
   const isEnabled = (level: string): boolean => level === "warn" || level === "error";
   const log: Logger["log"] = (level, message, fields = {}) => {
     if (isEnabled(level)) lines.push(`${level} ${message} ${JSON.stringify(fields)}`);

@@ -1,7 +1,7 @@
 /**
  * Peers as people write them: `host:port[:index[:priority]]`, and lists of them. The address says which process it is: its store id follows
  * from it, so that everybody, the process itself included, works out the same one. The index is the peer id; without it (or 0) it is not
- * said: a group's first members are numbered by {@link firstPeers}, later ones by the leader that adds them.
+ * specified: a group's first members are numbered by {@link firstPeers}, later ones by the leader that adds them.
  */
 import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";
@@ -81,7 +81,7 @@ export function storeIdOf(address: string): number {
 
 /**
  * Gives the first members of a group their peer ids, the same in every process that is given the same list in whatever order: 1, 2, ...
- * along their addresses; indexes that are said stay.
+ * along their addresses; explicit indexes are preserved.
  */
 export function firstPeers(configuration: Configuration): PeerInfo[] {
   const taken = new Set(configuration.map(({ peerId }) => peerId));

@@ -45,7 +45,7 @@ export class LeaderCalls {
 
   /**
    * Calls the leader of the request's group.
-   * @throws RheaError of the leader; LEADER_NOT_AVAILABLE with what each process said when none was found in time.
+   * @throws RheaError of the leader; LEADER_NOT_AVAILABLE with each process's error when none was found in time.
    */
   async callLeader(
     configuration: Configuration,
@@ -67,7 +67,7 @@ export class LeaderCalls {
       } catch (thrown) {
         const error = RheaError.from(thrown);
         errors.set(address, error);
-        if (!this.#mayRepeat(error) || leftMs() <= 0) throw error;
+        if (!this.#isRetryable(error) || leftMs() <= 0) throw error;
         const hint = addressOfHint(error, configuration);
         if (hint === undefined || hint === address) this.#leaders.delete(groupId);
         else this.#leaders.set(groupId, hint);
@@ -119,7 +119,7 @@ export class LeaderCalls {
     }
   }
 
-  #mayRepeat(error: RheaError): boolean {
+  #isRetryable(error: RheaError): boolean {
     // Another change is in progress: that is for the caller to know. A transfer that failed as well.
     if (error.code === "CONF_CHANGE_BUSY" || error.code === "TRANSFER_FAILED") return false;
     return error.retryable && !this.#isClosed;
@@ -130,8 +130,8 @@ export class LeaderCalls {
   }
 
   #noLeader(groupId: number, timeoutMs: number, errors: Errors): RheaError {
-    const said = [...errors].map(([address, { code, message }]) => `${address}: ${code}: ${message}`);
-    const what = said.length === 0 ? "nobody was asked" : said.join("; ");
+    const failures = [...errors].map(([address, { code, message }]) => `${address}: ${code}: ${message}`);
+    const what = failures.length === 0 ? "nobody was asked" : failures.join("; ");
     const last = [...errors.values()].at(-1);
     return new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId}: no leader found within ${timeoutMs} ms: ${what}`, {
       details: { regionId: groupId },
@@ -157,9 +157,9 @@ function addressIn(
   configuration: Configuration,
   { peerId, storeId }: { readonly peerId: number; readonly storeId: number },
 ): string | undefined {
-  const isIt = (peer: Configuration[number]): boolean =>
+  const matches = (peer: Configuration[number]): boolean =>
     peer.storeId === storeId || (peerId !== 0 && peer.peerId === peerId);
-  return configuration.find(isIt)?.address;
+  return configuration.find(matches)?.address;
 }
 
 /** Whether another process may know better. */

@@ -30,8 +30,8 @@ export function planRebalance(groups: readonly LedGroup[]): LeaderMove[] {
     moved = false;
     for (const { groupId, voters } of sorted) {
       const leader = leaders.get(groupId) as PeerInfo;
-      const able = voters.filter(({ storeId, priority }) => storeId !== leader.storeId && priority !== 0);
-      const [target] = [...able].sort((a, b) => countOf(a) - countOf(b) || a.storeId - b.storeId);
+      const eligible = voters.filter(({ storeId, priority }) => storeId !== leader.storeId && priority !== 0);
+      const [target] = [...eligible].sort((a, b) => countOf(a) - countOf(b) || a.storeId - b.storeId);
       if (target === undefined || countOf(target) + 1 >= countOf(leader)) continue;
       counts.set(leader.storeId, countOf(leader) - 1);
       counts.set(target.storeId, countOf(target) + 1);

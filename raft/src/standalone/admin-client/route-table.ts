@@ -14,7 +14,7 @@ export interface RouteTable {
   updateLeader(groupId: number, leader: PeerInfo | undefined): void;
   /** The last known leader; undefined if unknown. */
   selectLeader(groupId: number): PeerInfo | undefined;
-  /** Asks who leads. Calls for one group at the same time share one question. Rejects as `CliService.getLeader`; NOT_FOUND for a group that is not known. */
+  /** Asks who leads. Concurrent calls for one group share one request. Rejects as `CliService.getLeader`; NOT_FOUND for a group that is not known. */
   refreshLeader(groupId: number, timeoutMs?: number): Promise<PeerInfo>;
   /** Asks for the members, learners among them. Rejects like {@link RouteTable.refreshLeader}. */
   refreshConfiguration(groupId: number, timeoutMs?: number): Promise<Configuration>;
@@ -38,7 +38,7 @@ export function createRouteTable(cli: Pick<CliService, "getLeader" | "getPeers" 
       if (configuration.length === 0) {
         throw new RheaError("INVALID_ARGUMENT", `group ${groupId}: a configuration without peers`);
       }
-      const route = routes.get(groupId) ?? { configuration, leader: undefined, asking: undefined };
+      const route = routes.get(groupId) ?? { configuration, leader: undefined, refreshing: undefined };
       routes.set(groupId, route);
       route.configuration = configuration;
       if (!configuration.some(({ storeId }) => storeId === route.leader?.storeId)) route.leader = undefined;
@@ -48,12 +48,12 @@ export function createRouteTable(cli: Pick<CliService, "getLeader" | "getPeers" 
     selectLeader: (groupId) => routes.get(groupId)?.leader,
     async refreshLeader(groupId, timeoutMs) {
       const route = routeOf(groupId);
-      const ask = async (): Promise<PeerInfo> => {
+      const fetchLeader = async (): Promise<PeerInfo> => {
         route.leader = undefined;
         route.leader = await cli.getLeader(groupId, route.configuration, { timeoutMs });
         return route.leader;
       };
-      return (route.asking ??= ask().finally(() => (route.asking = undefined)));
+      return (route.refreshing ??= fetchLeader().finally(() => (route.refreshing = undefined)));
     },
     async refreshConfiguration(groupId, timeoutMs) {
       const route = routeOf(groupId);
@@ -73,5 +73,5 @@ export function createRouteTable(cli: Pick<CliService, "getLeader" | "getPeers" 
 interface Route {
   configuration: Configuration;
   leader: PeerInfo | undefined;
-  asking: Promise<PeerInfo> | undefined;
+  refreshing: Promise<PeerInfo> | undefined;
 }

@@ -107,6 +107,6 @@ export interface RaftServer {
   logStats(): LogStats;
   /** Returns everything about its groups, its log and its connections as text for people. */
   describe(): string;
-  /** Transfers leadership to others (up to two election timeouts), stops serving, makes everything durable, gives the directory free. */
+  /** Transfers leadership to others (up to two election timeouts), stops serving, makes everything durable, unlocks the directory. */
   close(): Promise<void>;
 }

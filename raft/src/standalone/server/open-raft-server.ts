@@ -124,36 +124,36 @@ async function openStorage(
 ) {
   const { clusterId, storeId, address, dataDirectory, logDirectory } = settings;
   const { disk, clock, scheduler, logger } = env;
-  const places: IdentityDirectories = { disk, dataDirectory, logDirectory };
-  const { incarnation, previousIncarnation, uuid } = await claim(places, settings, env);
+  const directories: IdentityDirectories = { disk, dataDirectory, logDirectory };
+  const { incarnation, previousIncarnation, uuid } = await claim(directories, settings, env);
   const identity = { clusterId, storeId, name: address, uuid, incarnation };
-  closers.keep(watchIdentity(identityVerifier(places, identity), scheduler, failure.onFatal));
-  const place = { disk, directory: logDirectory, clock, logger };
-  const log = await openLog({ ...place, incarnation, sync, segmentBytes, cacheBytes, onFailed: failure.onFatal });
+  closers.keep(watchIdentity(identityVerifier(directories, identity), scheduler, failure.onFatal));
+  const logOptions = { disk, directory: logDirectory, clock, logger };
+  const log = await openLog({ ...logOptions, incarnation, sync, segmentBytes, cacheBytes, onFailed: failure.onFatal });
   // A disk that failed is not written again, not even to say that the log was closed.
   closers.add(async () => {
     if (failure.error?.code !== "DISK_FAILED") await log.close();
   });
   if (log.newestIncarnation > previousIncarnation) {
-    const lives = `incarnation ${log.newestIncarnation}, but the data only by ${previousIncarnation}`;
-    throw new RheaError("DISK_LOST", `${logDirectory}: the log was written by ${lives}: one of them is stale`);
+    const incarnations = `incarnation ${log.newestIncarnation}, but the data only by ${previousIncarnation}`;
+    throw new RheaError("DISK_LOST", `${logDirectory}: the log was written by ${incarnations}: one of them is stale`);
   }
   return { log, incarnation };
 }
 
-async function claim(places: IdentityDirectories, settings: Settings, { rng }: RaftServerEnvironment) {
-  const { disk, dataDirectory, logDirectory } = places;
+async function claim(directories: IdentityDirectories, settings: Settings, { rng }: RaftServerEnvironment) {
+  const { disk, dataDirectory, logDirectory } = directories;
   const { clusterId, storeId, address } = settings;
-  if ((await readIdentity(places)) === undefined) {
+  if ((await readIdentity(directories)) === undefined) {
     const left = await disk.list(logDirectory);
     if (left.length > 0) {
       const why = `${logDirectory} holds a log (${left[0] ?? ""}), but neither it nor ${dataDirectory} says whose it is`;
       throw new RheaError("DISK_LOST", `${why}: name both directories of the process, or an empty one and \`join\``);
     }
     const uuid = rng.bytes(16).toString("hex");
-    await createIdentity(places, { clusterId, storeId, name: address, uuid });
+    await createIdentity(directories, { clusterId, storeId, name: address, uuid });
   }
-  const identity = await claimIdentity(places);
+  const identity = await claimIdentity(directories);
   if (identity.clusterId !== clusterId) {
     throw new RheaError(
       "CLUSTER_MISMATCH",

@@ -26,8 +26,8 @@ export interface Settings {
 /** Resolves options. Throws INVALID_CONFIG or what `parseConfiguration` throws. */
 export function resolveSettings(options: RaftServerOptions): Settings {
   const { dataDirectory, join: joins = false, clusterId = 1 } = options;
-  const { storeId, address } = place("address", options.address);
-  const listen = options.listen === undefined ? address : place("listen", options.listen).address;
+  const { storeId, address } = parseAddress("address", options.address);
+  const listen = options.listen === undefined ? address : parseAddress("listen", options.listen).address;
   if (dataDirectory === "") throw refuse("dataDirectory is empty: name a directory that only this process uses");
   if (!Number.isSafeInteger(clusterId) || clusterId < 1)
     throw refuse(`clusterId ${clusterId}: use a whole number above 0`);
@@ -71,7 +71,7 @@ function resolveGroup(group: RaftServerGroup, options: RaftServerOptions, joins:
 }
 
 /** The place that an address names, in the form in which others name it too. */
-function place(name: string, text: string): { readonly storeId: number; readonly address: string } {
+function parseAddress(name: string, text: string): { readonly storeId: number; readonly address: string } {
   const { peerId, priority, role, storeId, address = "" } = parsePeer(text);
   if (peerId === 0 && priority === undefined && role === "voter") return { storeId, address };
   throw refuse(`${name} "${text}": expected host:port only; index and priority belong in peers`);

@@ -1,9 +1,9 @@
 import { strict as assert } from "node:assert";
-import { HeldPeerClaims } from "./held-peer-claims.js";
+import { OrphanPeerTracker } from "./orphan-peers.js";
 
-describe("HeldPeerClaims", () => {
+describe("OrphanPeerTracker", () => {
   it("are settled only by a report that comes well after the claim", () => {
-    const claims = new HeldPeerClaims();
+    const claims = new OrphanPeerTracker();
     claims.add(7, 4, 704, 1000);
     claims.add(7, 4, 704, 4000);
     claims.add(7, 5, 705, 4000);

@@ -4,14 +4,14 @@ import type { RegionView } from "./region.js";
 
 /** Time constant of the moving average, ms. */
 const SMOOTH_MS = 15_000;
-/** A region with traffic reports every 5 s, and one without says nothing: silence longer than this counts as no load, ms. */
-const SILENT_MS = 12_000;
-/** A region is moved for its load once that has lasted this long, ms: by then the average is within 5 %, and what was hot before has faded. */
+/** A region with traffic reports every 5 s, and an idle one does not report. A longer gap than this counts as zero load. */
+const REPORT_TIMEOUT_MS = 12_000;
+/** A region is moved only after its load has lasted this long: by then the average is within 5 %, and earlier load has decayed. */
 const STEADY_MS = 45_000;
 /** Regions below this share of `hotRegionLoad` are not tracked. */
 const FLOOR_RATIO = 0.1;
 
-export interface RegionHeat {
+export interface RegionLoad {
   readonly read: number;
   readonly write: number;
   /** The load is sustained and still present. */
@@ -22,31 +22,31 @@ interface Entry {
   read: number;
   write: number;
   atMs: number;
-  /** Since when each report has shown a load worth following, with this range. */
+  /** Since when the load has been sustained, with this key range. */
   sinceMs: number;
   version: number;
 }
 
-/** Read access to {@link HeatTable}. */
-export interface HeatView {
-  of(regionId: number, nowMs: number): RegionHeat | undefined;
+/** Read access to {@link RegionLoadTable}. */
+export interface RegionLoadView {
+  of(regionId: number, nowMs: number): RegionLoad | undefined;
   regionIds(): Iterable<number>;
 }
 
 function decay({ atMs }: Entry, nowMs: number): number {
-  return Math.exp(-Math.max(0, nowMs - atMs - SILENT_MS) / SMOOTH_MS);
+  return Math.exp(-Math.max(0, nowMs - atMs - REPORT_TIMEOUT_MS) / SMOOTH_MS);
 }
 
 /** In memory only: a new PD leader starts empty. */
-export class HeatTable implements HeatView {
+export class RegionLoadTable implements RegionLoadView {
   readonly #entries = new Map<number, Entry>();
 
-  of(regionId: number, nowMs: number): RegionHeat | undefined {
+  of(regionId: number, nowMs: number): RegionLoad | undefined {
     const entry = this.#entries.get(regionId);
     if (entry === undefined) return undefined;
-    const left = decay(entry, nowMs);
-    const isSteady = left === 1 && entry.atMs - entry.sinceMs >= STEADY_MS;
-    return { read: entry.read * left, write: entry.write * left, isSteady };
+    const decayFactor = decay(entry, nowMs);
+    const isSteady = decayFactor === 1 && entry.atMs - entry.sinceMs >= STEADY_MS;
+    return { read: entry.read * decayFactor, write: entry.write * decayFactor, isSteady };
   }
 
   regionIds(): Iterable<number> {
@@ -54,7 +54,7 @@ export class HeatTable implements HeatView {
   }
 
   /** Records the region's last report. `hotLoad`: the setting `hotRegionLoad`. */
-  note(region: RegionView, hotLoad: number): void {
+  record(region: RegionView, hotLoad: number): void {
     const { regionId, version, intervalMs, reportedAtMs: nowMs } = region;
     // A new leader's first report has no interval, and counts all that it applied as a follower.
     if (intervalMs <= 0) return;
@@ -67,11 +67,11 @@ export class HeatTable implements HeatView {
       this.#entries.set(regionId, (entry = { read: 0, write: 0, atMs: nowMs, sinceMs: nowMs, version }));
     }
     const weight = 1 - Math.exp(-intervalMs / SMOOTH_MS);
-    const kept = decay(entry, nowMs - intervalMs) * (1 - weight);
-    entry.read = entry.read * kept + read * weight;
-    entry.write = entry.write * kept + write * weight;
+    const oldWeight = decay(entry, nowMs - intervalMs) * (1 - weight);
+    entry.read = entry.read * oldWeight + read * weight;
+    entry.write = entry.write * oldWeight + write * weight;
     // A report of a step covers a few ms, which may well be without a request.
-    const hasPaused = (isLow && intervalMs >= 1000) || nowMs - entry.atMs > 2 * SILENT_MS;
+    const hasPaused = (isLow && intervalMs >= 1000) || nowMs - entry.atMs > 2 * REPORT_TIMEOUT_MS;
     if (hasPaused || entry.version !== version || entry.read + entry.write < hotLoad / 2) entry.sinceMs = nowMs;
     entry.atMs = nowMs;
     entry.version = version;

@@ -2,7 +2,7 @@
 import type { PeerId, RaftStatus } from "../../core/types.js";
 
 /** One snapshot for one peer, from the core's `snap` message until the peer has caught up with the log after it. */
-export interface Delivery {
+export interface OutgoingSnapshot {
   readonly to: PeerId;
   /** The leader's term. */
   readonly term: number;
@@ -16,34 +16,34 @@ export interface Delivery {
   isSent: boolean;
 }
 
-/** The deliveries of one group. */
-export class Deliveries {
+/** The outgoing snapshots of one group. */
+export class OutgoingSnapshots {
   /** Counts of successful and failed transfers. */
   sent = 0;
   notSent = 0;
   /** Most groups never need it. */
-  #byPeer: Map<PeerId, Delivery> | undefined;
+  #byPeer: Map<PeerId, OutgoingSnapshot> | undefined;
 
   /** Takes the place of an earlier one for that peer. */
-  begin(to: PeerId, term: number, index: number): Delivery {
+  begin(to: PeerId, term: number, index: number): OutgoingSnapshot {
     const delivery = { to, term, index, totalBytes: undefined, writtenBytes: 0, isSent: false };
     (this.#byPeer ??= new Map()).set(to, delivery);
     return delivery;
   }
 
-  of(peerId: PeerId, term: number): Delivery | undefined {
+  of(peerId: PeerId, term: number): OutgoingSnapshot | undefined {
     const delivery = this.#byPeer?.get(peerId);
     return delivery?.term === term ? delivery : undefined;
   }
 
   /** Whether the core, of which this is the status, waits for this exact delivery. */
-  isAwaited(delivery: Delivery, status: RaftStatus | undefined): boolean {
+  isAwaited(delivery: OutgoingSnapshot, status: RaftStatus | undefined): boolean {
     if (status?.state !== "leader" || this.of(delivery.to, status.term) !== delivery) return false;
     return status.progress.get(delivery.to)?.state === "snapshot";
   }
 
   /** Returns whether to report the outcome to the core. If only the final reply was lost, the peer has the snapshot and still needs the log after it. */
-  end(delivery: Delivery, hasFailed: boolean, status: RaftStatus | undefined): boolean {
+  end(delivery: OutgoingSnapshot, hasFailed: boolean, status: RaftStatus | undefined): boolean {
     if (hasFailed) this.notSent++;
     else this.sent++;
     delivery.isSent = true;

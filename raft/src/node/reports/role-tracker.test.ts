@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import type { BasicStatus } from "../../core/types.js";
-import { RoleWatch } from "./role-watch.js";
+import { RoleTracker } from "./role-tracker.js";
 
 const status = (term: number, lead: number, state: BasicStatus["state"]): BasicStatus => ({
   id: 1,
@@ -14,7 +14,7 @@ const status = (term: number, lead: number, state: BasicStatus["state"]): BasicS
 });
 
 describe("role watch", () => {
-  let watch: RoleWatch;
+  let watch: RoleTracker;
   const update = (term: number, lead: number, state: BasicStatus["state"]): string => {
     const change = watch.update(status(term, lead, state));
     if (change === undefined) return "nothing";
@@ -28,7 +28,7 @@ describe("role watch", () => {
   };
 
   beforeEach(() => {
-    watch = new RoleWatch();
+    watch = new RoleTracker();
   });
 
   it("pairs the beginning and the end of following, over terms and leaders", () => {

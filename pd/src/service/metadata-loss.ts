@@ -6,19 +6,19 @@
 import { RheaError, type Logger } from "@rhea/common";
 import type { PdLoss, StoreToPd } from "@rhea/proto";
 import type { Cluster, StoreIdentity } from "../cluster/index.js";
-import type { IdSource, Records } from "../metadata/index.js";
-import { findLossEvidence, classifyStore, makeSurvey, StoreReports, type Survey } from "../rebuild/index.js";
+import type { IdAllocator, Records } from "../metadata/index.js";
+import { findLossEvidence, classifyStore, planRebuild, StoreReports, type RebuildPlan } from "../rebuild/index.js";
 import { retireStaleStore } from "./stale-store.js";
 
-export interface RecordsLossOptions {
+export interface MetadataLossOptions {
   readonly clusterId: number;
   readonly cluster: Cluster;
   readonly records: Records;
-  readonly ids: IdSource;
+  readonly ids: IdAllocator;
   /** In force by PD's own records. */
   readonly featureLevel: () => number;
   /** Raises the configured numbers of voters and learners to at least these. */
-  readonly raiseReplicaCounts: (counts: Pick<Survey, "replicas" | "learners">) => Promise<void>;
+  readonly raiseReplicaCounts: (counts: Pick<RebuildPlan, "replicas" | "learners">) => Promise<void>;
   readonly isBootstrapped: () => boolean;
   /** The metadata was rebuilt from the stores. */
   readonly wasRebuilt: boolean;
@@ -30,25 +30,26 @@ export interface RecordsLossOptions {
 }
 
 /** Whether a newer store is connected under this disconnected store's name and address. */
-function hasSuccessor({ storeId, name, address }: StoreIdentity, stores: Survey["stores"]): boolean {
-  const there = stores.filter(
-    ({ isHeard, isTaken, store }) => isHeard && isTaken && store.name === name && store.address === address,
+function hasSuccessor({ storeId, name, address }: StoreIdentity, stores: RebuildPlan["stores"]): boolean {
+  const sameAddress = stores.filter(
+    ({ hasReported, isAccepted, store }) =>
+      hasReported && isAccepted && store.name === name && store.address === address,
   );
-  return there.length > 0 && there.every(({ store }) => store.storeId > storeId);
+  return sameAddress.length > 0 && sameAddress.every(({ store }) => store.storeId > storeId);
 }
 
 /** The state of the loss, if there was one. */
-export class RecordsLoss {
+export class MetadataLoss {
   readonly storeReports = new StoreReports();
   /** By id: stores that cannot register because they were rejected or are in recovery mode. */
   readonly announced = new Map<number, { readonly store: StoreIdentity; readonly atMs: number }>();
-  readonly #options: RecordsLossOptions;
+  readonly #options: MetadataLossOptions;
   readonly #foreignStores = new Set<string>();
   #state: PdLoss | undefined;
   #rebuilding: Promise<void> | undefined;
   #isSaving = false;
 
-  constructor(options: RecordsLossOptions) {
+  constructor(options: MetadataLossOptions) {
     this.#options = options;
     this.#state = options.persisted;
   }
@@ -59,7 +60,7 @@ export class RecordsLoss {
   }
 
   /** Nothing is served, allocated, scheduled or destroyed until the records are rebuilt. */
-  get isOpen(): boolean {
+  get isLost(): boolean {
     return this.#state?.rebuiltAt === 0;
   }
 
@@ -67,10 +68,10 @@ export class RecordsLoss {
    * Nothing is scheduled or destroyed while the metadata is lost, or rebuilt with ranges still unreported. After `maxDownTimeMs` those count as lost,
    * and no longer block the repair of others.
    */
-  get holdsScheduling(): boolean {
+  get blocksScheduling(): boolean {
     if (this.#state?.whole !== false) return false;
     const { cluster, wallMs } = this.#options;
-    return this.isOpen || wallMs() - this.#state.rebuiltAt <= cluster.settings.maxDownTimeMs;
+    return this.isLost || wallMs() - this.#state.rebuiltAt <= cluster.settings.maxDownTimeMs;
   }
 
   /** The problem and its remedy, for error messages. */
@@ -83,7 +84,7 @@ export class RecordsLoss {
 
   /** Throws PD_RECORDS_LOST while the metadata is lost. */
   requireRecords(): void {
-    if (this.isOpen) throw new RheaError("PD_RECORDS_LOST", this.describe());
+    if (this.isLost) throw new RheaError("PD_RECORDS_LOST", this.describe());
   }
 
   /** Checks a registering store. Throws PD_RECORDS_LOST if it shows that metadata is lost, OPERATION_REFUSED if it belongs to another cluster. */
@@ -95,7 +96,8 @@ export class RecordsLoss {
       wasRebuilt,
       nextId: ids.next,
       knownUuid: cluster.stores.get(store.storeId)?.uuid,
-      holders: cluster.stores.all().filter(({ storeId }) => cluster.regions.usage(storeId).regionIds.size > 0).length,
+      storesWithPeers: cluster.stores.all().filter(({ storeId }) => cluster.regions.usage(storeId).regionIds.size > 0)
+        .length,
       foreignStores: this.#foreignStores.size - (this.#foreignStores.has(store.uuid) ? 1 : 0),
     });
     if (classification.kind === "lost") {
@@ -113,9 +115,9 @@ export class RecordsLoss {
     );
   }
 
-  /** Looks at what a registered store reports, before anything follows from it. Returns whether it shows that metadata is lost. */
-  isShownBy(storeId: number, report: StoreToPd): boolean {
-    if (this.isOpen) return true;
+  /** Checks a registered store's heartbeat before it is processed. Returns whether it shows that metadata is lost. */
+  detectFromHeartbeat(storeId: number, report: StoreToPd): boolean {
+    if (this.isLost) return true;
     const { cluster, ids, wasRebuilt } = this.#options;
     const isKnownStore = (other: number): boolean => wasRebuilt || cluster.stores.get(other) !== undefined;
     const evidence = findLossEvidence(storeId, report, ids.next, isKnownStore);
@@ -142,20 +144,20 @@ export class RecordsLoss {
     onChanged();
   }
 
-  /** What the stores that are connected say now. */
-  survey(): Survey {
+  /** Builds a rebuild plan from the reports of the connected stores. */
+  plan(): RebuildPlan {
     const { cluster, ids } = this.#options;
-    return makeSurvey(this.storeReports.all(), cluster.stores.all(), ids.next);
+    return planRebuild(this.storeReports.all(), cluster.stores.all(), ids.next);
   }
 
-  /** Persists the survey. The loss marker is cleared last, so an interrupted rebuild can be repeated. Concurrent calls share one run. */
-  rebuild(survey: Survey): Promise<void> {
-    this.#rebuilding ??= this.#rebuild(survey).finally(() => (this.#rebuilding = undefined));
+  /** Persists the plan. The loss marker is cleared last, so an interrupted rebuild can be repeated. Concurrent calls share one run. */
+  rebuild(plan: RebuildPlan): Promise<void> {
+    this.#rebuilding ??= this.#rebuild(plan).finally(() => (this.#rebuilding = undefined));
     return this.#rebuilding;
   }
 
   /** Forgets all regions and operations, and ends this coordinator. After a forced recovery, the stores may have older regions than PD. */
-  async forgetRegions({ nextId, featureLevel }: Pick<Survey, "nextId" | "featureLevel">): Promise<void> {
+  async forgetRegions({ nextId, featureLevel }: Pick<RebuildPlan, "nextId" | "featureLevel">): Promise<void> {
     const { records, ids, onChanged } = this.#options;
     await ids.endAt(nextId);
     await records.replaceRegions([]);
@@ -164,19 +166,19 @@ export class RecordsLoss {
     onChanged();
   }
 
-  /** Notes that the records are whole once every range has been reported by its leader. */
-  noteProgress(): void {
+  /** Marks the metadata as complete (the stored field `whole`) once every range has been reported by its leader. */
+  recordProgress(): void {
     const { cluster, records, logger, isBootstrapped } = this.#options;
-    if (this.#state === undefined || this.isOpen || this.#state.whole || this.#isSaving) return;
+    if (this.#state === undefined || this.isLost || this.#state.whole || this.#isSaving) return;
     const { regions } = cluster;
-    const isWhole = regions.findHole() === undefined && regions.reportedCount === regions.size;
-    if (!isWhole && isBootstrapped()) return;
+    const isComplete = regions.findHole() === undefined && regions.reportedCount === regions.size;
+    if (!isComplete && isBootstrapped()) return;
     const state = { ...this.#state, whole: true };
     this.#isSaving = true;
     records
       .saveLoss(state)
       .then(() => {
-        if (this.isOpen) return; // found out meanwhile
+        if (this.isLost) return; // found out meanwhile
         this.#state = state;
         logger.log("info", "every range has been reported again", { regions: regions.size });
       })
@@ -188,22 +190,22 @@ export class RecordsLoss {
       .finally(() => (this.#isSaving = false));
   }
 
-  async #rebuild(survey: Survey): Promise<void> {
+  async #rebuild(plan: RebuildPlan): Promise<void> {
     const { clusterId, records, ids, featureLevel, raiseReplicaCounts, logger, wallMs, onChanged } = this.#options;
-    if (this.#state === undefined || !this.isOpen) return;
-    const { regions, nextId, hasBegun } = survey;
+    if (this.#state === undefined || !this.isLost) return;
+    const { regions, nextId, wasBootstrapped } = plan;
     const nowMs = Math.floor(wallMs());
     await ids.endAt(nextId);
     await records.replaceRegions(regions);
     await records.removeOperations();
-    const count = await this.#replaceStores(survey);
+    const count = await this.#replaceStores(plan);
     // The configured replica counts were lost, and the defaults must not remove replicas.
-    await raiseReplicaCounts(survey);
-    for (const [storeId, ranges] of survey.pins) await records.savePins(storeId, ranges);
+    await raiseReplicaCounts(plan);
+    for (const [storeId, ranges] of plan.pins) await records.savePins(storeId, ranges);
     // Also without any region leader, since stores may need PD before they serve. This overwrites a bootstrap made since the loss. A null first region
     // marks the metadata as rebuilt.
-    if (hasBegun) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs });
-    await records.saveFeatureLevel(Math.max(survey.featureLevel, featureLevel()));
+    if (wasBootstrapped) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs });
+    await records.saveFeatureLevel(Math.max(plan.featureLevel, featureLevel()));
     const state = { ...this.#state, rebuiltAt: nowMs };
     await records.saveLoss(state);
     this.#state = state;
@@ -212,23 +214,23 @@ export class RecordsLoss {
   }
 
   /** Returns how many stores there are now. One that only PD had in its records and that holds no range is not of this cluster any more, or never was. */
-  async #replaceStores({ stores, gaps, regions }: Survey): Promise<number> {
+  async #replaceStores({ stores, gaps, regions }: RebuildPlan): Promise<number> {
     const { cluster, records } = this.#options;
-    const taken = stores.filter(({ isTaken }) => isTaken).map(({ store }) => store);
-    for (const store of taken) {
+    const accepted = stores.filter(({ isAccepted }) => isAccepted).map(({ store }) => store);
+    for (const store of accepted) {
       cluster.stores.putIdentity(store, 0);
       // Else it would keep its successor from their address until it counts as down.
       if (hasSuccessor(store, stores)) {
-        const held = regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === store.storeId));
-        cluster.stores.setIntent(store.storeId, retireStaleStore(held.length));
+        const hosted = regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === store.storeId));
+        cluster.stores.setDesiredState(store.storeId, retireStaleStore(hosted.length));
       }
       const record = cluster.stores.get(store.storeId);
       if (record !== undefined) await records.saveStore(record);
     }
-    const wanted = new Set(taken.map(({ storeId }) => storeId));
+    const wanted = new Set(accepted.map(({ storeId }) => storeId));
     const others = cluster.stores.all().filter(({ storeId }) => !wanted.has(storeId));
     // With a gap it may be the one that fills it.
     if (gaps.length === 0) for (const store of others) await records.saveStore({ ...store, lifecycle: "tombstone" });
-    return taken.length;
+    return accepted.length;
   }
 }

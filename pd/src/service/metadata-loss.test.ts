@@ -50,7 +50,7 @@ describe("PD that lost its records", () => {
     await sim.wipePd();
     await sim.reconnect();
     for (let round = 0; round < 2; round++) {
-      assert.equal(sim.leading.loss.isOpen, true);
+      assert.equal(sim.leading.loss.isLost, true);
       const steps = sim.stepCount;
       await sim.time.advance(120_000);
       assert.equal(sim.stepCount, steps);
@@ -60,7 +60,7 @@ describe("PD that lost its records", () => {
 
     const { survey } = await rebuildRecords(sim.leading, ask({ preview: true }));
     assert.deepEqual([survey?.regionCount, survey?.gaps, survey?.conflicts], [8, [], []]);
-    assert.equal(sim.leading.loss.isOpen, true);
+    assert.equal(sim.leading.loss.isLost, true);
     const both = await Promise.all([rebuildRecords(sim.leading, ask()), rebuildRecords(sim.leading, ask())]);
     assert.equal(both.length, 2);
     await sim.reconnect();
@@ -75,7 +75,7 @@ describe("PD that lost its records", () => {
     assert.equal((await rebuildRecords(sim.leading, ask({ since: survey?.loss?.since ?? 0 }))).alreadyDone, true);
 
     await sim.time.advance(2000);
-    assert.equal(sim.leading.loss.holdsScheduling, false);
+    assert.equal(sim.leading.loss.blocksScheduling, false);
     const highest = Math.max(
       ...before,
       ...[...sim.regions.values()].flatMap(({ peers }) => peers.map((p) => p.peerId)),
@@ -94,7 +94,7 @@ describe("PD that lost its records", () => {
     await assert.rejects(rebuildRecords(sim.leading, ask()), /key ranges have no leader, silent stores/);
     await rebuild(sim, { incomplete: true });
     await sim.time.advance(60_000);
-    assert.equal(sim.leading.loss.holdsScheduling, true);
+    assert.equal(sim.leading.loss.blocksScheduling, true);
     const split = operationRequest({ kind: "split", regionId: [...sim.regions.keys()][0]! });
     await assert.rejects(addOperation(sim.leading, split), {
       code: "OPERATION_REFUSED",
@@ -102,7 +102,7 @@ describe("PD that lost its records", () => {
     });
     await sim.restart(away!);
     await sim.time.advance(40_000);
-    assert.equal(sim.leading.loss.holdsScheduling, false);
+    assert.equal(sim.leading.loss.blocksScheduling, false);
     assert.equal(sim.leading.cluster.regions.size, 6);
     assert.ok(sim.isHealthy());
   });
@@ -172,7 +172,7 @@ describe("PD that lost its records", () => {
     await rebuild(sim, { incomplete: true });
     await sim.time.advance(1000);
     assert.deepEqual(
-      [sim.leading.isBootstrapped, sim.leading.loss.isOpen, sim.leading.loss.holdsScheduling],
+      [sim.leading.isBootstrapped, sim.leading.loss.isLost, sim.leading.loss.blocksScheduling],
       [true, false, true],
     );
   });
@@ -201,7 +201,7 @@ describe("PD that lost its records", () => {
     assert.equal((await begin(sim, newcomer)).won, true);
     for (const store of stores) store.isAlive = true;
     await sim.reconnect();
-    assert.equal(sim.leading.loss.isOpen, true);
+    assert.equal(sim.leading.loss.isLost, true);
     assert.match(sim.leading.loss.state?.evidence ?? "", /holds data, and PD has never known it/);
   });
 
@@ -233,7 +233,7 @@ describe("PD that lost its records", () => {
     assert.match(sim.leading.loss.state?.evidence ?? "", /reports peer \d+ of region/);
     await sim.reconnect();
     await sim.time.advance(60_000);
-    assert.deepEqual([sim.leading.loss.isOpen, sim.stepCount], [true, steps]);
+    assert.deepEqual([sim.leading.loss.isLost, sim.stepCount], [true, steps]);
     await rebuild(sim);
     await sim.time.advance(60_000);
     assert.ok(sim.isHealthy());
@@ -251,7 +251,7 @@ describe("PD that lost its records", () => {
     await sim.reconnect();
     await sim.time.advance(60_000);
     assert.match(sim.leading.loss.state?.evidence ?? "", /on store \d+, and PD has never known that store/);
-    assert.deepEqual([sim.leading.loss.isOpen, sim.stepCount], [true, steps]);
+    assert.deepEqual([sim.leading.loss.isLost, sim.stepCount], [true, steps]);
     await rebuild(sim);
     await sim.time.advance(60_000);
     assert.ok(sim.isHealthy());

@@ -1,11 +1,14 @@
-/** Adds missing peers. It counts configured ones, down ones included: replacing those is the down-store checker's or the operator's part. */
-import { describeRegion, isolationRefusal, learnersOf, spareLearners, votersOf } from "../../cluster/index.js";
+/**
+ * Adds a voter to an under-replicated region. The operation kind is "make-up", like TiKV's make-up-replica. Down voters still count: the down-store
+ * checker or the operator replaces them.
+ */
+import { describeRegion, isolationRefusal, learnersOf, surplusLearners, votersOf } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { Checker } from "../context.js";
 import { addVoterSteps, isStuckLearner, removePeerStep, usableLearner } from "../move-steps.js";
 import { chooseStore } from "../placement.js";
 
-export const makeUpChecker: Checker = (region, context) => {
+export const missingVoterChecker: Checker = (region, context) => {
   const wanted = context.view.settings.replicas;
   const voters = votersOf(region).length;
   if (voters >= wanted) return undefined;
@@ -25,13 +28,13 @@ export const makeUpChecker: Checker = (region, context) => {
   const mayVote = learnersOf(region).filter(
     ({ storeId }) => isolationRefusal(region, storeId, [], context.view) === undefined,
   );
-  const coming = Math.min(mayVote.length, Math.max(0, spareLearners(region, context.view)));
-  if (voters + coming >= wanted) return undefined;
+  const pendingPromotions = Math.min(mayVote.length, Math.max(0, surplusLearners(region, context.view)));
+  if (voters + pendingPromotions >= wanted) return undefined;
   const placement = chooseStore(region, [], context);
   if (placement.kind === "none") return undefined;
   return {
     ...head,
     steps: addVoterSteps(placement.store.storeId),
-    reason: `${missing}: adding one on ${placement.fact}`,
+    reason: `${missing}: adding one on ${placement.rationale}`,
   };
 };

@@ -1,6 +1,6 @@
 /**
- * Reconstructs PD's lost metadata from the stores' reports. The result (a survey) has the stores, the newest regions, gaps, a safe next id, and
- * conflicts for an administrator to resolve. Pure.
+ * Reconstructs PD's lost metadata from the stores' reports. The resulting plan (`PdSurvey` on the wire) has the stores, the newest regions, gaps, a safe
+ * next id, and conflicts for an administrator to resolve. Pure.
  */
 import {
   describeRegion,
@@ -21,61 +21,63 @@ import type { StoreReport } from "./store-reports.js";
  */
 export const ID_MARGIN = 1_000_000;
 
-export interface SurveyedStore {
+export interface PlannedStore {
   /** With the highest incarnation that anybody has seen of it. */
   readonly store: StoreIdentity;
   /** It is connected now; else others know of it. */
-  readonly isHeard: boolean;
+  readonly hasReported: boolean;
   readonly peers: number;
   readonly leaders: number;
-  /** Why it is not taken as it is; empty if it is. */
+  /** Why the store is rejected or stale; empty if it is neither. */
   readonly problem: string;
   /** Whether it is registered again. A store with a stale disk is too, so that it is refused from then on. */
-  readonly isTaken: boolean;
+  readonly isAccepted: boolean;
 }
 
-export interface Survey {
-  readonly stores: readonly SurveyedStore[];
+export interface RebuildPlan {
+  readonly stores: readonly PlannedStore[];
   /** By their newest epoch, in key order; they never overlap. */
   readonly regions: readonly RegionDescriptor[];
   /** Ranges of which no leader reports a region. */
   readonly gaps: readonly { readonly startKey: string; readonly endKey: string }[];
-  /** What contradicts itself: nothing can be rebuilt while there is any. */
+  /** Contradictions between the reports. Any of them blocks the rebuild. */
   readonly conflicts: readonly string[];
   /** The least id that may be allocated afterwards. */
   readonly nextId: number;
   /** The cluster has had a region, though nobody may lead one now, or all that held one are unreachable. */
-  readonly hasBegun: boolean;
+  readonly wasBootstrapped: boolean;
   /** Voters that most regions have; 0: no region is known. */
   readonly replicas: number;
   /** The `learners` setting, as the stores last received it. */
   readonly learners: number;
-  /** By store, of those that say. */
+  /** The key ranges with manually added learners, for each store that reported them. */
   readonly pins: ReadonlyMap<number, readonly KeyRange[]>;
   /** In force as far as any store knows. */
   readonly featureLevel: number;
 }
 
 /** `recorded`: the stores that PD still has a record of; tombstones stay. `nextId`: PD's own next id. */
-export function makeSurvey(
+export function planRebuild(
   storeReports: readonly StoreReport[],
   recorded: readonly StoreView[],
   nextId: number,
-): Survey {
-  const { stores, conflicts } = surveyStores(storeReports, recorded);
+): RebuildPlan {
+  const { stores, conflicts } = planStores(storeReports, recorded);
   const trusted = new Set(
-    stores.filter(({ problem, isHeard }) => problem === "" && isHeard).map((one) => one.store.uuid),
+    stores.filter(({ problem, hasReported }) => problem === "" && hasReported).map((one) => one.store.uuid),
   );
   const trustedReports = storeReports.filter(({ store }) => trusted.has(store.uuid));
   const chosen = chooseRegions(trustedReports);
-  const told = trustedReports.flatMap(({ store, learners }) => (learners?.storeId === store.storeId ? [learners] : []));
+  const learnerSettings = trustedReports.flatMap(({ store, learners }) =>
+    learners?.storeId === store.storeId ? [learners] : [],
+  );
   const gaps = findGaps(chosen.regions);
   const used = new Set(chosen.regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
-  const hasBegun = storeReports.some(({ hasHistory }) => hasHistory) || knowAnother(storeReports);
+  const wasBootstrapped = storeReports.some(({ hasHistory }) => hasHistory) || listsDisconnectedStore(storeReports);
   return {
     stores: stores
-      .filter(({ isTaken, isHeard, store }) => isHeard || isTaken || used.has(store.storeId))
-      .map((one) => ({ ...one, isTaken: one.isTaken || (one.problem === "" && used.has(one.store.storeId)) })),
+      .filter(({ isAccepted, hasReported, store }) => hasReported || isAccepted || used.has(store.storeId))
+      .map((one) => ({ ...one, isAccepted: one.isAccepted || (one.problem === "" && used.has(one.store.storeId)) })),
     regions: chosen.regions,
     gaps,
     conflicts: [
@@ -84,62 +86,72 @@ export function makeSurvey(
       ...foreignStores(trustedReports),
       ...(gaps.length === 0 ? coveredRegions(trustedReports) : []),
     ],
-    nextId: hasBegun ? Math.max(highestId(storeReports, stores), nextId) + ID_MARGIN : nextId,
-    hasBegun,
+    nextId: wasBootstrapped ? Math.max(highestId(storeReports, stores), nextId) + ID_MARGIN : nextId,
+    wasBootstrapped,
     replicas: usualReplicas(chosen.regions),
-    learners: Math.max(0, ...told.map(({ perRegion }) => perRegion)),
-    pins: new Map(told.map((learners) => [learners.storeId, pinsFromProto(learners)])),
+    learners: Math.max(0, ...learnerSettings.map(({ perRegion }) => perRegion)),
+    pins: new Map(learnerSettings.map((learners) => [learners.storeId, pinsFromProto(learners)])),
     featureLevel: Math.max(1, ...storeReports.map(({ featureLevel }) => featureLevel)),
   };
 }
 
-/** Whether something is missing that may still come: a store with regions is silent, or a range has no leader. */
-export function isIncomplete({ stores, gaps, regions }: Survey): boolean {
+/** Whether reports are missing: a store with regions is disconnected, or a range has no leader. */
+export function isIncomplete({ stores, gaps, regions }: RebuildPlan): boolean {
   const used = new Set(regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
   const known = new Set(stores.map(({ store }) => store.storeId));
-  const isSilent = stores.some(({ isHeard, store }) => !isHeard && used.has(store.storeId));
-  return gaps.length > 0 || isSilent || [...used].some((storeId) => !known.has(storeId));
+  const isStoreMissing = stores.some(({ hasReported, store }) => !hasReported && used.has(store.storeId));
+  return gaps.length > 0 || isStoreMissing || [...used].some((storeId) => !known.has(storeId));
 }
 
-interface Claimants {
-  readonly stores: readonly SurveyedStore[];
+interface StorePlan {
+  readonly stores: readonly PlannedStore[];
   readonly conflicts: readonly string[];
 }
 
-function surveyStores(storeReports: readonly StoreReport[], recorded: readonly StoreView[]): Claimants {
+function planStores(storeReports: readonly StoreReport[], recorded: readonly StoreView[]): StorePlan {
   const newest = newestIncarnations(storeReports);
   const uuidsById = groupUuidsById(storeReports);
   const tombstones = new Set(recorded.filter(({ lifecycle }) => lifecycle === "tombstone").map(({ uuid }) => uuid));
   const conflicts: string[] = [];
-  const heard = storeReports.map(({ store, held, led }): SurveyedStore => {
+  const reporting = storeReports.map(({ store, held, led }): PlannedStore => {
     const incarnation = Math.max(store.incarnation, newest.get(store.uuid) ?? 0);
-    const rivals = storeReports.filter((other) => other.store.storeId === store.storeId && other.store !== store);
+    const sameId = storeReports.filter((other) => other.store.storeId === store.storeId && other.store !== store);
     const isEmpty = held.length === 0;
-    const isTwin = [...(uuidsById.get(store.storeId) ?? [])].some((uuid) => uuid !== store.uuid);
+    const hasDuplicateId = [...(uuidsById.get(store.storeId) ?? [])].some((uuid) => uuid !== store.uuid);
     const isOld = incarnation > store.incarnation;
     let problem = isOld ? `its disk is stale: incarnation ${store.incarnation}, others have seen ${incarnation}` : "";
     if (tombstones.has(store.uuid)) problem = "it was removed from the cluster for good";
-    else if (isEmpty && isTwin) problem = GIVEN_TWICE;
-    const rival = rivals.find((other) => !isEmpty && other.held.length > 0 && other.store.uuid > store.uuid);
-    if (rival !== undefined) {
-      const names = `${store.name} (${store.address}) and ${rival.store.name} (${rival.store.address})`;
+    else if (isEmpty && hasDuplicateId) problem = DUPLICATE_ID;
+    const conflicting = sameId.find((other) => !isEmpty && other.held.length > 0 && other.store.uuid > store.uuid);
+    if (conflicting !== undefined) {
+      const names = `${store.name} (${store.address}) and ${conflicting.store.name} (${conflicting.store.address})`;
       conflicts.push(`${names} both hold data as store ${store.storeId}: stop the one that does not belong here`);
     }
     const counts = { peers: held.length, leaders: led.size };
-    return { store: { ...store, incarnation }, isHeard: true, ...counts, problem, isTaken: problem === "" || isOld };
+    return {
+      store: { ...store, incarnation },
+      hasReported: true,
+      ...counts,
+      problem,
+      isAccepted: problem === "" || isOld,
+    };
   });
-  const present = new Set(heard.filter(({ problem }) => problem !== GIVEN_TWICE).map(({ store }) => store.storeId));
-  const silent = silentStores(storeReports, recorded, tombstones).filter(({ store }) => !present.has(store.storeId));
-  return { stores: [...heard, ...silent].sort(byId), conflicts };
+  const present = new Set(
+    reporting.filter(({ problem }) => problem !== DUPLICATE_ID).map(({ store }) => store.storeId),
+  );
+  const disconnected = disconnectedStores(storeReports, recorded, tombstones).filter(
+    ({ store }) => !present.has(store.storeId),
+  );
+  return { stores: [...reporting, ...disconnected].sort(byId), conflicts };
 }
 
-const GIVEN_TWICE =
+const DUPLICATE_ID =
   "its id was allocated twice and it holds nothing: delete its directory, and it comes back as a new store";
 
 /** The stores that are, or are known, under each id: more than one where it was allocated twice. */
 function groupUuidsById(storeReports: readonly StoreReport[]): ReadonlyMap<number, ReadonlySet<string>> {
   const uuidsById = new Map<number, Set<string>>();
-  for (const { storeId, uuid } of storeReports.flatMap(({ store, knows }) => [store, ...knows])) {
+  for (const { storeId, uuid } of storeReports.flatMap(({ store, knownStores }) => [store, ...knownStores])) {
     const uuids = uuidsById.get(storeId) ?? new Set();
     uuidsById.set(storeId, uuids.add(uuid));
   }
@@ -147,16 +159,16 @@ function groupUuidsById(storeReports: readonly StoreReport[]): ReadonlyMap<numbe
 }
 
 /** Whether a store knows one that is not here. */
-function knowAnother(storeReports: readonly StoreReport[]): boolean {
+function listsDisconnectedStore(storeReports: readonly StoreReport[]): boolean {
   const present = new Set(storeReports.map(({ store }) => store.uuid));
-  return storeReports.some(({ knows }) => knows.some(({ uuid }) => !present.has(uuid)));
+  return storeReports.some(({ knownStores }) => knownStores.some(({ uuid }) => !present.has(uuid)));
 }
 
-const byId = (a: SurveyedStore, b: SurveyedStore): number => a.store.storeId - b.store.storeId;
+const byId = (a: PlannedStore, b: PlannedStore): number => a.store.storeId - b.store.storeId;
 
 function newestIncarnations(storeReports: readonly StoreReport[]): ReadonlyMap<string, number> {
   const newest = new Map<string, number>();
-  for (const { uuid, incarnation } of storeReports.flatMap(({ knows }) => knows)) {
+  for (const { uuid, incarnation } of storeReports.flatMap(({ knownStores }) => knownStores)) {
     newest.set(uuid, Math.max(incarnation, newest.get(uuid) ?? 0));
   }
   return newest;
@@ -166,12 +178,12 @@ function newestIncarnations(storeReports: readonly StoreReport[]): ReadonlyMap<s
  * Disconnected stores that others know. A store that missed a removal still lists the removed store, so one that most do not know is accepted only if a
  * region has a peer there. PD's own records may be stale, and count only if no store lists any.
  */
-function silentStores(
+function disconnectedStores(
   storeReports: readonly StoreReport[],
   recorded: readonly StoreView[],
   tombstones: ReadonlySet<string>,
-): readonly SurveyedStore[] {
-  const storeLists = storeReports.map(({ knows }) => knows).filter((knows) => knows.length > 0);
+): readonly PlannedStore[] {
+  const storeLists = storeReports.map(({ knownStores }) => knownStores).filter((knownStores) => knownStores.length > 0);
   const found = new Map<string, { store: StoreIdentity; count: number }>();
   for (const store of storeLists.length === 0 ? recorded : storeLists.flat()) {
     if (tombstones.has(store.uuid)) continue;
@@ -183,11 +195,11 @@ function silentStores(
   const firstOfId = new Map(byWeight.toReversed().map((one) => [one.store.storeId, one]));
   return [...firstOfId.values()].map(({ store, count }) => ({
     store,
-    isHeard: false,
+    hasReported: false,
     peers: 0,
     leaders: 0,
     problem: "",
-    isTaken: storeLists.length === 0 || count * 2 > storeReports.length,
+    isAccepted: storeLists.length === 0 || count * 2 > storeReports.length,
   }));
 }
 
@@ -225,10 +237,10 @@ function wasMerged(source: RegionDescriptor, by: RegionDescriptor, storeReports:
  * a real store's ids; only uuids distinguish them.
  */
 function foreignStores(storeReports: readonly StoreReport[]): string[] {
-  const holders = storeReports.filter(({ held }) => held.some(({ confVer }) => confVer > 0));
-  const storeLists = holders.map(({ store, knows }) => new Set([store, ...knows].map(({ uuid }) => uuid)));
+  const withData = storeReports.filter(({ held }) => held.some(({ confVer }) => confVer > 0));
+  const storeLists = withData.map(({ store, knownStores }) => new Set([store, ...knownStores].map(({ uuid }) => uuid)));
   // A store whose version does not report its known stores proves nothing.
-  const stores = holders.filter(({ knows }) => knows.length > 0).map(({ store }) => store);
+  const stores = withData.filter(({ knownStores }) => knownStores.length > 0).map(({ store }) => store);
   for (const one of stores) {
     const others = stores.filter(({ uuid }) => !storeLists.some((list) => list.has(uuid) && list.has(one.uuid)));
     if (others.length === 0) continue;
@@ -244,9 +256,9 @@ function foreignStores(storeReports: readonly StoreReport[]): string[] {
 function coveredRegions(storeReports: readonly StoreReport[]): string[] {
   const ledIds = new Set(storeReports.flatMap(({ led }) => [...led.keys()]));
   return storeReports.flatMap(({ store, held }) => {
-    const unled = held.find(({ regionId, confVer }) => confVer > 0 && !ledIds.has(regionId));
-    if (unled === undefined) return [];
-    return `${store.name} holds region ${unled.regionId}, which has no leader now, and other regions claim all keys: ask again, or stop the stores that do not belong here`;
+    const leaderless = held.find(({ regionId, confVer }) => confVer > 0 && !ledIds.has(regionId));
+    if (leaderless === undefined) return [];
+    return `${store.name} holds region ${leaderless.regionId}, which has no leader now, and other regions claim all keys: ask again, or stop the stores that do not belong here`;
   });
 }
 
@@ -271,20 +283,20 @@ function findGaps(regions: readonly RegionDescriptor[]): { startKey: string; end
   return gaps;
 }
 
-function highestId(storeReports: readonly StoreReport[], stores: readonly SurveyedStore[]): number {
+function highestId(storeReports: readonly StoreReport[], stores: readonly PlannedStore[]): number {
   let highest = 0;
-  const see = (id: number): void => void (highest = Math.max(highest, id));
-  for (const { store } of stores) see(store.storeId);
-  for (const { held, led, knows } of storeReports) {
-    for (const { storeId } of knows) see(storeId);
-    for (const { regionId, peerId, confVer } of held) if (confVer > 0) see(Math.max(regionId, peerId));
-    for (const { regionId, peers } of led.values()) for (const { peerId } of peers) see(Math.max(regionId, peerId));
+  const observe = (id: number): void => void (highest = Math.max(highest, id));
+  for (const { store } of stores) observe(store.storeId);
+  for (const { held, led, knownStores } of storeReports) {
+    for (const { storeId } of knownStores) observe(storeId);
+    for (const { regionId, peerId, confVer } of held) if (confVer > 0) observe(Math.max(regionId, peerId));
+    for (const { regionId, peers } of led.values()) for (const { peerId } of peers) observe(Math.max(regionId, peerId));
   }
   // Any message makes a peer without state, under whatever id it names: those that PD cannot have allocated must not use up the ids.
   const limit = highest + ID_MARGIN;
   for (const { regionId, peerId } of storeReports.flatMap(({ held }) => held)) {
     const id = Math.max(regionId, peerId);
-    if (id < limit) see(id);
+    if (id < limit) observe(id);
   }
   return highest;
 }

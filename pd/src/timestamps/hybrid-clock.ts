@@ -5,11 +5,11 @@ const PER_MS = 2 ** TIMESTAMP_LIMITS.logicalBits;
 /** While it is ahead of the wall clock its time runs at this share of real time, so that the wall clock catches up. */
 const CATCH_UP_RATE = 0.5;
 /** Requests can use up milliseconds only so far ahead of its time. Beyond that they wait. */
-const MAX_BORROWED_MS = 10;
+const MAX_AHEAD_MS = 10;
 /** A window ends so far after the wall clock. */
 const WINDOW_MS = 3_000;
 /** Ahead of the wall clock windows are short: each new leader skips the rest of one, and that must not add up. */
-const LEAST_WINDOW_MS = 500;
+const MIN_WINDOW_MS = 500;
 
 /** Consecutive timestamps. They may run over into the next millisecond. */
 export interface TimestampRange {
@@ -18,14 +18,14 @@ export interface TimestampRange {
 }
 
 /** Invariant: neither its time nor the next timestamp ever falls, and no request moves its time. */
-export class Timeline {
+export class HybridClock {
   #timeMs = 0;
   #wallMs = 0;
   #monotonicMs: number | undefined;
   #physicalMs = 0;
   #logical = 0;
 
-  /** Lets time pass. */
+  /** Advances the clock. */
   advance(wallMs: number, monotonicMs: number): void {
     const passedMs = monotonicMs - (this.#monotonicMs ?? monotonicMs);
     this.#monotonicMs = monotonicMs;
@@ -48,12 +48,12 @@ export class Timeline {
 
   /** Whether the clock has advanced enough for `count` more timestamps. */
   hasCapacityFor(count: number): boolean {
-    return this.lastMsOf(count) <= this.#timeMs + MAX_BORROWED_MS;
+    return this.lastMsOf(count) <= this.#timeMs + MAX_AHEAD_MS;
   }
 
   /** Where a window that begins now should end. */
   windowEndMs(): number {
-    return Math.ceil(Math.max(this.#wallMs + WINDOW_MS, this.#physicalMs + LEAST_WINDOW_MS));
+    return Math.ceil(Math.max(this.#wallMs + WINDOW_MS, this.#physicalMs + MIN_WINDOW_MS));
   }
 
   take(count: number): TimestampRange {

@@ -1,11 +1,11 @@
 /** Turns a peer's role changes into application callbacks: `onLeaderStart`, `onStopFollowing`, `onReplicatorStateChange` and the like. */
 import type { BasicStatus, PeerId } from "../../core/types.js";
 import type { PeerInfo, RaftHostOptions, ReplicatorChange } from "../api.js";
-import type { Contacts } from "../messages/contacts.js";
+import type { PeerActivity } from "../messages/peer-activity.js";
 import type { MemberList } from "../members/membership.js";
 import type { CallbackQueue } from "./callback-queue.js";
-import { ReplicatorWatch } from "./replicator-watch.js";
-import { RoleWatch, type RoleChange } from "./role-watch.js";
+import { ReplicatorTracker } from "./replicator-tracker.js";
+import { RoleTracker, type RoleChange } from "./role-tracker.js";
 
 export interface ReportedGroup {
   readonly groupId: number;
@@ -21,23 +21,23 @@ export interface ReportedGroup {
   scheduleMaintenance(): void;
 }
 
-export class RoleReports {
+export class RoleNotifier {
   readonly #group: ReportedGroup;
   readonly #callbacks: CallbackQueue;
-  readonly #contacts: Contacts;
-  readonly #role = new RoleWatch();
-  readonly #replicators: ReplicatorWatch | undefined;
+  readonly #activity: PeerActivity;
+  readonly #role = new RoleTracker();
+  readonly #replicators: ReplicatorTracker | undefined;
 
-  constructor(group: ReportedGroup, callbacks: CallbackQueue, contacts: Contacts) {
+  constructor(group: ReportedGroup, callbacks: CallbackQueue, activity: PeerActivity) {
     this.#group = group;
     this.#callbacks = callbacks;
-    this.#contacts = contacts;
+    this.#activity = activity;
     const { options } = group.host;
     const emit = (change: ReplicatorChange): void => {
       callbacks.add(() => options.onReplicatorStateChange?.(change));
       group.scheduleMaintenance();
     };
-    this.#replicators = options.onReplicatorStateChange && new ReplicatorWatch(group.groupId, emit);
+    this.#replicators = options.onReplicatorStateChange && new ReplicatorTracker(group.groupId, emit);
   }
 
   /** Whether this peer was the leader at the last update. */
@@ -71,7 +71,7 @@ export class RoleReports {
       others: members.all.filter(({ peerId }: PeerInfo) => peerId !== self),
       nowMs: host.nowMs,
       silenceMs: electionTicks * tickMs,
-      heardMs: (peerId) => this.#contacts.heardMs(peerId),
+      lastContactMs: (peerId) => this.#activity.lastContactMs(peerId),
     });
   }
 

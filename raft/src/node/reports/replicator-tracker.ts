@@ -18,10 +18,10 @@ export interface ReplicatorView {
   /** Silence after which a peer is offline. Ms. */
   readonly silenceMs: number;
   /** Monotonic ms at which a peer was heard from last. */
-  heardMs(peerId: PeerId): number;
+  lastContactMs(peerId: PeerId): number;
 }
 
-export class ReplicatorWatch {
+export class ReplicatorTracker {
   readonly #groupId: number;
   readonly #emit: (change: ReplicatorChange) => void;
   readonly #replicators = new Map<PeerId, Replicator>();
@@ -63,7 +63,7 @@ export class ReplicatorWatch {
   #updateState(replicator: Replicator, view: ReplicatorView): void {
     const { nowMs, silenceMs } = view;
     const { peer, state, sinceMs, errorMs } = replicator;
-    const atMs = view.heardMs(peer.peerId);
+    const atMs = view.lastContactMs(peer.peerId);
     if (nowMs - Math.max(atMs, sinceMs) > silenceMs) {
       if (state !== "offline") this.#enter(replicator, "offline");
     } else if (state !== "online" && atMs >= sinceMs && atMs > errorMs) {

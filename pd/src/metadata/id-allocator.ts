@@ -7,7 +7,7 @@ import type { Records } from "./records.js";
 const BLOCK = 1000;
 
 /** The one source of store, region, peer and operation ids. */
-export class IdSource {
+export class IdAllocator {
   readonly #records: Records;
   readonly #logger: Logger;
   #window: IdWindow;

@@ -25,13 +25,13 @@ interface Campaign {
 }
 
 /** When one group's peer campaigns. */
-export class Candidacy {
+export class CampaignPolicy {
   readonly #group: Membership;
   readonly #host: CandidacyHost;
   readonly #priority: number;
   /** The priorities last passed to the core. */
   #priorities: ReadonlyMap<PeerId, number> | undefined;
-  #candidateHeardMs = -Infinity;
+  #lastVoteRequestMs = -Infinity;
   /** Ticks that a silent leader is given beyond the election timeout; 0: not drawn yet. */
   #jitterTicks = 0;
   #campaign: Campaign | undefined;
@@ -54,7 +54,7 @@ export class Candidacy {
   accepts(raw: RawNode, { type, term, from, index, logTerm, reject }: Message): boolean {
     if (type === "voteResp" && reject) this.#refusedTerm = term;
     if (type !== "preVote" && type !== "vote") return true;
-    this.#candidateHeardMs = this.#host.nowMs;
+    this.#lastVoteRequestMs = this.#host.nowMs;
     const lead = raw.compareLog(index, logTerm);
     if (lead > 0) this.#sawLaggingCandidate = true;
     const { id, state } = raw.basicStatus();
@@ -77,7 +77,7 @@ export class Candidacy {
       raw.expireElectionTimeout();
       return "no";
     }
-    return this.#hasRival || this.#yields ? "later" : "yes";
+    return this.#hasOtherCandidate || this.#prefersOtherLeader ? "later" : "yes";
   }
 
   get #hasPriorities(): boolean {
@@ -85,13 +85,13 @@ export class Candidacy {
   }
 
   /** Whether another candidate may be about to win. */
-  get #hasRival(): boolean {
-    return this.#host.nowMs - this.#candidateHeardMs <= 2 * this.#host.limits.tickMs;
+  get #hasOtherCandidate(): boolean {
+    return this.#host.nowMs - this.#lastVoteRequestMs <= 2 * this.#host.limits.tickMs;
   }
 
   /** Whether another member is better placed to lead. The core's own timeout still applies, in case that member is not elected. */
-  get #yields(): boolean {
-    return this.#host.conditions.yields(this.#group);
+  get #prefersOtherLeader(): boolean {
+    return this.#host.conditions.prefersOtherLeader(this.#group);
   }
 
   /** Passes the members' current priorities to the core. */
@@ -110,15 +110,17 @@ export class Candidacy {
     if (state === "leader") return false;
     const { electionTicks } = this.#host.limits;
     // With lease reads, the former leader may hold a lease from before this peer's restart for one election timeout.
-    const isFree = this.#host.options.readOnly !== "leaseBased" || raw.ticksSinceLeader >= electionTicks;
-    if (lead === 0) return sawLaggingCandidate && isFree;
+    const isLeaseExpired = this.#host.options.readOnly !== "leaseBased" || raw.ticksSinceLeader >= electionTicks;
+    if (lead === 0) return sawLaggingCandidate && isLeaseExpired;
     const overdue = raw.ticksSinceLeader + 1 - electionTicks;
     if (overdue <= 0) {
       this.#jitterTicks = 0;
       return false;
     }
     if (this.#jitterTicks === 0) this.#jitterTicks = 1 + this.#random(Math.ceil(electionTicks / 3));
-    return sawLaggingCandidate || (overdue >= this.#jitterTicks && !this.#hasRival && !this.#yields);
+    return (
+      sawLaggingCandidate || (overdue >= this.#jitterTicks && !this.#hasOtherCandidate && !this.#prefersOtherLeader)
+    );
   }
 
   /** Whether a campaign has to be repeated. */

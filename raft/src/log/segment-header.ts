@@ -1,4 +1,7 @@
-/** The on-disk format of a log segment's header ("head"). It includes a checkpoint of every group's state, so older segments can be deleted. */
+/**
+ * The on-disk format of a log segment's header. It includes a checkpoint of every group's state, so older segments can be deleted. The state `condemned`
+ * means "marked corrupt".
+ */
 import { crc32, RheaError } from "@rhea/common";
 import type { GroupLifecycle, GroupLog } from "./api.js";
 import { ByteReader, ByteWriter } from "./byte-io.js";
@@ -6,13 +9,13 @@ import { FORMAT_VERSION } from "./frame-codec.js";
 import { decodeHardState, decodeInstall, encodeHardState, encodeInstall } from "./record-codec.js";
 
 /** Bytes of a header before its table. */
-export const HEAD_BYTES = 64;
+export const HEADER_BYTES = 64;
 
 const MAGIC = 0x47534852;
 const FLAG_UNSYNCED = 1;
 const STATE_LIVE = 1;
 const STATE_DESTROYED = 2;
-const STATE_CONDEMNED = 3;
+const STATE_CORRUPT = 3;
 
 /** Names a log permanently, so that a segment of another one is noticed. Two 32-bit numbers. */
 export interface LogId {
@@ -27,7 +30,7 @@ export type GroupSummary = Pick<
 >;
 
 /** Where a segment begins. */
-export interface SegmentHead {
+export interface SegmentHeader {
   readonly sequence: number;
   /** Sequence of its first frame. */
   readonly firstFrame: number;
@@ -35,7 +38,7 @@ export interface SegmentHead {
   /** Incarnation of the process that began it; 0 if unknown. */
   readonly incarnation: number;
   /** Highest incarnation that wrote a frame of an earlier segment; 0 if none did. */
-  readonly framesOf: number;
+  readonly lastWriterIncarnation: number;
   /** False: its frames were not synced one by one, so a crash may have lost any number of the last ones. */
   readonly isSynced: boolean;
   readonly groups: readonly GroupSummary[];
@@ -50,11 +53,11 @@ export function segmentSalt(logId: LogId, sequence: number): number {
   return crc32(out.slice());
 }
 
-export function encodeSegmentHead(
-  head: Omit<SegmentHead, "groups"> & { readonly groups: Iterable<GroupSummary> },
+export function encodeSegmentHeader(
+  head: Omit<SegmentHeader, "groups"> & { readonly groups: Iterable<GroupSummary> },
 ): Buffer {
   const out = new ByteWriter(4096);
-  out.skip(HEAD_BYTES);
+  out.skip(HEADER_BYTES);
   let groups = 0;
   for (const group of head.groups) {
     encodeGroup(out, group);
@@ -68,17 +71,17 @@ export function encodeSegmentHead(
   out.setU32(24, head.logId.a);
   out.setU32(28, head.logId.b);
   out.setU64(32, head.incarnation);
-  out.setU64(40, head.framesOf);
+  out.setU64(40, head.lastWriterIncarnation);
   out.setU32(48, groups);
-  out.setU32(52, out.length - HEAD_BYTES);
-  out.setU32(56, crc32(out.slice(HEAD_BYTES), segmentSalt(head.logId, head.sequence)));
+  out.setU32(52, out.length - HEADER_BYTES);
+  out.setU32(56, crc32(out.slice(HEADER_BYTES), segmentSalt(head.logId, head.sequence)));
   out.setU32(60, crc32(out.slice(0, 60)));
   return out.slice();
 }
 
 /** The result of reading a header. Frames start at offset `bytes`. */
-export type HeadReading =
-  | { readonly state: "good"; readonly head: SegmentHead; readonly bytes: number; readonly salt: number }
+export type HeaderResult =
+  | { readonly state: "good"; readonly head: SegmentHeader; readonly bytes: number; readonly salt: number }
   /** The fixed part is valid and states how long the header should be; the table is missing or damaged. */
   | { readonly state: "badTable"; readonly bytes: number; readonly salt: number }
   | { readonly state: "bad" };
@@ -87,9 +90,9 @@ export type HeadReading =
  * Reads the header at the start of a segment's bytes.
  * @throws RheaError VERSION_UNSUPPORTED for an intact header of an unknown version.
  */
-export function readSegmentHead(segment: Buffer, path: string): HeadReading {
-  if (segment.length < HEAD_BYTES) return { state: "bad" };
-  const fixed = new ByteReader(segment, 0, HEAD_BYTES);
+export function readSegmentHeader(segment: Buffer, path: string): HeaderResult {
+  if (segment.length < HEADER_BYTES) return { state: "bad" };
+  const fixed = new ByteReader(segment, 0, HEADER_BYTES);
   if (fixed.u32() !== MAGIC) return { state: "bad" };
   const version = fixed.u16();
   const isSynced = (fixed.u16() & FLAG_UNSYNCED) === 0;
@@ -97,20 +100,20 @@ export function readSegmentHead(segment: Buffer, path: string): HeadReading {
   const firstFrame = fixed.u64();
   const logId = { a: fixed.u32(), b: fixed.u32() };
   const incarnation = fixed.u64();
-  const framesOf = fixed.u64();
+  const lastWriterIncarnation = fixed.u64();
   const count = fixed.u32();
   const tableBytes = fixed.u32();
   const tableCrc = fixed.u32();
-  if (fixed.u32() !== crc32(segment.subarray(0, HEAD_BYTES - 4))) return { state: "bad" };
+  if (fixed.u32() !== crc32(segment.subarray(0, HEADER_BYTES - 4))) return { state: "bad" };
   if (version !== FORMAT_VERSION) throw unsupportedVersion(path, 0, version);
-  const bytes = HEAD_BYTES + tableBytes;
+  const bytes = HEADER_BYTES + tableBytes;
   const salt = segmentSalt(logId, sequence);
-  if (bytes > segment.length || crc32(segment.subarray(HEAD_BYTES, bytes), salt) !== tableCrc) {
+  if (bytes > segment.length || crc32(segment.subarray(HEADER_BYTES, bytes), salt) !== tableCrc) {
     return { state: "badTable", bytes, salt };
   }
-  const table = new ByteReader(segment, HEAD_BYTES, bytes);
+  const table = new ByteReader(segment, HEADER_BYTES, bytes);
   const groups = Array.from({ length: count }, () => decodeGroup(table));
-  const head = { sequence, firstFrame, logId, incarnation, framesOf, isSynced, groups };
+  const head = { sequence, firstFrame, logId, incarnation, lastWriterIncarnation, isSynced, groups };
   return { state: "good", head, bytes, salt };
 }
 
@@ -149,7 +152,7 @@ function stateNumber(lifecycle: GroupLifecycle): number {
     case "destroyed":
       return STATE_DESTROYED;
     case "condemned":
-      return STATE_CONDEMNED;
+      return STATE_CORRUPT;
   }
 }
 
@@ -172,7 +175,7 @@ function decodeLifecycle(table: ByteReader, state: number, peerId: number): Grou
       return { state: "live", peerId };
     case STATE_DESTROYED:
       return { state: "destroyed", peerId, confVer: table.u64(), version: table.u64() };
-    case STATE_CONDEMNED:
+    case STATE_CORRUPT:
       return { state: "condemned", peerId, reason: table.text() };
     default:
       throw new RangeError(`group lifecycle ${state} in a segment head is unknown`);

@@ -6,7 +6,7 @@
 const ignore = (): void => undefined;
 
 /** The queue of changes, per store. */
-export class StoreChanges {
+export class StoreUpdateQueue {
   readonly #tails = new Map<number, Promise<void>>();
 
   /** Runs `work` when all changes of the store that were asked for earlier have ended. Settles as `work` does. */

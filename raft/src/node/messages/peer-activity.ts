@@ -1,4 +1,4 @@
-/** When and from where the other peers of a group were heard from last. */
+/** Tracks each peer of a group: the time of its last message, and the store that sent it. */
 import type { PeerId } from "../../core/types.js";
 import type { HostLimits } from "../api.js";
 import type { MemberList } from "../members/membership.js";
@@ -13,17 +13,17 @@ export interface HostTime {
 /** Liveness of peers while the group is quiesced, when store-level digests replace its heartbeats. */
 interface Digests {
   /** The tick at which a digest last confirmed the peer; -Infinity if no digest covers it. */
-  heardTick(peerId: PeerId): number;
+  lastContactTick(peerId: PeerId): number;
 }
 
 interface Contact {
   storeId: number;
   /** Monotonic. */
-  heardMs: number;
+  lastContactMs: number;
 }
 
 /** Knows where peers are: by their own messages, else by the membership. */
-export class Contacts {
+export class PeerActivity {
   readonly #members: MemberList;
   readonly #digests: Digests;
   readonly #time: HostTime;
@@ -39,32 +39,32 @@ export class Contacts {
 
   record(peerId: PeerId, storeId: number, nowMs: number): void {
     const contact = this.#byPeer.get(peerId);
-    if (contact === undefined) this.#byPeer.set(peerId, { storeId, heardMs: nowMs });
+    if (contact === undefined) this.#byPeer.set(peerId, { storeId, lastContactMs: nowMs });
     else {
-      contact.heardMs = nowMs;
+      contact.lastContactMs = nowMs;
       contact.storeId = storeId;
     }
   }
 
-  hasHeard(peerId: PeerId): boolean {
+  hasContact(peerId: PeerId): boolean {
     return this.#byPeer.has(peerId);
   }
 
   /** Monotonic ms of the peer's last message or confirming digest; -Infinity if there was none. */
-  heardMs(peerId: PeerId): number {
+  lastContactMs(peerId: PeerId): number {
     const { tick, nowMs, limits } = this.#time;
-    const digestMs = nowMs - (tick - this.#digests.heardTick(peerId)) * limits.tickMs;
-    return Math.max(this.#byPeer.get(peerId)?.heardMs ?? -Infinity, digestMs);
+    const digestMs = nowMs - (tick - this.#digests.lastContactTick(peerId)) * limits.tickMs;
+    return Math.max(this.#byPeer.get(peerId)?.lastContactMs ?? -Infinity, digestMs);
   }
 
   /** Whether a peer has been silent for `ms`. For a peer that never made contact, silence counts from this peer's start. */
-  isSilentFor(peerId: PeerId, ms: number): boolean {
-    return this.#time.nowMs - Math.max(this.heardMs(peerId), this.#sinceMs) >= ms;
+  isInactiveFor(peerId: PeerId, ms: number): boolean {
+    return this.#time.nowMs - Math.max(this.lastContactMs(peerId), this.#sinceMs) >= ms;
   }
 
   /** Preserves the contact times that digests provided. */
   onUnquiesce(): void {
-    for (const [peerId, contact] of this.#byPeer) contact.heardMs = this.heardMs(peerId);
+    for (const [peerId, contact] of this.#byPeer) contact.lastContactMs = this.lastContactMs(peerId);
   }
 
   /** The store of a peer; 0 if unknown. */

@@ -1,9 +1,9 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { SaveSlots } from "./save-slots.js";
+import { SaveSemaphore } from "./save-semaphore.js";
 
-describe("SaveSlots", () => {
+describe("SaveSemaphore", () => {
   it("passes a free slot on when its turn meets somebody busy, who does not lose its turn by that", () => {
-    const slots = new SaveSlots(1);
+    const slots = new SaveSemaphore(1);
     const begun: string[] = [];
     const first = slots.take(() => undefined);
     equal(

@@ -1,5 +1,5 @@
 /** A FIFO semaphore that limits how many snapshots a process saves at once. */
-export class SaveSlots {
+export class SaveSemaphore {
   readonly #limit: number;
   /** Below 0: more are taken than there are. */
   #free: number;
@@ -13,10 +13,10 @@ export class SaveSlots {
 
   /**
    * Takes a slot and returns its release function, to be called once. If none is free, returns undefined and calls `retry` later. A caller that returns
-   * after `retry` passes `wasCalled` and may exceed the limit up to twofold, so that quicker groups cannot starve a busy one.
+   * after `retry` passes `isRetry` and may exceed the limit up to twofold, so that quicker groups cannot starve a busy one.
    */
-  take(retry: () => void, wasCalled = false): (() => void) | undefined {
-    if (this.#free <= (wasCalled ? -this.#limit : 0)) {
+  take(retry: () => void, isRetry = false): (() => void) | undefined {
+    if (this.#free <= (isRetry ? -this.#limit : 0)) {
       this.#waiting.push(retry);
       return undefined;
     }

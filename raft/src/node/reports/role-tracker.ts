@@ -20,8 +20,8 @@ export interface RoleChange {
   readonly hasNewLeader: boolean;
 }
 
-/** Detects changes of term, leader and role, including a re-election between two updates. `RoleReports` turns them into callbacks. */
-export class RoleWatch {
+/** Detects changes of term, leader and role, including a re-election between two updates. `RoleNotifier` turns them into callbacks. */
+export class RoleTracker {
   #term = 0;
   #leader: PeerId = 0;
   #isLeader = false;

@@ -31,13 +31,13 @@ export class KillSwitch {
       setTimer: (delayMs, run) => {
         if (this.#isKilled) return { cancel: () => undefined };
         const timer = scheduler.setTimer(delayMs, () => {
-          forget();
+          unregister();
           call(run);
         });
         // A timer of hours would keep the whole store in memory.
-        const forget = this.register("connection", () => timer.cancel());
+        const unregister = this.register("connection", () => timer.cancel());
         const cancel = (): void => {
-          forget();
+          unregister();
           timer.cancel();
         };
         return { cancel };

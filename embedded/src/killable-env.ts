@@ -8,8 +8,8 @@ type KvIterator = ReturnType<KvEngine["iterate"]>;
 
 /** Returns the function that closes a file or engine gracefully. Until that is called, the kill switch would release it. */
 function closerOf(killSwitch: KillSwitch, opened: { close(): Promise<void> }): () => Promise<void> {
-  const forget = killSwitch.register("storage", () => opened.close());
-  return () => killSwitch.guard(() => opened.close().finally(forget));
+  const unregister = killSwitch.register("storage", () => opened.close());
+  return () => killSwitch.guard(() => opened.close().finally(unregister));
 }
 
 function killableFile(killSwitch: KillSwitch, file: DiskFile): DiskFile {
@@ -68,38 +68,38 @@ export function openKillableKv(killSwitch: KillSwitch, open: () => Promise<KvEng
 
 export function killableNet(killSwitch: KillSwitch, net: Net): Net {
   // Runs on the kill switch's scheduler, so calls to it after `kill` never complete.
-  const nobody = new LocalServer(killSwitch.scheduler);
+  const deadServer = new LocalServer(killSwitch.scheduler);
   return {
     connect: (address): RpcChannel => {
-      if (killSwitch.isKilled) return nobody.connect(address);
+      if (killSwitch.isKilled) return deadServer.connect(address);
       const channel = net.connect(address);
-      const forget = killSwitch.register("connection", () => channel.close());
+      const unregister = killSwitch.register("connection", () => channel.close());
       return {
         address,
         unary: (method, request, options) => killSwitch.guard(() => channel.unary(method, request, options)),
-        stream: (method) => (killSwitch.isKilled ? nobody.connect(address) : channel).stream(method),
+        stream: (method) => (killSwitch.isKilled ? deadServer.connect(address) : channel).stream(method),
         ...(channel.traffic && { traffic: channel.traffic.bind(channel) }),
         close: () => {
-          forget();
+          unregister();
           channel.close();
         },
       };
     },
     createServer: (rules): RpcServer => {
       const server = net.createServer(rules);
-      let forget = (): void => undefined;
+      let unregister = (): void => undefined;
       return {
         unary: (method, handler) => server.unary(method, handler),
         stream: (method, handler) => server.stream(method, handler),
         listen: (address) =>
           killSwitch.guard(async () => {
             const bound = await server.listen(address);
-            forget = killSwitch.register("connection", () => server.close(0));
+            unregister = killSwitch.register("connection", () => server.close(0));
             return bound;
           }),
         close: (graceMs) =>
           killSwitch.guard(() => {
-            forget();
+            unregister();
             return server.close(graceMs);
           }),
       };

@@ -18,7 +18,7 @@ const CONTEXT: RpcContext = { remote: "this process" };
 /** A call that has not ended; the function ends it. */
 type OpenCall = (error: RheaError) => void;
 /** Registers an open call and returns a function that unregisters it. Fails the call if the server or channel is closed. */
-type Enter = (call: OpenCall) => () => void;
+type RegisterCall = (call: OpenCall) => () => void;
 
 interface StreamService {
   /** The server's own view of the method: it may decode differently from its callers. */
@@ -76,7 +76,7 @@ export class LocalServer implements RpcServer {
   connect(address: string): RpcChannel {
     const own = new Set<OpenCall>();
     let closed: RheaError | undefined;
-    const enter: Enter = (call) => {
+    const enter: RegisterCall = (call) => {
       const refusal = closed ?? this.#refusal;
       if (refusal !== undefined) this.#scheduler.nextTurn(() => call(refusal));
       else for (const calls of [own, this.#calls]) calls.add(call);
@@ -100,7 +100,7 @@ export class LocalServer implements RpcServer {
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,
     { timeoutMs, signal }: { timeoutMs: number; signal?: AbortSignal },
-    enter: Enter,
+    enter: RegisterCall,
   ): Promise<Res> {
     return new Promise((resolve, reject) => {
       const { path } = method;
@@ -122,10 +122,10 @@ export class LocalServer implements RpcServer {
       else signal?.addEventListener("abort", cancel, { once: true });
       this.#scheduler.nextTurn(() => {
         if (!this.#calls.has(fail)) return;
-        const answering = this.#unary.get(path)?.(bytes) ?? Promise.reject(unknownCall(path));
-        answering
-          .then((answer) => {
-            resolve(method.decodeResponse(answer));
+        const responding = this.#unary.get(path)?.(bytes) ?? Promise.reject(unknownCall(path));
+        responding
+          .then((response) => {
+            resolve(method.decodeResponse(response));
             release();
           })
           .catch((thrown: unknown) => fail(RheaError.from(thrown)));
@@ -135,7 +135,7 @@ export class LocalServer implements RpcServer {
 
   #open<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
-    enter: Enter,
+    enter: RegisterCall,
     isOpen: boolean,
   ): RpcStream<Res, ReqInit> {
     const service = this.#streams.get(method.path);

@@ -17,7 +17,7 @@ export interface Status {
 }
 
 /** The call had no effect, and later calls on its connection would fail too. The port makes the client reconnect, as it may have a new certificate. */
-export const DISTRUSTED: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
+export const UNTRUSTED_CA: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
 
 const RESOURCE_EXHAUSTED = 8;
 const OVERLOADED: Status = { code: 14, message: "rhea: the keyspace has no room for this call now: try again" };
@@ -69,7 +69,7 @@ export interface CallListener {
   /** The caller is gone. */
   onCancel(): void;
   /** The store is draining. A long-lived stream should end with this status, so that it resumes on another store. */
-  onLeave?(status: Status): void;
+  onShutdown?(status: Status): void;
 }
 
 /** The response to a GET of a health, version or metrics endpoint. */

@@ -6,7 +6,7 @@ import { hasManyFields, type Nesting } from "@rhea/proto";
 import { ERRORS, decode } from "./status.js";
 
 /** The transaction limit allows 4,096 ranges with all their options. */
-const MOST_FIELDS = { txn: 1 << 16, other: 1 << 12 } as const;
+const MAX_FIELDS = { txn: 1 << 16, other: 1 << 12 } as const;
 
 const FLAT: Nesting = {};
 const OPERATION: Nesting = { 1: FLAT, 2: FLAT, 3: FLAT };
@@ -24,9 +24,9 @@ const NESTINGS = new Map<string, Nesting>([
 
 /** Throws an EtcdError. */
 export function checkFieldCount(path: string, request: Uint8Array): void {
-  if (request.length <= MOST_FIELDS.other) return;
+  if (request.length <= MAX_FIELDS.other) return;
   const nesting = NESTINGS.get(path) ?? FLAT;
-  const most = nesting === TXN ? MOST_FIELDS.txn : MOST_FIELDS.other;
-  if (decode({ decode: (bytes) => hasManyFields(bytes, nesting, most) }, request))
+  const max = nesting === TXN ? MAX_FIELDS.txn : MAX_FIELDS.other;
+  if (decode({ decode: (bytes) => hasManyFields(bytes, nesting, max) }, request))
     throw nesting === TXN ? ERRORS.tooManyOps : ERRORS.requestTooLarge;
 }

@@ -4,7 +4,7 @@ import { queryObjects } from "node:v8";
 import { KeyspaceAction, KeyspaceState as Phase, toBytes } from "@rhea/proto";
 import { RangeRequest, SortTarget, TxnRequest } from "@rhea/proto/etcd";
 import { Reply } from "./replies/reply.js";
-import type { Application } from "./state/command.js";
+import type { ApplyContext } from "./state/command.js";
 import { sweep } from "./state/compaction.js";
 import { revokeLease } from "./state/lease-commands.js";
 import { range } from "./state/range.js";
@@ -69,7 +69,7 @@ describe("a hostile tenant @slow", function () {
     await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 600 });
     for (const key of keysUpTo(8)) await rig.at(1).must("Put", { key: key.padStart(1 << 16), lease: 1n });
     const [{ state }, request] = [rig.peer(1).replica, encodeRequest("LeaseRevoke", { id: 1n })];
-    assert.equal([...revokeLease({ state, request, caller: null } as Application)].length, 3 * 8 + 8);
+    assert.equal([...revokeLease({ state, request, caller: null } as ApplyContext)].length, 3 * 8 + 8);
   });
 
   it("cannot make walks that wait keep a copy of a long key each", async () => {
@@ -320,7 +320,7 @@ describe("a hostile tenant @slow", function () {
     await rig.at(1).must("Txn", wide);
   });
 
-  for (const [where, isAnswered] of [
+  for (const [where, hasResponse] of [
     ["for another attempt", false],
     ["behind unread answers", true],
   ] as const) {
@@ -329,7 +329,7 @@ describe("a hostile tenant @slow", function () {
       await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
       const long = encodeRequest("Watch", { createRequest: { key: "k".repeat(1.75 * 2 ** 20) } });
       const first = { createRequest: { key: "k", startRevision: 1 } };
-      if (!isAnswered) for (const peer of rig.log.peers.values()) peer.fail();
+      if (!hasResponse) for (const peer of rig.log.peers.values()) peer.fail();
       const flood = async () => {
         const calls = times(160, () => rig.at(1).begin("Watch", first, { readMs: Infinity }));
         await rig.time.advance(100);
@@ -416,7 +416,7 @@ describe("a hostile tenant @slow", function () {
   it("waits its turn with all reads that take much memory", async () => {
     const rig = await Rig.start();
     const [caller, { backlog }] = [rig.at(1), rig.peer(1).replica];
-    for (let lists = 0; lists < 4; lists++) void backlog.beginList();
+    for (let lists = 0; lists < 4; lists++) void backlog.acquireRangeSlot();
     const requestRange = { ...ALL, limit: 100 };
     const calls = [
       caller.begin("Txn", { success: [{ requestRange }, { requestRange }] }),
@@ -429,7 +429,7 @@ describe("a hostile tenant @slow", function () {
       calls.map(({ status }) => status),
       [undefined, undefined, undefined],
     );
-    backlog.endList();
+    backlog.releaseRangeSlot();
     for (const call of calls) assert.equal((await call.answer()).error, undefined);
   });
 
@@ -448,7 +448,7 @@ describe("a hostile tenant @slow", function () {
   it("gets no more small answers queued on a watch while the keyspace's backlog is full", async () => {
     const rig = await Rig.start();
     const call = await rig.at(1).watch({ key: "k" }, { readMs: Infinity });
-    rig.peer(1).replica.backlog.add({ hasMoved: () => true, abort: () => undefined }, 32 << 20);
+    rig.peer(1).replica.backlog.add({ hasProgressed: () => true, abort: () => undefined }, 32 << 20);
     times(1_000, () => call.send({ progressRequest: {} }));
     await rig.time.advance(100);
     assert.ok(call.isHeld);
@@ -460,7 +460,7 @@ describe("a hostile tenant @slow", function () {
     const { state } = (await Rig.start()).peer(1).replica;
     for (let id = 5_120n; id > 0n; id--) state.saveLease(id, { ttlSeconds: 9, endsAt: 9 });
     state.update({ state: Phase.KEYSPACE_DELETING });
-    assert.equal([...sweep({ state } as Application)].length, 20);
+    assert.equal([...sweep({ state } as ApplyContext)].length, 20);
     assert.deepEqual([state.leases.size, state.leases.has(512n), state.leases.has(513n)], [4_608, false, true]);
   });
 

@@ -6,4 +6,4 @@ export type { Replica } from "./serve/replica.js";
 export { ROW } from "./state/rows.js";
 export type { LiveMemory } from "./memory-pressure.js";
 export { SLAB_BYTES } from "./unpooled.js";
-export { parseKeyspaceRoutes, type KeyspaceRoutes } from "./front/keyspace-routes.js";
+export { parseKeyspaceRoutes, type KeyspaceRoutes } from "./routing/keyspace-routes.js";

@@ -23,20 +23,20 @@ import type {
   Session,
   Status,
 } from "./call.js";
-import { Links } from "./front/link.js";
-import { Locator } from "./front/locator.js";
-import { Management } from "./front/management.js";
-import { Renewals } from "./front/internal-calls.js";
-import { RelayService } from "./front/relay-service.js";
-import { RoutedCall, type Front, type Origin } from "./front/routed-call.js";
-import { TlsAccess } from "./front/tls-access.js";
+import { Links } from "./routing/link.js";
+import { Locator } from "./routing/locator.js";
+import { Management } from "./routing/management.js";
+import { KeepAliveStream } from "./routing/internal-calls.js";
+import { RelayService } from "./routing/relay-service.js";
+import { RoutedCall, type RoutingContext, type Origin } from "./routing/routed-call.js";
+import { TlsAccess } from "./routing/tls-access.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "./replica-call.js";
 import type { Group, Host } from "./host.js";
 import { MemoryPressure, type LiveMemory } from "./memory-pressure.js";
 import { WatchCall } from "./resume/watch-call.js";
 import { KeyspaceMetrics } from "./metrics/keyspace-metrics.js";
 import { HeapGuard } from "./serve/heap-guard.js";
-import { MANAGE, METHODS, serveHere, unknownMethod, type Method } from "./serve/methods.js";
+import { MANAGE, METHODS, serveLocally, unknownMethod, type Method } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
 import { SERVICE_METHODS } from "./services/methods.js";
@@ -53,7 +53,7 @@ const TICK_MS = 250;
 /** At shutdown: how long a watch waits for its final progress notification, and a keep-alive stream for its first response. */
 const DRAIN_MS = { finalProgress: 250, firstRenewal: 1_000 } as const;
 
-export class Keyspaces implements Authenticator, Front {
+export class Keyspaces implements Authenticator, RoutingContext {
   readonly host: Host;
   readonly links: Links;
   readonly locator: Locator;
@@ -71,12 +71,12 @@ export class Keyspaces implements Authenticator, Front {
     current: (name) => this.#management.describeCached(name),
   });
   readonly #calls = new Set<RoutedCall>();
-  readonly #streams = new Map<Renewals | WatchCall | ServiceCall, Tenant>();
+  readonly #streams = new Map<KeepAliveStream | WatchCall | ServiceCall, Tenant>();
   readonly #relays = new Set<RelayService>();
   /** Runs only while there is a replica or a call. */
   #timer: TimerHandle | undefined;
   /** Set when draining starts, and resolved when no forwarded calls remain. */
-  #left: Deferred | undefined;
+  #drained: Deferred | undefined;
   #isClosed = false;
 
   constructor(host: Host, admission: AdmissionController) {
@@ -105,12 +105,12 @@ export class Keyspaces implements Authenticator, Front {
       heap: this.#heap,
       portUrlAt: (storeId: number) => this.locator.portUrlAt(storeId, name),
     };
-    const isLedElsewhere = async () => {
+    const hasRemoteLeader = async () => {
       const found = await this.locator.searchLeader(name);
       return typeof found === "number" && found !== this.host.storeId;
     };
-    const askIndexLimit = (storeId: number) => this.locator.indexLimitAt(storeId, name);
-    const replica = new Replica(name, group, { ...deps, isLedElsewhere, askIndexLimit });
+    const fetchIndexLimit = (storeId: number) => this.locator.indexLimitAt(storeId, name);
+    const replica = new Replica(name, group, { ...deps, hasRemoteLeader, fetchIndexLimit });
     this.#replicas.set(name, replica);
     this.#tickSoon();
     return replica;
@@ -134,10 +134,10 @@ export class Keyspaces implements Authenticator, Front {
     server.unary(KeyspaceMethods.Locate, async (request) => this.#locate(this.#ofThisCluster(request).name));
     server.stream(KeyspaceMethods.Relay, (stream) => {
       const onClose = (): void => {
-        if (this.#relays.delete(relay) && this.#relays.size === 0) this.#left?.resolve();
+        if (this.#relays.delete(relay) && this.#relays.size === 0) this.#drained?.resolve();
       };
       const relay = new RelayService(stream, { host: this.host, serve: (call) => this.#serveRelayed(call), onClose });
-      if (this.#left === undefined) {
+      if (this.#drained === undefined) {
         this.#relays.add(relay);
         stream.listen(relay);
       } else stream.close(new RheaError("SHUTTING_DOWN", `store ${this.host.storeId} is shutting down`));
@@ -170,8 +170,8 @@ export class Keyspaces implements Authenticator, Front {
   }
 
   enter(keyspace: string, route?: Partial<KeyspaceRoute>): Session {
-    const flaw = keyspaceNameProblem(keyspace);
-    if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+    const problem = keyspaceNameProblem(keyspace);
+    if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
     return this.#session(keyspace, { user: "", authority: "", hasSharedCa: false }, route);
   }
 
@@ -179,13 +179,13 @@ export class Keyspaces implements Authenticator, Front {
    * Starts draining: ends streams, so that clients reconnect elsewhere, and tells other stores to stop forwarding. The promise resolves when their calls
    * have ended.
    */
-  leave(): Promise<void> | undefined {
-    this.#left ??= deferred();
-    this.links.leave();
+  drain(): Promise<void> | undefined {
+    this.#drained ??= deferred();
+    this.links.drain();
     for (const stream of this.#streams.keys()) this.#endSoon(stream);
-    for (const relay of this.#relays) relay.leave();
-    for (const { streams } of this.#replicas.values()) for (const stream of streams) stream.onLeave(ERRORS.stopped);
-    return this.#relays.size === 0 ? undefined : this.#left.promise;
+    for (const relay of this.#relays) relay.drain();
+    for (const { streams } of this.#replicas.values()) for (const stream of streams) stream.onShutdown(ERRORS.stopped);
+    return this.#relays.size === 0 ? undefined : this.#drained.promise;
   }
 
   close(): void {
@@ -222,10 +222,10 @@ export class Keyspaces implements Authenticator, Front {
     return this.#replicas.get(keyspace);
   }
 
-  serveHere(call: ReplicaCall): CallListener {
+  serveLocally(call: ReplicaCall): CallListener {
     // The call may have entered before the restore began, or at a store that has not learned of it.
     if (call.caller === null || !this.#isRestoring)
-      return serveHere(this.#replicas.get(call.keyspace), call, this.#pressure);
+      return serveLocally(this.#replicas.get(call.keyspace), call, this.#pressure);
     call.end(outcomeOf(ERRORS.restoring));
     return NOOP_LISTENER;
   }
@@ -305,7 +305,7 @@ export class Keyspaces implements Authenticator, Front {
   }
 
   #refusal(tenant: Tenant, isWatch: boolean): Status | undefined {
-    if (isWatch && (this.#left !== undefined || this.#isClosed)) return ERRORS.stopped;
+    if (isWatch && (this.#drained !== undefined || this.#isClosed)) return ERRORS.stopped;
     if (this.#isRestoring) return ERRORS.restoring;
     return this.#pressure.isSuspended(tenant) ? ERRORS.shed : undefined;
   }
@@ -313,36 +313,42 @@ export class Keyspaces implements Authenticator, Front {
   #openStream(call: Call, origin: Required<Origin>, method: Method): CallListener {
     const { keyspace, tenant } = origin;
     const route = (one: Call) => new RoutedCall(this, one, origin, method);
-    const onOver = (): void => void this.#streams.delete(stream);
+    const onFinished = (): void => void this.#streams.delete(stream);
     const acceptsWatches = () => this.#refusal(tenant, true) === undefined;
-    const isLed = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
+    const hasLeader = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
     const stream =
       call.path === WATCH_PATH
-        ? new WatchCall(call, { host: this.host, tenant, route, acceptsWatches, isLed, onOver })
-        : new Renewals(call, route, tenant, onOver);
+        ? new WatchCall(call, { host: this.host, tenant, route, acceptsWatches, hasLeader, onFinished })
+        : new KeepAliveStream(call, route, tenant, onFinished);
     this.#streams.set(stream, tenant);
-    if (this.#left !== undefined) this.#endSoon(stream);
+    if (this.#drained !== undefined) this.#endSoon(stream);
     return stream;
   }
 
   #openServiceCall(call: Call, method: ServiceMethod, tenant: Tenant, serve: Session["serve"]): CallListener {
-    const onOver = (): void => void this.#streams.delete(opened);
+    const onFinished = (): void => void this.#streams.delete(opened);
     const isClosed = () => this.#isClosed;
-    const opened = new ServiceCall(call, method, { serve, tenant, scheduler: this.host.scheduler, isClosed, onOver });
+    const opened = new ServiceCall(call, method, {
+      serve,
+      tenant,
+      scheduler: this.host.scheduler,
+      isClosed,
+      onFinished,
+    });
     this.#streams.set(opened, tenant);
-    if (this.#left !== undefined) this.#endSoon(opened);
+    if (this.#drained !== undefined) this.#endSoon(opened);
     return opened;
   }
 
-  #endSoon(stream: Renewals | WatchCall | ServiceCall): void {
+  #endSoon(stream: KeepAliveStream | WatchCall | ServiceCall): void {
     if (stream instanceof ServiceCall && !stream.isLongLived) return;
-    const limitMs = stream instanceof Renewals ? DRAIN_MS.firstRenewal : DRAIN_MS.finalProgress;
+    const limitMs = stream instanceof KeepAliveStream ? DRAIN_MS.firstRenewal : DRAIN_MS.finalProgress;
     this.host.scheduler.setTimer(limitMs, () => stream.end(ERRORS.stopped));
-    if (stream instanceof Renewals) stream.leave();
+    if (stream instanceof KeepAliveStream) stream.drain();
   }
 
   #serveRelayed(call: ReplicaCall): CallListener {
-    if (this.#left === undefined) return this.serveHere(call);
+    if (this.#drained === undefined) return this.serveLocally(call);
     call.end(outcomeOf(ERRORS.misdirected));
     return NOOP_LISTENER;
   }

@@ -1,5 +1,5 @@
 /** The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the letter. Stores of other versions compare some of ours too. */
-import { DISTRUSTED, type Status } from "./call.js";
+import { UNTRUSTED_CA, type Status } from "./call.js";
 
 /** gRPC's codes. */
 export const CODE = {
@@ -80,15 +80,15 @@ export const ERRORS = {
     CODE.invalidArgument,
     "rhea: the ranges of this transaction cover too many keys, and nothing was done: use fewer, or read them in one that does not write",
   ),
-  answerTooLarge: new EtcdError(
+  responseTooLarge: new EtcdError(
     CODE.resourceExhausted,
     "rhea: the answer is too large to be sent, though any write in the request was done: ask for fewer keys at a time",
   ),
-  overtaken: new EtcdError(
+  compactedDuringRead: new EtcdError(
     CODE.unavailable,
     "rhea: a compaction has overtaken this answer; any write in the request was done",
   ),
-  unread: new EtcdError(CODE.unavailable, "rhea: this call's answers are not read, and others need the room"),
+  slowConsumer: new EtcdError(CODE.unavailable, "rhea: this call's answers are not read, and others need the room"),
   shed: new EtcdError(
     CODE.unavailable,
     "rhea: a store is short of memory and has ended this keyspace's calls; a write may have been done",
@@ -101,7 +101,7 @@ export const ERRORS = {
     CODE.unavailable,
     "rhea: access to the keyspace has changed; a write may have been done",
   ),
-  foreignCertificate: new EtcdError(DISTRUSTED.code, DISTRUSTED.message),
+  foreignCertificate: new EtcdError(UNTRUSTED_CA.code, UNTRUSTED_CA.message),
   /** Never shown: the store that has the connection tries another replica. Nothing was done. */
   misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
   absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),

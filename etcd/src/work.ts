@@ -27,7 +27,7 @@ export function* waitFor<T>(promise: Promise<T>): Work<T> {
 }
 
 /** Runs work that yields no promises while a condition holds. Returns undefined if it was abandoned. */
-export function* asLongAs<T>(isNeeded: () => boolean, work: Work<T>): Work<T | undefined> {
+export function* runWhile<T>(isNeeded: () => boolean, work: Work<T>): Work<T | undefined> {
   for (; isNeeded(); yield) {
     const step = work.next();
     if (step.done === true) return step.value;

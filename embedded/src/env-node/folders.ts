@@ -21,8 +21,8 @@ export interface Folders {
 }
 
 /** Throws LOCKED, INVALID_CONFIG for another layout, DISK_FAILED. */
-export async function takeFolders({ name, dbPath, raftDataPath, layout }: NodePlan): Promise<Folders> {
-  const [dataDir, logHome] = await explained("dbPath and raftDataPath must be writable folders", async () => {
+export async function lockFolders({ name, dbPath, raftDataPath, layout }: NodePlan): Promise<Folders> {
+  const [dataDir, logHome] = await withDiskErrorAdvice("dbPath and raftDataPath must be writable folders", async () => {
     // Before any folder is made: with another list this node may have another name, and would begin without its data.
     const file = join(dbPath, LAYOUT_FILE);
     await nodeDisk.mkdir(dbPath);
@@ -49,17 +49,20 @@ export async function takeFolders({ name, dbPath, raftDataPath, layout }: NodePl
  * a folder, so the key is their user's. Throws INVALID_CONFIG if others can use it, DISK_FAILED.
  */
 export function defaultKeyFile({ layout }: NodePlan, { dataDir }: Folders): Promise<string> {
-  return explained("set clusterKeyFile to a file of at least 16 random bytes, the same for all nodes", async () => {
-    const folder = layout.initialServerList.length === 0 ? dataDir : await privateFolder(join(stateHome(), "rhea"));
-    const file = join(folder, KEY_FILE);
-    await createOnce(file, randomBytes(KEY_BYTES));
-    const { uid, mode } = await stat(file);
-    if (process.geteuid === undefined || (uid === process.geteuid() && (mode & 0o077) === 0)) return file;
-    throw new RheaError(
-      "INVALID_CONFIG",
-      `embed: other users have access to ${file}: delete it, and a new one is made`,
-    );
-  });
+  return withDiskErrorAdvice(
+    "set clusterKeyFile to a file of at least 16 random bytes, the same for all nodes",
+    async () => {
+      const folder = layout.initialServerList.length === 0 ? dataDir : await privateFolder(join(stateHome(), "rhea"));
+      const file = join(folder, KEY_FILE);
+      await createOnce(file, randomBytes(KEY_BYTES));
+      const { uid, mode } = await stat(file);
+      if (process.geteuid === undefined || (uid === process.geteuid() && (mode & 0o077) === 0)) return file;
+      throw new RheaError(
+        "INVALID_CONFIG",
+        `embed: other users have access to ${file}: delete it, and a new one is made`,
+      );
+    },
+  );
 }
 
 function stateHome(): string {
@@ -93,7 +96,7 @@ async function createOnce(path: string, content: string | Buffer): Promise<void>
   await nodeDisk.syncDir(dirname(path));
 }
 
-async function explained<T>(advice: string, work: () => Promise<T>): Promise<T> {
+async function withDiskErrorAdvice<T>(advice: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {

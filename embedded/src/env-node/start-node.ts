@@ -9,7 +9,7 @@ import { KillSwitch } from "../kill-switch.js";
 import { killableDisk, killableNet, openKillableKv } from "../killable-env.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
 import type { NodePlan } from "../plan.js";
-import { defaultKeyFile, takeFolders, type Folders } from "./folders.js";
+import { defaultKeyFile, lockFolders, type Folders } from "./folders.js";
 
 const FOR_EVER_MS = 2 ** 31 - 1;
 
@@ -26,7 +26,7 @@ export interface RunningNode {
 /** If it fails, nothing stays open. */
 export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Promise<RunningNode> {
   const procedures = readProcedures(plan.procedures);
-  const folders = await takeFolders(plan);
+  const folders = await lockFolders(plan);
   const local = new LocalServer(nodeScheduler);
   const failure = deferred();
   const failed = failure.promise as Promise<never>;

@@ -8,8 +8,8 @@ import { listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { ConnectionLimit } from "@rhea/rpc";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import type { Authenticator, Pages, Session, Status } from "../call.js";
-import type { KeyspaceRoutes } from "../front/keyspace-routes.js";
-import { pagesOf } from "../front/pages.js";
+import type { KeyspaceRoutes } from "../routing/keyspace-routes.js";
+import { pagesOf } from "../routing/pages.js";
 import { Connection } from "../http2/connection.js";
 import { http1Response, detectProtocol } from "../http2/detect-protocol.js";
 import { KeyspaceUsage, MemoryAccount } from "../http2/memory-account.js";
@@ -207,14 +207,14 @@ class Port {
     const onData = (chunk: Buffer): void => {
       if (!isOpen(tcp)) return;
       bytes = Buffer.concat([bytes, chunk]);
-      const greeting = detectProtocol(bytes, socket === tcp);
-      if (greeting.kind === "unfinished") return;
+      const detected = detectProtocol(bytes, socket === tcp);
+      if (detected.kind === "unfinished") return;
       bytes = EMPTY_BYTES;
       socket.off("data", onData);
       // The socket closes when the peer has read the response. A peer that keeps sending is paused and times out.
       try {
-        if (greeting.kind === "refused") socket.once("data", () => socket.pause()).end(http1Response(greeting.page));
-        else this.#open(socket, tcp, greeting.kind, enter(greeting.keyspace)).receive(greeting.rest);
+        if (detected.kind === "refused") socket.once("data", () => socket.pause()).end(http1Response(detected.page));
+        else this.#open(socket, tcp, detected.kind, enter(detected.keyspace)).receive(detected.rest);
       } catch (error) {
         this.#refuse(tcp, RheaError.from(error).message);
       }

@@ -32,8 +32,8 @@ const MAX_PAGES = 2 ** 26;
 const PAGE_SIZES = Array.from({ length: 8 }, (_, power) => 512 << power);
 
 /** The error for a file that is not what etcd writes. */
-export function damaged(file: FileBytes, flaw: string): RheaError {
-  return new RheaError("CORRUPTION", `${file.name} is damaged: ${flaw}; use another copy or snapshot`);
+export function damaged(file: FileBytes, problem: string): RheaError {
+  return new RheaError("CORRUPTION", `${file.name} is damaged: ${problem}; use another copy or snapshot`);
 }
 
 const numberAt = (bytes: Buffer, at: number): number => Number(bytes.readBigUInt64LE(at));

@@ -69,25 +69,25 @@ export async function loadKeyspace(
   options: LoadOptions,
 ): Promise<LoadResult> {
   const { settings, owner, bumpRevision, signal } = options;
-  const made = await keyspaces.create(name, { settings, owner, forLoading: true });
+  const created = await keyspaces.create(name, { settings, owner, forLoading: true });
   let isOpening = false;
   try {
-    const accounts = await loadAuth(keyspaces, made, source.auth);
-    const counts = await fill(keyspaces, made, source, options);
+    const accounts = await loadAuth(keyspaces, created, source.auth);
+    const counts = await fill(keyspaces, created, source, options);
     const sourceRevision = await source.finish();
     const revision = sourceRevision + bumpRevision;
     if (revision > MAX_REVISION)
       throw new RheaError("INVALID_ARGUMENT", `it would begin at revision ${revision}, over ${MAX_REVISION}`);
     stopIfInterrupted(signal);
     isOpening = true;
-    const info = options.staysClosed === true ? made : await keyspaces.open(made, revision);
+    const info = options.staysClosed === true ? created : await keyspaces.open(created, revision);
     return { info, sourceRevision, ...counts, ...accounts };
   } catch (cause) {
     const { code, message } = RheaError.from(cause);
-    // An opening whose answer was lost may have happened, and clients may have written since.
+    // An open call whose response was lost may have succeeded, and clients may have written since.
     const left = isOpening
       ? `all is loaded, and rheactl keyspace list shows whether ${name} serves; if not, delete it and start again`
-      : await keyspaces.delete(made).then(
+      : await keyspaces.delete(created).then(
           () => `keyspace ${name} never served and is removed: once the cause is gone, run the command again`,
           () => `keyspace ${name} serves nobody: start again after rheactl keyspace delete ${name}`,
         );
@@ -99,14 +99,14 @@ function stopIfInterrupted(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw new RheaError("CANCELLED", "interrupted");
 }
 
-async function loadAuth(keyspaces: LoadTarget, made: KeyspaceInfo, auth: ImageAuth | undefined) {
+async function loadAuth(keyspaces: LoadTarget, created: KeyspaceInfo, auth: ImageAuth | undefined) {
   const users = auth?.users.map((user) => toBytes(StoredUser, user)) ?? [];
   const roles = auth?.roles.map((role) => toBytes(StoredRole, role)) ?? [];
   const bytes = [...users, ...roles].reduce((sum, { length }) => sum + length, 0);
   if (bytes >= CALL_BYTES)
     throw new RheaError("OPERATION_REFUSED", `the users and roles take ${bytes} bytes, more than a keyspace holds`);
   if (auth !== undefined && (auth.isEnabled || bytes > 0))
-    await keyspaces.loadAuth(made, { ...auth, users, roles }).catch((cause: unknown) => {
+    await keyspaces.loadAuth(created, { ...auth, users, roles }).catch((cause: unknown) => {
       const { code, message } = RheaError.from(cause);
       throw new RheaError(code, `the users and roles cannot be loaded: ${message}`, { cause });
     });
@@ -115,7 +115,7 @@ async function loadAuth(keyspaces: LoadTarget, made: KeyspaceInfo, auth: ImageAu
 
 async function fill(
   keyspaces: LoadTarget,
-  made: KeyspaceInfo,
+  created: KeyspaceInfo,
   source: LoadSource,
   { signal, onProgress }: LoadOptions,
 ) {
@@ -124,7 +124,7 @@ async function fill(
   const senderOf = (kind: "leases" | "keys") =>
     new BatchSender(async (rows, bytes) => {
       stopIfInterrupted(signal);
-      const { keys } = await keyspaces.load(made, { [kind]: rows });
+      const { keys } = await keyspaces.load(created, { [kind]: rows });
       loaded.keys = Math.max(loaded.keys, keys);
       loaded.bytes += bytes;
       onProgress?.({ ...loaded });

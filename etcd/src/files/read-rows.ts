@@ -28,7 +28,7 @@ const corrupt = (why: string) => new RheaError("CORRUPTION", `the rows of a keys
  * @throws RheaError CORRUPTION.
  */
 export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContents | undefined> {
-  const [accounts, live] = [new AuthStore({ put: () => undefined }), new LiveRows()];
+  const [authStore, live] = [new AuthStore({ put: () => undefined }), new LiveRows()];
   const leases: ImageLease[] = [];
   let record: KeyspaceRecord | undefined;
   let [lastKey, newest] = ["", 1];
@@ -43,7 +43,7 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
       } else if (key.startsWith(ROW.lease))
         leases.push({ id: leaseOfKey(key), ttlSeconds: KeyspaceLease.decode(value).ttlSeconds });
       else if (key === ROW.record) record = KeyspaceRecord.decode(Buffer.from(value));
-      else if (key.startsWith(ROW.user) || key.startsWith(ROW.role)) accounts.restore(key, value);
+      else if (key.startsWith(ROW.user) || key.startsWith(ROW.role)) authStore.restore(key, value);
       else throw new RangeError("its kind is unknown");
     } catch (thrown) {
       throw corrupt(`row ${JSON.stringify(key.slice(0, 80))}: ${RheaError.from(thrown).message}`);
@@ -52,7 +52,7 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
   if (lastKey === "") return undefined;
   if (record === undefined) throw corrupt("its record is missing");
   const { state, id, owner, settings, compactedRevision } = record;
-  const [revision, present] = [Math.max(newest, compactedRevision), live.finish()];
+  const [revision, current] = [Math.max(newest, compactedRevision), live.finish()];
   return {
     state,
     id,
@@ -61,12 +61,12 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
     revision,
     compactedRevision,
     leases,
-    auth: accounts.toImage(record),
-    keyCount: present.length,
+    auth: authStore.toImage(record),
+    keyCount: current.length,
     async *keys() {
       let [index, found] = [0, 0];
       for await (const { key, value } of rows()) {
-        if (!key.startsWith(ROW.version) || index++ !== present[found]) continue;
+        if (!key.startsWith(ROW.version) || index++ !== current[found]) continue;
         found++;
         yield KeyValue.decode(value);
       }

@@ -79,9 +79,9 @@ function compactedRevision(file: FileBytes, bolt: BoltReader): number {
   let revision = 1;
   for (const { key, value } of bolt.bucket("meta") ?? []) {
     if (!["finishedCompactRev", "scheduledCompactRev"].includes(toLatin1(key))) continue;
-    const place = parseRevisionKey(value);
-    if (place === undefined) throw damaged(file, `its ${toLatin1(key)} is no revision`);
-    revision = Math.max(revision, place.revision);
+    const position = parseRevisionKey(value);
+    if (position === undefined) throw damaged(file, `its ${toLatin1(key)} is no revision`);
+    revision = Math.max(revision, position.revision);
   }
   return revision;
 }
@@ -93,13 +93,13 @@ function versionRows(file: FileBytes, bolt: BoltReader) {
 }
 
 function parseVersion(file: FileBytes, row: { readonly key: Buffer; readonly value: Buffer }) {
-  const place = parseRevisionKey(row.key);
-  if (place === undefined) throw damaged(file, `0x${row.key.toString("hex", 0, 32)} is no revision below 2^53`);
-  const { revision, isDeletion } = place;
+  const position = parseRevisionKey(row.key);
+  if (position === undefined) throw damaged(file, `0x${row.key.toString("hex", 0, 32)} is no revision below 2^53`);
+  const { revision, isDeletion } = position;
   const keyValue = decodeRow(file, KeyValue, row.value, "a key");
   const { key, createRevision, modRevision, version } = keyValue;
-  const isSound = modRevision === revision && createRevision >= 1 && createRevision <= revision && version >= 1;
-  if (!isSound && !isDeletion && row.value.length > 0)
+  const isValid = modRevision === revision && createRevision >= 1 && createRevision <= revision && version >= 1;
+  if (!isValid && !isDeletion && row.value.length > 0)
     throw damaged(file, `a key of revision ${revision} has revisions or a version that cannot be`);
   if (key.length === 0 && row.value.length > 0) throw damaged(file, `revision ${revision} has no key`);
   return { revision, isDeletion, keyValue };

@@ -1,12 +1,12 @@
 /** etcd's key for a version: `revision u64, "_", sub u64`, big-endian, and a "t" if it is a deletion. */
 import type { ImageVersion } from "../image.js";
 
-type Place = Omit<ImageVersion, "keyValue">;
+type RevisionKey = Omit<ImageVersion, "keyValue">;
 
 const BYTES = 17;
 const [SEPARATOR, DELETION] = [0x5f, 0x74];
 
-export function revisionKey({ revision, sub, isDeletion }: Place): Buffer {
+export function revisionKey({ revision, sub, isDeletion }: RevisionKey): Buffer {
   const key = Buffer.allocUnsafe(isDeletion ? BYTES + 1 : BYTES);
   key.writeBigUInt64BE(BigInt(revision), 0);
   key[8] = SEPARATOR;
@@ -16,7 +16,7 @@ export function revisionKey({ revision, sub, isDeletion }: Place): Buffer {
 }
 
 /** Undefined if it is none, or its revision is too large for a number. */
-export function parseRevisionKey(key: Buffer): Omit<Place, "sub"> | undefined {
+export function parseRevisionKey(key: Buffer): Omit<RevisionKey, "sub"> | undefined {
   const isDeletion = key.length === BYTES + 1 && key[BYTES] === DELETION;
   if ((key.length !== BYTES && !isDeletion) || key[8] !== SEPARATOR) return undefined;
   const revision = Number(key.readBigUInt64BE(0));

@@ -36,7 +36,7 @@ export class JsonResponder {
     if (this.isBlocked) return false;
     let text = "";
     if (this.#current === undefined) {
-      if (this.messages.nextLength > MAX_RESPONSE_BYTES) throw ERRORS.answerTooLarge;
+      if (this.messages.nextLength > MAX_RESPONSE_BYTES) throw ERRORS.responseTooLarge;
       const message = this.messages.shift();
       if (message === undefined) return false;
       this.#current = { json: toJson(this.#route.response, message), output: [], bytes: message.length };

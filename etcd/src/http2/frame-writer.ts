@@ -5,7 +5,7 @@ import { FLAG, FRAME, FRAME_HEADER_BYTES, GRPC } from "./protocol.js";
 
 /** Even if each takes nine bytes, the trailers stay below the 8 KiB that some clients take. */
 const MAX_STATUS_CHARS = 800;
-/** Sets the table's size to 0. A peer that has lowered its limit insists on being told so, and it may be said in every block. */
+/** Sets the table's size to 0. A peer that has lowered its limit requires this update, which any block may repeat. */
 const NO_TABLE = "\x20";
 
 /** An HPACK string literal, in Latin-1. */
@@ -44,9 +44,9 @@ export class FrameWriter {
     this.#onFrame = onFrame;
   }
 
-  /** Takes up to `most` bytes off the front. */
-  take(most: number): Buffer {
-    const taken = this.#bytes.subarray(0, Math.min(most, this.length));
+  /** Takes up to `max` bytes off the front. */
+  take(max: number): Buffer {
+    const taken = this.#bytes.subarray(0, Math.min(max, this.length));
     this.length -= taken.length;
     this.#bytes = this.length === 0 ? EMPTY_BYTES : this.#bytes.subarray(taken.length);
     this.#lastTaken = taken.length;

@@ -21,8 +21,8 @@ const SHORT_TEXT = Buffer.alloc(256);
 
 /** Decodes the bytes from `start` to `end`, as Latin-1. Throws a ConnectionError. */
 export function decodeHuffman(bytes: Buffer, start: number, end: number): string {
-  const most = 2 * (end - start);
-  const text = most <= SHORT_TEXT.length ? SHORT_TEXT : Buffer.allocUnsafe(most);
+  const max = 2 * (end - start);
+  const text = max <= SHORT_TEXT.length ? SHORT_TEXT : Buffer.allocUnsafe(max);
   let length = 0;
   // The bits read of the next symbol, their number, the first code that is as long, and how many are shorter.
   let code = 0;

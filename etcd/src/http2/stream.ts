@@ -1,5 +1,5 @@
 /** One stream of a Connection, presented to its handler as a gRPC call or a plain HTTP exchange. */
-import { DISTRUSTED, type CallListener, type Session, type Pages, type Status } from "../call.js";
+import { UNTRUSTED_CA, type CallListener, type Session, type Pages, type Status } from "../call.js";
 import type { HttpExchange } from "../gateway/http-exchange.js";
 import { serveHttp } from "../gateway/serve-http.js";
 import type { FrameReader } from "./frame-reader.js";
@@ -181,10 +181,10 @@ export class Stream implements HttpExchange {
 
   #sendStatus(): void {
     const { frames } = this.#host.sender;
-    const isDistrusted = this.#status.message === DISTRUSTED.message;
-    if (isDistrusted) this.#host.refuseNewStreams();
+    const isUntrustedCa = this.#status.message === UNTRUSTED_CA.message;
+    if (isUntrustedCa) this.#host.refuseNewStreams();
     // gRPC sends a refused call again by itself, also a write.
-    if (isDistrusted && !this.sendQueue.hasHead) frames.reset(this.id, ERROR_CODE.refusedStream);
+    if (isUntrustedCa && !this.sendQueue.hasHead) frames.reset(this.id, ERROR_CODE.refusedStream);
     else if (!this.#isGrpc && this.sendQueue.hasHead && this.#status.code !== GRPC.ok)
       frames.reset(this.id, ERROR_CODE.internal);
     else if (this.sendQueue.isInMessage && this.#status.code === GRPC.unavailable) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
 import type { Page } from "../call.js";
-import { pagesOf } from "../front/pages.js";
+import { pagesOf } from "../routing/pages.js";
 import { Rig } from "../testing/test-cluster.js";
 
 describe("a keyspace's metrics", () => {

@@ -3,7 +3,7 @@ import { AggregatorRegistry } from "prom-client";
 import { histogramFamily, type Durations } from "@rhea/common";
 import type { StatusResponse } from "@rhea/proto/etcd";
 import type { Call, CallListener } from "../call.js";
-import type { Front } from "../front/routed-call.js";
+import type { RoutingContext } from "../routing/routed-call.js";
 import { METHODS } from "../serve/methods.js";
 import type { Replica } from "../serve/replica.js";
 import { SERVICE_METHODS } from "../services/methods.js";
@@ -39,12 +39,12 @@ const family =
 const [gauge, counter] = [family("gauge"), family("counter")];
 
 export class KeyspaceMetrics {
-  readonly #front: Front;
+  readonly #routing: RoutingContext;
   readonly #keyspace: string;
   readonly #methods = new Map<string, MethodStats>();
 
-  constructor(front: Front, keyspace: string) {
-    this.#front = front;
+  constructor(routing: RoutingContext, keyspace: string) {
+    this.#routing = routing;
     this.#keyspace = keyspace;
   }
 
@@ -52,7 +52,7 @@ export class KeyspaceMetrics {
   intercept(call: Call, serve: (call: Call) => CallListener): CallListener {
     const stats = this.#statsOf(call.path);
     if (stats === undefined) return serve(call);
-    const counted = new CountedCall(call, stats, this.#front.host.clock);
+    const counted = new CountedCall(call, stats, this.#routing.host.clock);
     counted.listener = serve(counted);
     return counted;
   }
@@ -67,8 +67,8 @@ export class KeyspaceMetrics {
 
   /** `status` is from the local replica, or from another if this store has none. */
   async scrape(status: StatusResponse, residentBytes: number): Promise<string> {
-    const { host, locator } = this.#front;
-    const replica = this.#front.replicaOf(this.#keyspace);
+    const { host, locator } = this.#routing;
+    const replica = this.#routing.replicaOf(this.#keyspace);
     await replica?.stats.probePeers(host.storeId, host.clock, (id) => locator.ping(id, this.#keyspace));
     for (const path of INITIAL_PATHS) this.#statsOf(path);
     const disk = (name: string, help: string, times: Durations | undefined): object =>

@@ -15,7 +15,7 @@ export class ReplicaStats {
   /** By store ID, for the other members at the last probe. */
   peers: ReadonlyMap<number, PeerStats> = new Map();
   readonly #group: Group;
-  #ledTerm = 0;
+  #lastLeaderTerm = 0;
   #probing: Promise<unknown> | undefined;
 
   constructor(group: Group) {
@@ -24,8 +24,8 @@ export class ReplicaStats {
 
   tick(): void {
     const { leaderStoreId, term } = this.#group;
-    if (leaderStoreId === 0 || term === this.#ledTerm) return;
-    this.#ledTerm = term;
+    if (leaderStoreId === 0 || term === this.#lastLeaderTerm) return;
+    this.#lastLeaderTerm = term;
     this.leaderChanges++;
   }
 
@@ -39,9 +39,9 @@ export class ReplicaStats {
     if (this.#probing !== undefined) return this.#probing;
     const others = this.#group.members.map(({ storeId }) => storeId).filter((id) => id !== ownStoreId);
     this.peers = new Map(others.map((id) => [id, this.peers.get(id) ?? { roundTrips: new Durations(), failures: 0 }]));
-    const beganMs = clock.monotonicMs();
+    const startMs = clock.monotonicMs();
     const probes = [...this.peers].map(async ([storeId, peer]) => {
-      if (await ping(storeId)) peer.roundTrips.add(clock.monotonicMs() - beganMs);
+      if (await ping(storeId)) peer.roundTrips.add(clock.monotonicMs() - startMs);
       else peer.failures++;
     });
     return (this.#probing = Promise.all(probes).finally(() => (this.#probing = undefined)));

@@ -8,22 +8,22 @@ import { Queue, type MemoryBudget } from "@rhea/common/admission";
 /** Estimated memory. Above `soft`, reads wait. Writes cannot, so once the budget is exhausted, responses larger than `small` fail. */
 const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;
 /** Large range reads that may run concurrently. */
-const LISTS = 4;
+const MAX_LARGE_RANGES = 4;
 const STALLED_MS = 5_000;
 
 /** A call with queued responses. */
-export interface Waiting {
+export interface QueuedCall {
   /** Whether any bytes were sent since the last check. */
-  hasMoved(): boolean;
+  hasProgressed(): boolean;
   abort(): void;
 }
 
 export class Backlog {
   /** Called when the backlog falls below its limit. */
   onCapacity: () => void = () => undefined;
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<QueuedCall>();
   readonly #queue = new Queue<Deferred>();
-  #lists = 0;
+  #largeRanges = 0;
   #checkedAtMs = 0;
   /** Cached at each change, so that it never becomes true without the callback. */
   #hasCapacity = true;
@@ -38,7 +38,7 @@ export class Backlog {
   }
 
   /** Reserves memory for a response. Returns false if the response is rejected. */
-  add(call: Waiting, weight: number): boolean {
+  add(call: QueuedCall, weight: number): boolean {
     if (!this.#budget.canReserve(0) && weight > WEIGHT.small) return false;
     this.#budget.reserve(weight);
     this.#hasCapacity &&= this.#isBelowSoftLimit();
@@ -46,7 +46,7 @@ export class Backlog {
     return true;
   }
 
-  remove(call: Waiting, weight: number, isEmpty: boolean): void {
+  remove(call: QueuedCall, weight: number, isEmpty: boolean): void {
     const hadCapacity = this.#hasCapacity;
     this.#budget.release(weight);
     this.#hasCapacity = this.#isBelowSoftLimit();
@@ -56,10 +56,10 @@ export class Backlog {
     this.onCapacity();
   }
 
-  /** Acquires a slot for a large range read, and returns a promise if it must wait. Release it with {@link Backlog.endList}. */
-  beginList(): Promise<void> | undefined {
-    if (this.#queue.length === 0 && this.#lists < LISTS && this.hasCapacity) {
-      this.#lists++;
+  /** Acquires a slot for a large range read, and returns a promise if it must wait. Release it with {@link Backlog.releaseRangeSlot}. */
+  acquireRangeSlot(): Promise<void> | undefined {
+    if (this.#queue.length === 0 && this.#largeRanges < MAX_LARGE_RANGES && this.hasCapacity) {
+      this.#largeRanges++;
       return undefined;
     }
     const slot = deferred();
@@ -67,15 +67,15 @@ export class Backlog {
     return slot.promise;
   }
 
-  endList(): void {
-    this.#lists--;
+  releaseRangeSlot(): void {
+    this.#largeRanges--;
     this.#admitWaiting();
   }
 
   tick(nowMs: number): void {
     if (this.#waiting.size === 0 || nowMs - this.#checkedAtMs < STALLED_MS) return;
     this.#checkedAtMs = nowMs;
-    const stalled = [...this.#waiting].filter((call) => !call.hasMoved());
+    const stalled = [...this.#waiting].filter((call) => !call.hasProgressed());
     for (const call of stalled) if (!this.hasCapacity) call.abort();
   }
 
@@ -86,7 +86,7 @@ export class Backlog {
   }
 
   #admitWaiting(): void {
-    for (; this.#lists < LISTS && this.hasCapacity && this.#queue.length > 0; this.#lists++)
+    for (; this.#largeRanges < MAX_LARGE_RANGES && this.hasCapacity && this.#queue.length > 0; this.#largeRanges++)
       this.#queue.shift()?.resolve();
   }
 }

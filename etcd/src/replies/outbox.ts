@@ -6,7 +6,7 @@ import { laterQueue } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
 import { unpooled } from "../unpooled.js";
-import type { Backlog, Waiting } from "./backlog.js";
+import type { Backlog, QueuedCall } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
 
 /** Longer responses are scheduled as bulk work. */
@@ -26,7 +26,7 @@ interface Sending {
   preloaded?: Map<Version, Uint8Array>;
 }
 
-/** The replica that answers. */
+/** The replica that sends the responses. */
 export interface Sender {
   readonly tenant: Tenant;
   readonly backlog: Backlog;
@@ -38,16 +38,16 @@ export interface Sender {
   statusOf(error: unknown): Status;
 }
 
-export class Outbox implements Waiting {
+export class Outbox implements QueuedCall {
   readonly call: ReplicaCall;
   /** Called whenever the queue becomes empty, and once when the call ends. */
   onFlushed: (() => void) | undefined;
   /** Called just before a response's first byte is sent. Returns that response, a short replacement, or undefined to drop it. */
   beforeSend: ((reply: Reply) => Reply | undefined) | undefined;
-  /** No other replica could finish the call: it has proposed a write, or begun its answer. Never set for a watch. */
-  isBound = false;
+  /** No other replica could finish the call: it has proposed a write, or begun its response. Never set for a watch. */
+  isPinnedToReplica = false;
   readonly #sender: Sender;
-  readonly #isOfWatch: boolean;
+  readonly #isWatch: boolean;
   readonly #replies = new Queue<Reply>();
   #sending: Sending | undefined;
   #bytes = 0;
@@ -55,10 +55,10 @@ export class Outbox implements Waiting {
   #state: "open" | "ending" | "over" = "open";
   #isBlocked = false;
   #isPumping = false;
-  #hasMoved = true;
+  #hasProgressed = true;
 
-  constructor(call: ReplicaCall, sender: Sender, isOfWatch = false) {
-    this.#isOfWatch = isOfWatch;
+  constructor(call: ReplicaCall, sender: Sender, isWatch = false) {
+    this.#isWatch = isWatch;
     this.call = call;
     this.#sender = sender;
     sender.calls.add(this);
@@ -83,10 +83,10 @@ export class Outbox implements Waiting {
   queue(reply: Reply): void {
     if (this.#state !== "open") return;
     if (reply.isTooLarge || !this.#sender.backlog.add(this, reply.weight)) {
-      this.fail(ERRORS.answerTooLarge);
+      this.fail(ERRORS.responseTooLarge);
       return;
     }
-    this.isBound = !this.#isOfWatch;
+    this.isPinnedToReplica = !this.#isWatch;
     this.#replies.push(reply);
     this.#bytes += reply.size;
     this.#weight += reply.weight;
@@ -154,20 +154,20 @@ export class Outbox implements Waiting {
     this.pump();
   }
 
-  hasMoved(): boolean {
-    const hasMoved = this.#hasMoved || !this.#isBlocked;
-    this.#hasMoved = false;
-    return hasMoved;
+  hasProgressed(): boolean {
+    const hasProgressed = this.#hasProgressed || !this.#isBlocked;
+    this.#hasProgressed = false;
+    return hasProgressed;
   }
 
   abort(): void {
-    this.fail(ERRORS.unread);
+    this.fail(ERRORS.slowConsumer);
   }
 
   pump(): void {
     if (this.#isPumping || this.#isBlocked || this.#weight === 0) return;
     this.#isPumping = true;
-    this.#sender.tenant.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : laterQueue(this.call));
+    this.#sender.tenant.run(this.#step, this.#isWatch || this.#bytes > SHORT_BYTES ? "bulk" : laterQueue(this.call));
   }
 
   readonly #step = (): boolean => {
@@ -184,13 +184,13 @@ export class Outbox implements Waiting {
   };
 
   #sendPiece(): void {
-    this.#isBlocked = (this.#isOfWatch || this.#bytes > TINY_BYTES) && this.call.mayWrite?.() === false;
+    this.#isBlocked = (this.#isWatch || this.#bytes > TINY_BYTES) && this.call.mayWrite?.() === false;
     if (this.#isBlocked) return;
     const sending = this.#sending ?? this.#beginNext();
     if (sending === undefined) return;
     const { reply, reader } = sending;
     if (reader !== undefined) this.#isBlocked = !this.call.write(reader.next());
-    this.#hasMoved = true;
+    this.#hasProgressed = true;
     if (reader?.isDone === false || this.isOver) return;
     this.#sending = undefined;
     this.#bytes -= reply.size;

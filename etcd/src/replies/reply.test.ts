@@ -71,7 +71,7 @@ describe("a keyspace's backlog", () => {
     const [weight, lost] = [12 << 20, [] as string[]];
     const join = (name: string) => {
       const call = {
-        hasMoved: () => name === "slow",
+        hasProgressed: () => name === "slow",
         abort: () => {
           lost.push(name);
           backlog.remove(call, weight, true);
@@ -82,7 +82,7 @@ describe("a keyspace's backlog", () => {
     for (const name of ["slow", "stuck"]) join(name);
     backlog.tick(5_000);
     join("stuck too");
-    const turn = backlog.beginList();
+    const turn = backlog.acquireRangeSlot();
     assert.deepEqual([turn instanceof Promise, lost], [true, []]);
     backlog.tick(10_000);
     await turn;

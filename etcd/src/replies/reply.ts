@@ -45,7 +45,7 @@ export class Reply {
   }
 
   /** A response whose memory limit scales with the heap. A range over all keys that the heap can index fits; with `keysOnly`, if the keys are short. */
-  static onHeapOf({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
+  static withHeapLimit({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
     return new Reply(Math.min(MAX_WEIGHT, Math.max(MIN_WEIGHT_LIMIT, HEAP_RATIO * heapLimitBytes)));
   }
 
@@ -165,8 +165,8 @@ export class ReplyReader {
   }
 
   #nextPart(): Exclude<Part, Reply> {
-    for (let place = this.#path.at(-1); place !== undefined; place = this.#path.at(-1)) {
-      const part = place.parts[place.at++];
+    for (let position = this.#path.at(-1); position !== undefined; position = this.#path.at(-1)) {
+      const part = position.parts[position.at++];
       if (part === undefined) this.#path.pop();
       else if (part instanceof Reply) this.#path.push({ parts: part.parts, at: 0 });
       else return part;

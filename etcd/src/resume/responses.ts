@@ -47,17 +47,17 @@ interface Repair {
 
 export class Responses {
   readonly #call: Pick<Call, "write">;
-  readonly #onWhole: (head: Head) => void;
+  readonly #onComplete: (head: Head) => void;
   /** The response that the client is receiving. It stays set between fragments. */
   #open: Message | undefined;
   /** Event bytes forwarded for that response, including earlier fragments. */
   #passedBytes = 0;
   #repair: Repair | undefined;
 
-  /** `onWhole` is called for each response, or its last fragment, just before its final bytes are forwarded. */
-  constructor(call: Pick<Call, "write">, onWhole: (head: Head) => void) {
+  /** `onComplete` is called for each response, or its last fragment, just before its final bytes are forwarded. */
+  constructor(call: Pick<Call, "write">, onComplete: (head: Head) => void) {
     this.#call = call;
-    this.#onWhole = onWhole;
+    this.#onComplete = onComplete;
   }
 
   /** The torn response. Until it is complete, only its watcher may be created on the new replica. */
@@ -66,11 +66,11 @@ export class Responses {
   }
 
   /**
-   * Forwards a chunk, which never spans two messages. Returns false on backpressure. Throws `overtaken` if a torn response is compacted, and what
-   * `onWhole` throws.
+   * Forwards a chunk, which never spans two messages. Returns false on backpressure. Throws `compactedDuringRead` if a torn response is compacted, and what
+   * `onComplete` throws.
    */
-  take(piece: Uint8Array): boolean {
-    return this.#repair === undefined ? this.#pass(piece) : this.#completeTorn(piece, this.#repair);
+  forward(piece: Uint8Array): boolean {
+    return this.#repair === undefined ? this.#forward(piece) : this.#completeTorn(piece, this.#repair);
   }
 
   /** Call it when the replica is lost. */
@@ -78,7 +78,7 @@ export class Responses {
     this.#repair = this.#open && { skipBytes: this.#passedBytes, start: EMPTY_BYTES, missingBytes: 0 };
   }
 
-  #pass(piece: Uint8Array): boolean {
+  #forward(piece: Uint8Array): boolean {
     const begun = this.#open?.missingBytes === 0 ? undefined : this.#open;
     const message = (this.#open = begun ?? messageOf(piece));
     const eventBytes = piece.length - (begun === undefined ? message.headBytes : 0);
@@ -87,7 +87,7 @@ export class Responses {
     if (message.missingBytes === 0 && !message.head.fragment) {
       this.#open = undefined;
       this.#passedBytes = 0;
-      this.#onWhole(message.head);
+      this.#onComplete(message.head);
     }
     return message.head.isBookmark || this.#call.write(piece);
   }
@@ -101,22 +101,22 @@ export class Responses {
       return first;
     };
     repair.skipBytes -= consume(repair.skipBytes).length;
-    const owed = consume(this.#open?.missingBytes ?? 0);
-    const hasCapacity = owed.length === 0 || this.#pass(owed);
+    const remainder = consume(this.#open?.missingBytes ?? 0);
+    const hasCapacity = remainder.length === 0 || this.#forward(remainder);
     if (repair.skipBytes > 0 || (this.#open?.missingBytes ?? 0) > 0) return hasCapacity;
     this.#repair = undefined;
     if (repair.missingBytes === 0) return hasCapacity;
     // The new response has more events than the torn one, so the remainder becomes a separate response.
     const rest = Buffer.concat([repair.start, events]);
     rest.writeUInt32BE(repair.start.length - PREFIX_BYTES + repair.missingBytes, 1);
-    return this.#pass(rest);
+    return this.#forward(rest);
   }
 
   /** Returns the events in a response's first piece. */
   #takeStart(piece: Uint8Array, repair: Repair): Uint8Array {
     const { head, headBytes, missingBytes } = messageOf(piece);
-    if (head.created) this.#onWhole(head);
-    else if (head.canceled) throw ERRORS.overtaken;
+    if (head.created) this.#onComplete(head);
+    else if (head.canceled) throw ERRORS.compactedDuringRead;
     repair.start = new Uint8Array(piece.subarray(0, headBytes));
     repair.missingBytes = missingBytes;
     return piece.subarray(headBytes);

@@ -39,7 +39,7 @@ describe("a watch whose replica is lost", function () {
       "is on a store that stops",
       4,
       () => {
-        void rig.store(1).leave();
+        void rig.store(1).drain();
         rig.log.elect(3);
       },
     ],
@@ -179,9 +179,9 @@ describe("a watch whose replica is lost", function () {
   /** It knows no field of ours in a request. */
   function makeOld(storeId: number): void {
     const store = rig.store(storeId);
-    const serveHere = store.serveHere.bind(store);
-    store.serveHere = (call) => {
-      const listener = serveHere(call);
+    const serveLocally = store.serveLocally.bind(store);
+    store.serveLocally = (call) => {
+      const listener = serveLocally(call);
       const onMessage = listener.onMessage.bind(listener);
       if (call.path.endsWith("Watch"))
         listener.onMessage = (bytes) =>

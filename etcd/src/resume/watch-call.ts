@@ -8,7 +8,7 @@ import { toBytes } from "@rhea/proto";
 import { WatchRequest } from "@rhea/proto/etcd";
 import { resumable, type Call, type CallListener, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
-import type { Route } from "../front/internal-calls.js";
+import type { Route } from "../routing/internal-calls.js";
 import { SUCCESS } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS, EtcdError, decode } from "../status.js";
@@ -31,14 +31,14 @@ interface Dependencies {
   /** Whether this store still takes the keyspace's watches. */
   readonly acceptsWatches: () => boolean;
   /** Whether this store reaches a leader. Never rejects. */
-  readonly isLed: () => Promise<boolean>;
-  readonly onOver: () => void;
+  readonly hasLeader: () => Promise<boolean>;
+  readonly onFinished: () => void;
 }
 
 /** The stream to one replica. Until its first response, the router may still redirect it. */
 interface Upstream {
   readonly listener: CallListener;
-  isAnswered: boolean;
+  hasResponse: boolean;
   isHeld: boolean;
 }
 
@@ -90,7 +90,7 @@ export class WatchCall implements CallListener {
     this.#pause?.cancel();
     this.#upstream?.listener.onCancel();
     this.#registry.close();
-    this.#deps.onOver();
+    this.#deps.onFinished();
   }
 
   end(status: Status): void {
@@ -115,7 +115,7 @@ export class WatchCall implements CallListener {
   /** Returns whether another request can be sent now. */
   #sendOne(): boolean {
     const [upstream, { torn }] = [this.#upstream, this.#responses];
-    const isWaiting = upstream !== undefined && (!upstream.isAnswered || upstream.isHeld || torn !== undefined);
+    const isWaiting = upstream !== undefined && (!upstream.hasResponse || upstream.isHeld || torn !== undefined);
     const request = this.#state !== "open" || isWaiting ? undefined : this.#registry.nextRequest(torn);
     if (request === undefined) return false;
     if (!this.#registry.hasUnsent) this.#call.hold(false);
@@ -133,7 +133,7 @@ export class WatchCall implements CallListener {
       requiresLeader,
       timeoutMs: this.#deadlineMs - this.#deps.host.clock.monotonicMs(),
       write: (piece) => {
-        upstream.isAnswered = true;
+        upstream.hasResponse = true;
         return this.#take(piece);
       },
       hold: (isHeld) => {
@@ -142,26 +142,26 @@ export class WatchCall implements CallListener {
       },
       end: (status = SUCCESS) => this.#onUpstreamEnd(upstream, status),
     });
-    const upstream: Upstream = { listener, isAnswered: false, isHeld: false };
+    const upstream: Upstream = { listener, hasResponse: false, isHeld: false };
     return upstream;
   }
 
   #take(piece: Uint8Array): boolean {
     try {
       this.#sendSoon();
-      return this.#responses.take(piece);
+      return this.#responses.forward(piece);
     } catch (error) {
       this.#fail(error);
       return true;
     }
   }
 
-  #onUpstreamEnd({ isAnswered }: Upstream, status: Status): void {
-    const { host, acceptsWatches, isLed } = this.#deps;
-    const isLeaderless = isAnswered && status.message === ERRORS.noLeader.message;
+  #onUpstreamEnd({ hasResponse }: Upstream, status: Status): void {
+    const { host, acceptsWatches, hasLeader } = this.#deps;
+    const isLeaderless = hasResponse && status.message === ERRORS.noLeader.message;
     // All calls of a lost replica reach the next one at once, and may overload it.
-    const isOverloaded = !isAnswered && status === resumable(this.#call.path, ERRORS.tooManyRequests);
-    const canResume = this.#registry.wasAnswered && acceptsWatches();
+    const isOverloaded = !hasResponse && status === resumable(this.#call.path, ERRORS.tooManyRequests);
+    const canResume = this.#registry.hasResponse && acceptsWatches();
     if (!canResume || !(isLeaderless || isOverloaded || REPLICA_ERRORS.has(status.message))) {
       this.end(status);
       return;
@@ -169,8 +169,8 @@ export class WatchCall implements CallListener {
     [this.#state, this.#upstream] = ["paused", undefined];
     this.#responses.rewind();
     this.#registry.rewind(this.#responses.torn);
-    if (isLeaderless) void isLed().then((isFound) => (isFound ? this.#resume() : this.end(status)));
-    else this.#pause = host.scheduler.setTimer(isAnswered ? 0 : PAUSE_MS, () => this.#resume());
+    if (isLeaderless) void hasLeader().then((isFound) => (isFound ? this.#resume() : this.end(status)));
+    else this.#pause = host.scheduler.setTimer(hasResponse ? 0 : PAUSE_MS, () => this.#resume());
   }
 
   #resume(): void {

@@ -71,7 +71,7 @@ export class WatcherRegistry {
   /** Unanswered progress requests. An upper bound, since a replica coalesces them. */
   #pendingProgress = 0;
   #nextId = 0n;
-  #toldRevision = 0;
+  #reportedRevision = 0;
   #keyspaceId: number | undefined;
 
   constructor(budgets: TenantBudgets) {
@@ -84,7 +84,7 @@ export class WatcherRegistry {
   }
 
   /** Whether any replica has responded. */
-  get wasAnswered(): boolean {
+  get hasResponse(): boolean {
     return this.#keyspaceId !== undefined;
   }
 
@@ -104,15 +104,16 @@ export class WatcherRegistry {
     this.#settle();
     if (entry.kind !== "create") return entry.kind === "cancel" ? { cancelRequest: entry } : { progressRequest: {} };
     const { key, rangeEnd, next } = entry;
-    const keeping =
+    // Wire names: `keeping` is the resume state, `toldRevision` the highest reported revision, `lacksRoom` means over budget, and `mendsTo` the revision to resend through.
+    const resumeState =
       next === undefined
         ? {
             nextId: this.#nextId,
-            toldRevision: this.#toldRevision,
+            toldRevision: this.#reportedRevision,
             lacksRoom: !this.#budgets.watchers.canReserve(weightOf(entry)),
           }
         : { resumesAt: next, mendsTo: torn?.header?.revision };
-    return { createRequest: { ...entry, key: fromLatin1(key), rangeEnd: fromLatin1(rangeEnd), keeping } };
+    return { createRequest: { ...entry, key: fromLatin1(key), rangeEnd: fromLatin1(rangeEnd), keeping: resumeState } };
   }
 
   /** Records a complete response, or its last fragment. Throws `replicaGone` if the client has to resume by itself. */
@@ -120,7 +121,7 @@ export class WatcherRegistry {
     const { header, watchId, created, canceled, isBookmark } = response;
     const { clusterId = 0, revision = 0 } = header ?? {};
     if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
-    this.#toldRevision = Math.max(this.#toldRevision, revision);
+    this.#reportedRevision = Math.max(this.#reportedRevision, revision);
     // A client may have chosen even that id.
     const isProgress = watchId === NO_WATCHER && !this.#watchers.has(watchId);
     if (created) this.#onCreated(response, revision);

@@ -20,7 +20,7 @@ import { roleNamed, userNamed } from "../state/auth-commands.js";
 import { accessProblem } from "../state/client-access.js";
 import type { Action } from "../state/commands.js";
 import { HEAP_BYTES } from "../state/keyspace-state.js";
-import { requireEntry, tokenFor } from "../state/authorizer.js";
+import { requireAccess, tokenFor } from "../state/authorizer.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
@@ -75,7 +75,7 @@ export function* grantPermission(context: CallContext, request: Uint8Array): Wor
   const { replica } = context;
   (yield* context.begin()).requireRoot();
   let count = replica.grants;
-  for (const { length } of replica.state.accounts.roles.values()) count += length;
+  for (const { length } of replica.state.authStore.roles.values()) count += length;
   if (count >= MAX_PERMISSIONS) throw TOO_MANY;
   replica.grants++;
   try {
@@ -100,8 +100,8 @@ function* hashOf(context: CallContext, given: { password: string; hashedPassword
   if (password !== "") throw invalid("came with a password: send only one of them");
   const hash = Buffer.from(hashedPassword, "base64");
   // All keyspaces share a store's hashing queue, so only the cluster's administrators may set slower hashes.
-  const flaw = bcryptHashProblem(hash, BCRYPT.cost);
-  if (flaw !== undefined) throw invalid(`${flaw} once decoded from base64`);
+  const problem = bcryptHashProblem(hash, BCRYPT.cost);
+  if (problem !== undefined) throw invalid(`${problem} once decoded from base64`);
   return hash;
 }
 
@@ -139,9 +139,9 @@ export function* authenticate(context: CallContext, request: Uint8Array): Work<R
   const { replica, outbox } = context;
   const { state } = replica;
   yield* replica.health.catchUp();
-  requireEntry(state, outbox.call.caller);
+  requireAccess(state, outbox.call.caller);
   if (!state.record.isAuthEnabled) throw ERRORS.authNotEnabled;
-  const user = state.accounts.users.get(name);
+  const user = state.authStore.users.get(name);
   if (user?.refusesPassword === true) throw NO_PASSWORD;
   const isRight = yield* waitFor(replica.passwords.matches(outbox, password, user?.password ?? EMPTY_BYTES));
   if (user === undefined || !isRight) throw ERRORS.authFailed;
@@ -155,7 +155,7 @@ function* addBcryptHash(context: CallContext, name: string, checked: KeyspaceUse
   const { replica, outbox } = context;
   const { group, passwords, rehashing } = replica;
   if (!isScryptHash(checked.password) || !fitsBcrypt(password) || group.featureLevel < KEYSPACE_AUTH_LEVEL) return;
-  if (replica.state.accounts.users.get(name)?.bcryptHash !== null || rehashing.has(name)) return;
+  if (replica.state.authStore.users.get(name)?.bcryptHash !== null || rehashing.has(name)) return;
   if (!group.isLeader) throw ERRORS.misdirected;
   rehashing.add(name);
   try {
@@ -179,7 +179,7 @@ export function* status(context: CallContext): Work<Reply> {
 export const list = (what: "users" | "roles"): Service =>
   function* (context) {
     (yield* context.begin()).requireRoot();
-    return context.reply(AuthNamesResponse, { names: [...context.replica.state.accounts[what].keys()].sort() });
+    return context.reply(AuthNamesResponse, { names: [...context.replica.state.authStore[what].keys()].sort() });
   };
 
 export function* getUser(context: CallContext, request: Uint8Array): Work<Reply> {

@@ -22,7 +22,7 @@ const CALL_COST_MS = 0.05;
 /** A method's handler. It returns the final response. */
 export type Service = (context: CallContext, request: Uint8Array) => Work<Reply>;
 
-interface Extras {
+interface WriteOptions {
   readonly secret?: Uint8Array | undefined;
   readonly cost?: Cost;
   /** Whose permissions apply checks. Default: the client's. */
@@ -96,16 +96,16 @@ export class CallContext implements CallListener {
   }
 
   /** Reserves memory until the handler ends, which may be long after a cancellation. Throws `tooManyRequests`, except for administrators. */
-  keep(bytes: number): void {
+  reserveMemory(bytes: number): void {
     if (this.outbox.call.caller !== null && !this.#reservation.tryReserve(bytes)) throw ERRORS.tooManyRequests;
   }
 
   /** Proposes a command, and returns its response once it is applied. */
-  write(action: Action, request: Uint8Array, extras: Extras = {}): Work<Reply> {
-    const { secret = EMPTY_BYTES, cost, caller = this.outbox.call.caller } = extras;
+  write(action: Action, request: Uint8Array, options: WriteOptions = {}): Work<Reply> {
+    const { secret = EMPTY_BYTES, cost, caller = this.outbox.call.caller } = options;
     if (caller !== null && request.length > this.replica.state.maxRequestBytes) throw ERRORS.requestTooLarge;
     const queue = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
-    this.outbox.isBound = true;
+    this.outbox.isPinnedToReplica = true;
     const applied = queue.submit({ action: numberOf(action), request, caller, secret }, cost, this);
     return waitFor(applied.then((reply) => this.#counted(reply)));
   }
@@ -113,7 +113,9 @@ export class CallContext implements CallListener {
   /** A response with the present header. */
   reply<Init>(codec: MessageCodec<unknown, Init>, response: Init): Reply {
     const { replica } = this;
-    return Reply.onHeapOf(replica.host).field(1, replica.header(replica.state.revision)).raw(toBytes(codec, response));
+    return Reply.withHeapLimit(replica.host)
+      .field(1, replica.header(replica.state.revision))
+      .raw(toBytes(codec, response));
   }
 
   /** Reserves a response's memory, because apply keeps producing responses while this one is queued. The request's reservation covers a small one. */
@@ -123,14 +125,14 @@ export class CallContext implements CallListener {
       this.outbox.call.caller !== null &&
       !this.#reservation.tryReserve(reply.weight)
     )
-      throw ERRORS.answerTooLarge;
+      throw ERRORS.responseTooLarge;
     return reply;
   }
 
   *#serve(service: Service, request: Uint8Array): Work<void> {
     try {
       // Twice: as received, and decoded or wrapped in a command.
-      this.keep(CALL_BYTES + 2 * request.length);
+      this.reserveMemory(CALL_BYTES + 2 * request.length);
       yield;
       this.replica.tenant.charge(CALL_COST_MS);
       if (this.outbox.call.caller !== null) checkFieldCount(this.outbox.call.path, request);

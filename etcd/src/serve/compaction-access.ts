@@ -26,9 +26,9 @@ export function* authorizeCompaction(context: CallContext, revision: number): Wo
 }
 
 /** Looks for keys, live or deleted, in the gaps between the user's writable ranges. */
-function* requireAllKeysWritable({ accounts, index }: KeyspaceState, name: string): Work<void> {
-  const user = accounts.users.get(name);
-  const writable = user === undefined ? [] : accounts.permissionsOf(user).writable;
+function* requireAllKeysWritable({ authStore, index }: KeyspaceState, name: string): Work<void> {
+  const user = authStore.users.get(name);
+  const writable = user === undefined ? [] : authStore.permissionsOf(user).writable;
   for (let gap = 0; gap <= writable.length; gap++) {
     const [keys] = index.slices(writable[gap - 1]?.end ?? "", writable[gap]?.start ?? NO_END);
     if (keys !== undefined) throw ERRORS.permissionDenied;

@@ -11,41 +11,41 @@ export class FollowerCapacity {
   /** The lowest limit among the other members. */
   limitBytes = Infinity;
   /** The store with that limit. */
-  tightestStoreId = 0;
+  limitingStoreId = 0;
   readonly #group: Group;
   readonly #ownStoreId: number;
-  readonly #ask: (storeId: number) => Promise<number>;
+  readonly #query: (storeId: number) => Promise<number>;
   /** Bytes, by store. */
   readonly #limits = new Map<number, number>();
-  #asked = { bytes: 0, atMs: 0 };
+  #lastPoll = { bytes: 0, atMs: 0 };
 
-  /** `ask` never rejects, and resolves to 0 for a store that does not answer. */
-  constructor(group: Group, ownStoreId: number, ask: (storeId: number) => Promise<number>) {
+  /** `fetchLimit` never rejects, and resolves to 0 for a store that does not answer. */
+  constructor(group: Group, ownStoreId: number, fetchLimit: (storeId: number) => Promise<number>) {
     this.#group = group;
     this.#ownStoreId = ownStoreId;
-    this.#ask = ask;
+    this.#query = fetchLimit;
   }
 
   tick(nowMs: number, indexBytes: number): void {
     const isNear = 2 * indexBytes > this.limitBytes;
-    const hasChanged = Math.abs(indexBytes - this.#asked.bytes) >= POLL_EVERY.bytes;
-    if (!hasChanged && !(isNear && nowMs - this.#asked.atMs >= POLL_EVERY.ms)) return;
-    this.#asked = { bytes: indexBytes, atMs: nowMs };
-    this.#findLeast();
+    const hasChanged = Math.abs(indexBytes - this.#lastPoll.bytes) >= POLL_EVERY.bytes;
+    if (!hasChanged && !(isNear && nowMs - this.#lastPoll.atMs >= POLL_EVERY.ms)) return;
+    this.#lastPoll = { bytes: indexBytes, atMs: nowMs };
+    this.#updateLimit();
     for (const { storeId } of this.#group.members) if (storeId !== this.#ownStoreId) void this.#poll(storeId);
   }
 
   async #poll(storeId: number): Promise<void> {
-    const bytes = await this.#ask(storeId);
+    const bytes = await this.#query(storeId);
     if (bytes > 0) this.#limits.set(storeId, bytes);
-    this.#findLeast();
+    this.#updateLimit();
   }
 
-  #findLeast(): void {
+  #updateLimit(): void {
     this.limitBytes = Infinity;
     for (const { storeId } of this.#group.members) {
       const bytes = this.#limits.get(storeId) ?? Infinity;
-      if (bytes < this.limitBytes) [this.limitBytes, this.tightestStoreId] = [bytes, storeId];
+      if (bytes < this.limitBytes) [this.limitBytes, this.limitingStoreId] = [bytes, storeId];
     }
   }
 }

@@ -29,13 +29,13 @@ import { Authorizer } from "../state/authorizer.js";
 import { single } from "../state/span.js";
 import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
-import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
+import { STEP_KEYS, runWhile, keyCounter, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
 import { authorizeCompaction } from "./compaction-access.js";
 import { RECORD_COST, costOf, costOfPut, costOfRevoke } from "./write-cost.js";
 
 /** Reads of up to this many keys bypass the concurrency limit for large ranges. */
-const SHORT_LIST = 100;
+const SMALL_RANGE_KEYS = 100;
 /** Estimated memory of one decoded operation or comparison and its response. It may be only 5 bytes on the wire. */
 const PART_BYTES = 1 << 10;
 
@@ -55,13 +55,13 @@ function isSerializable(operation: Operation): boolean {
 }
 
 /** Runs memory-intensive work under the keyspace's concurrency limit for large reads. */
-export function* asList<T>({ replica: { backlog } }: CallContext, work: Work<T>): Work<T> {
-  const slot = backlog.beginList();
+export function* withRangeSlot<T>({ replica: { backlog } }: CallContext, work: Work<T>): Work<T> {
+  const slot = backlog.acquireRangeSlot();
   try {
     if (slot !== undefined) yield slot;
     return yield* work;
   } finally {
-    backlog.endList();
+    backlog.releaseRangeSlot();
   }
 }
 
@@ -69,14 +69,17 @@ export function* asList<T>({ replica: { backlog } }: CallContext, work: Work<T>)
 function* readAtOneRevision({ replica, outbox }: CallContext, operation: Operation): Work<Reply> {
   const { state } = replica;
   for (;;) {
-    const [run, reply] = [beginRun(state, new Authorizer(state, outbox.call.caller)), Reply.onHeapOf(replica.host)];
+    const [run, reply] = [
+      beginRun(state, new Authorizer(state, outbox.call.caller)),
+      Reply.withHeapLimit(replica.host),
+    ];
     try {
       // Checked at every step, because the read would pin compacted keys in unaccounted memory.
-      const isWhole = () => run.oldest >= state.record.compactedRevision;
-      yield* asLongAs(isWhole, execute(run, operation, reply));
-      if (isWhole()) return reply.field(1, replica.header(run.revision));
+      const isUncompacted = () => run.oldest >= state.record.compactedRevision;
+      yield* runWhile(isUncompacted, execute(run, operation, reply));
+      if (isUncompacted()) return reply.field(1, replica.header(run.revision));
     } catch (error) {
-      if (error !== ERRORS.overtaken) throw error;
+      if (error !== ERRORS.compactedDuringRead) throw error;
     }
   }
 }
@@ -84,7 +87,7 @@ function* readAtOneRevision({ replica, outbox }: CallContext, operation: Operati
 function* read(context: CallContext, operation: Operation): Work<Reply> {
   yield* context.begin(isSerializable(operation));
   const work = readAtOneRevision(context, operation);
-  return yield* sumOver(operation, listedBy) > SHORT_LIST ? asList(context, work) : work;
+  return yield* sumOver(operation, listedBy) > SMALL_RANGE_KEYS ? withRangeSlot(context, work) : work;
 }
 
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
@@ -105,7 +108,7 @@ export function withHeapReservation(
   if (group.isShortOfSpace) throw ERRORS.noSpace;
   if (needsRevision || heap.mayGrow(replica, bytes)) return heap.withReservation(state, bytes, write());
   heap.actions.refused_write++;
-  const { limitBytes, tightestStoreId: storeId } = replica.followerCapacity;
+  const { limitBytes, limitingStoreId: storeId } = replica.followerCapacity;
   if (state.heapBytes + heap.reservedFor(state) + bytes >= limitBytes)
     replica.logger.log(
       "warn",
@@ -136,7 +139,7 @@ export function* deleteRange(context: CallContext, request: Uint8Array): Work<Re
 
 export function* txn(context: CallContext, request: Uint8Array): Work<Reply> {
   const transaction = readTransaction(request, context.replica.state.maxTxnOps);
-  context.keep(PART_BYTES * sumOver(transaction, partsOf));
+  context.reserveMemory(PART_BYTES * sumOver(transaction, partsOf));
   const puts = has(transaction, "put");
   if (!puts && !has(transaction, "delete")) return yield* read(context, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
@@ -175,7 +178,7 @@ export function* timeToLive(context: CallContext, request: Uint8Array): Work<Rep
   const { id, keys } = decode(LeaseRequest, request);
   const authorizer = yield* context.begin();
   authorizer.requireUser();
-  return keys ? yield* asList(context, withKeys(context, authorizer, id)) : timeLeft(context, id);
+  return keys ? yield* withRangeSlot(context, withKeys(context, authorizer, id)) : timeLeft(context, id);
 }
 
 function timeLeft(context: CallContext, id: bigint): Reply {
@@ -192,18 +195,18 @@ function* withKeys(context: CallContext, authorizer: Authorizer, id: bigint): Wo
     reply: timeLeft(context, id),
     held: [...(replica.state.leases.get(id)?.keys ?? [])],
   }));
-  const endsStep = keyCounter();
+  const shouldYield = keyCounter();
   for (const { key } of held) {
     authorizer.requireRead(single(key));
     if (reply.field(5, fromLatin1(key)).isTooLarge) break;
-    if (endsStep(key)) yield;
+    if (shouldYield(key)) yield;
   }
   return reply;
 }
 
 export function* listLeases(context: CallContext): Work<Reply> {
   (yield* context.begin()).requireRoot();
-  return yield* asList(context, allLeases(context));
+  return yield* withRangeSlot(context, allLeases(context));
 }
 
 function* allLeases(context: CallContext): Work<Reply> {

@@ -14,7 +14,7 @@ import { LeaseExpiry } from "./lease-expiry.js";
 import type { Proposals } from "./proposals.js";
 
 /** Concurrent sweeps when the proposal queue is full. They then delete twice as many rows as writes can add. */
-const SWEEPS_AT_ONCE = 4;
+const MAX_CONCURRENT_SWEEPS = 4;
 /** How often auto-compaction runs per retention period. */
 const COMPACTIONS_PER_RETENTION = 10;
 
@@ -54,7 +54,7 @@ export class LeaderTasks {
     const { state, group } = this.#deps;
     if (this.#isSweeping || !needsSweep(state) || !group.isLeader) return;
     this.#isSweeping = true;
-    const length = Math.max(1, Math.ceil(SWEEPS_AT_ONCE * this.#deps.proposals.fullness));
+    const length = Math.max(1, Math.ceil(MAX_CONCURRENT_SWEEPS * this.#deps.proposals.fullness));
     void Promise.all(Array.from({ length }, () => this.#propose("sweep", EMPTY_BYTES))).then((outcomes) => {
       this.#isSweeping = false;
       if (!outcomes.includes(false)) this.sweep();

@@ -16,7 +16,7 @@ describe("a replica that is removed", () => {
     rig.peer(1).replica.tenant.run(() => (rig.time.stall(10), false), "calls");
     const put = rig.at(1).begin("Put", { key: "k" });
     remove();
-    assert.equal(rig.peer(1).replica.owesAnswers, false);
+    assert.equal(rig.peer(1).replica.hasPinnedCalls, false);
     assert.deepEqual(await put.answer(), { header: { revision: 2 } });
   });
 
@@ -28,7 +28,7 @@ describe("a replica that is removed", () => {
     remove();
     deletion.readOn();
     assert.equal((await deletion.answer()).prevKvs?.length, 100);
-    assert.equal(rig.peer(1).replica.owesAnswers, true);
+    assert.equal(rig.peer(1).replica.hasPinnedCalls, true);
     rig.store(1).drop("a");
     assert.match(list.status?.message ?? "", /has gone/);
   });

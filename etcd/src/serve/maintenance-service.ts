@@ -34,7 +34,7 @@ import { ROW, versionOfRow } from "../state/rows.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
-import { asList } from "./kv-service.js";
+import { withRangeSlot } from "./kv-service.js";
 import type { Replica } from "./replica.js";
 import { RECORD_COST } from "./write-cost.js";
 
@@ -44,18 +44,18 @@ const MOVES_PER_HOUR = 10;
 export const VERSION = "3.6.0";
 /** An open snapshot stops the engine from reclaiming any keyspace's space, so their number and duration are limited. */
 const SNAPSHOT = {
-  atOnce: 2,
-  leastMs: 60_000,
+  maxConcurrent: 2,
+  minMs: 60_000,
   bytesPerMs: 1_000,
   bytesPerLease: 16,
-  leastWrittenBytes: 256 << 20,
+  minWrittenBytes: 256 << 20,
   checkMs: 1_000,
 } as const;
 const SLOW_SNAPSHOT = new EtcdError(
   CODE.unavailable,
   "rhea: the snapshot was read at under 1 MB/s: save it nearer to the cluster",
 );
-const OUTRUN_SNAPSHOT = new EtcdError(
+const SNAPSHOT_WRITE_LIMIT = new EtcdError(
   CODE.unavailable,
   "rhea: the keyspace has written more than its quota during the snapshot: save it faster, or raise the quota",
 );
@@ -100,9 +100,9 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   const authorizer = yield* context.begin();
   // Listing needs no user: /health shows the same alarms.
   if (action !== AlarmAction.GET) authorizer.requireRoot();
-  const isAsked = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
-  const isListed = isAsked && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
-  if (isAsked && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_COST });
+  const matchesType = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
+  const isListed = matchesType && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
+  if (matchesType && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_COST });
   // The alarm belongs to the whole keyspace, so it is listed under the leader. A change echoes the request's member, as in etcd.
   const reportedId = action === AlarmAction.GET ? group.leaderStoreId : memberId;
   const alarms = isListed ? [{ memberId: reportedId, alarm: AlarmType.NOSPACE }] : [];
@@ -125,15 +125,15 @@ function* beginWithoutQuorum(context: CallContext): Work<boolean> {
 }
 
 export function* hash(context: CallContext, request: Uint8Array): Work<Reply> {
-  const asked = decode(HashKVRequest, request).revision;
+  const requested = decode(HashKVRequest, request).revision;
   yield* beginWithoutQuorum(context);
-  return yield* asList(context, hashAt(context, asked));
+  return yield* withRangeSlot(context, hashAt(context, requested));
 }
 
-function* hashAt(context: CallContext, asked: number): Work<Reply> {
+function* hashAt(context: CallContext, requested: number): Work<Reply> {
   const { state } = context.replica;
-  requireRevision(state, asked, state.revision);
-  const hashRevision = asked > 0 ? asked : state.revision;
+  requireRevision(state, requested, state.revision);
+  const hashRevision = requested > 0 ? requested : state.revision;
   const compactRevision = state.record.compactedRevision || -1;
   return context.reply(HashKVResponse, { hash: yield* hashUpTo(state, hashRevision), hashRevision, compactRevision });
 }
@@ -198,8 +198,8 @@ export function* snapshot(context: CallContext): Work<Reply> {
   }
   // Rows and in-memory state agree only between entries.
   while (replica.isApplying) yield;
-  if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
-  context.keep(SNAPSHOT.bytesPerLease * replica.state.leases.size);
+  if (replica.snapshots >= SNAPSHOT.maxConcurrent) throw ERRORS.tooManyRequests;
+  context.reserveMemory(SNAPSHOT.bytesPerLease * replica.state.leases.size);
   const iterators = [replica.group.rows.scan(ROW.version), replica.group.rows.scan(ROW.version)];
   const stopLimiting = limitSnapshot(context);
   const pieces = snapshotFile(imageOf(replica, [...iterators]), () => replica.nextSlice());
@@ -223,11 +223,11 @@ export function* snapshot(context: CallContext): Work<Reply> {
 
 /** Aborts a snapshot that pins disk space for too long, or pins too much. Returns a function that stops the check. */
 function limitSnapshot({ replica: { state, host }, outbox }: CallContext): () => void {
-  const endMs = host.clock.monotonicMs() + SNAPSHOT.leastMs + state.bytes / SNAPSHOT.bytesPerMs;
-  const mostBytes = state.writtenBytes + Math.max(state.quotaBytes, SNAPSHOT.leastWrittenBytes);
+  const endMs = host.clock.monotonicMs() + SNAPSHOT.minMs + state.bytes / SNAPSHOT.bytesPerMs;
+  const maxBytes = state.writtenBytes + Math.max(state.quotaBytes, SNAPSHOT.minWrittenBytes);
   const check = (): void => {
     if (host.clock.monotonicMs() >= endMs) outbox.fail(SLOW_SNAPSHOT);
-    else if (state.writtenBytes > mostBytes) outbox.fail(OUTRUN_SNAPSHOT);
+    else if (state.writtenBytes > maxBytes) outbox.fail(SNAPSHOT_WRITE_LIMIT);
     else timer = host.scheduler.setTimer(SNAPSHOT.checkMs, check);
   };
   let timer = host.scheduler.setTimer(SNAPSHOT.checkMs, check);
@@ -235,9 +235,9 @@ function limitSnapshot({ replica: { state, host }, outbox }: CallContext): () =>
 }
 
 function imageOf(replica: Replica, iterators: RowIterator[]): Image {
-  const { revision, record, leases, accounts } = replica.state;
+  const { revision, record, leases, authStore } = replica.state;
   const unread = [...leases.values()];
-  const auth = accounts.toImage(record);
+  const auth = authStore.toImage(record);
   const users = auth.users.filter(({ password }) => isScryptHash(password)).map(({ name }) => name);
   if (users.length > 0) {
     const fields = { keyspace: replica.name, count: users.length, users: users.slice(0, 20).join(", ") };

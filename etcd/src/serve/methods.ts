@@ -112,7 +112,7 @@ const hasMemoryFor = ({ path }: ReplicaCall, { tenant }: Replica): boolean =>
   path === KEEP_ALIVE_PATH || tenant.budgets.requests.canReserve(CALL_BYTES * tenant.jobCount);
 
 /** Starts a call on this store's replica, or ends it as misdirected or overloaded. */
-export function serveHere(replica: Replica | undefined, call: ReplicaCall, pressure: MemoryPressure): CallListener {
+export function serveLocally(replica: Replica | undefined, call: ReplicaCall, pressure: MemoryPressure): CallListener {
   const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
   if (method === undefined) call.end(outcomeOf(unknownMethod(call.path)));
   else if (

@@ -22,8 +22,8 @@ const logIn = async (rig: Rig, password: string, storeId = 1) =>
   (await rig.at(storeId).ask("Authenticate", { name: "root", password })).token;
 
 function snapshotHash(rig: Rig): string {
-  const { accounts, record } = rig.peer(1).replica.state;
-  return Buffer.from(accounts.toImage(record).users[0]!.password).toString("latin1");
+  const { authStore, record } = rig.peer(1).replica.state;
+  return Buffer.from(authStore.toImage(record).users[0]!.password).toString("latin1");
 }
 
 describe("password hashes", function () {

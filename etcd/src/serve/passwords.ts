@@ -10,7 +10,7 @@ import { ERRORS } from "../status.js";
 const COST = { stored: 16_384, remembered: 2 } as const;
 
 /** The waiting call. Its keyspace's memory budget limits the queue. */
-type Asker = Pick<Outbox, "call" | "isOver">;
+type Requester = Pick<Outbox, "call" | "isOver">;
 
 /** scrypt ignores trailing zeros, so a byte that is invalid in UTF-8 is appended. */
 const bytesOf = (password: string): Buffer =>
@@ -27,7 +27,7 @@ export class Passwords {
   readonly #rng: Rng;
   readonly #bcrypt: Bcrypt;
   /** By keyspace; the first is served next. */
-  readonly #lines = new Map<string, Queue<() => Promise<void>>>();
+  readonly #queues = new Map<string, Queue<() => Promise<void>>>();
   /** Maps a stored hash to a cheap hash of the password that matched it. After a restart, hundreds of clients log in as one user. */
   readonly #matched = new WeakMap<Uint8Array, Buffer>();
   #isWorking = false;
@@ -38,8 +38,8 @@ export class Passwords {
   }
 
   /** Resolves to the hash as it is stored. */
-  hash(asker: Asker, password: string, format: "bcrypt" | "scrypt"): Promise<Uint8Array> {
-    return this.#inTurn(asker, async () => {
+  hash(requester: Requester, password: string, format: "bcrypt" | "scrypt"): Promise<Uint8Array> {
+    return this.#enqueue(requester, async () => {
       if (format === "bcrypt") return fromLatin1(await newBcryptHash(password, this.#rng, this.#bcrypt));
       const salt = this.#rng.bytes(SCRYPT.saltBytes);
       return Buffer.concat([salt, await derive(password, salt, COST.stored)]);
@@ -47,13 +47,13 @@ export class Passwords {
   }
 
   /** A cached password queues too. Otherwise the lack of a quick response would reveal a wrong guess at no cost. */
-  matches(asker: Asker, password: string, stored: Uint8Array): Promise<boolean> {
-    return this.#inTurn(asker, async () => {
+  matches(requester: Requester, password: string, stored: Uint8Array): Promise<boolean> {
+    return this.#enqueue(requester, async () => {
       const [cheap, known] = [await derive(password, stored, COST.remembered), this.#matched.get(stored)];
       if (known !== undefined && timingSafeEqual(cheap, known)) return true;
-      const isRight = await this.#verify(password, stored);
-      if (isRight) this.#matched.set(stored, cheap);
-      return isRight;
+      const isMatch = await this.#verify(password, stored);
+      if (isMatch) this.#matched.set(stored, cheap);
+      return isMatch;
     });
   }
 
@@ -71,22 +71,22 @@ export class Passwords {
     return timingSafeEqual(digest, stored.subarray(saltLength));
   }
 
-  #inTurn<T>(asker: Asker, task: () => Promise<T>): Promise<T> {
-    const { keyspace } = asker.call;
-    const line = this.#lines.get(keyspace) ?? new Queue();
-    this.#lines.set(keyspace, line);
+  #enqueue<T>(requester: Requester, task: () => Promise<T>): Promise<T> {
+    const { keyspace } = requester.call;
+    const queue = this.#queues.get(keyspace) ?? new Queue();
+    this.#queues.set(keyspace, queue);
     return new Promise((resolve, reject) => {
-      line.push(async () => (asker.isOver ? reject(ERRORS.deadline) : task().then(resolve, reject)));
+      queue.push(async () => (requester.isOver ? reject(ERRORS.deadline) : task().then(resolve, reject)));
       if (!this.#isWorking) void this.#work();
     });
   }
 
   async #work(): Promise<void> {
     this.#isWorking = true;
-    for (const [keyspace, line] of this.#lines) {
-      await line.shift()?.();
-      this.#lines.delete(keyspace);
-      if (line.length > 0) this.#lines.set(keyspace, line);
+    for (const [keyspace, queue] of this.#queues) {
+      await queue.shift()?.();
+      this.#queues.delete(keyspace);
+      if (queue.length > 0) this.#queues.set(keyspace, queue);
     }
     this.#isWorking = false;
   }

@@ -20,15 +20,15 @@ interface Dependencies {
   readonly group: Group;
   readonly clock: Clock;
   /** Asks the other stores. Never rejects. */
-  readonly isLedElsewhere: () => Promise<boolean>;
+  readonly hasRemoteLeader: () => Promise<boolean>;
   /** Called once, after the first successful ReadIndex. */
   readonly onCaughtUp: () => void;
 }
 
 export class ReplicaHealth {
-  /** Until then it may lack writes that this store has answered, be no member any more, or hold a keyspace that was deleted. */
+  /** Until then it may lack writes that this store has acknowledged, be no member any more, or hold a keyspace that was deleted. */
   hasCaughtUp = false;
-  /** Another store leads, and this replica cannot catch up with it. It may have been removed without hearing of it. */
+  /** Another store leads, and this replica cannot catch up with it. It may have been removed without being notified. */
   isIsolated = false;
   readonly #deps: Dependencies;
   /** Since the last ReadIndex, another replica has served a call that arrived at this store. */
@@ -39,20 +39,20 @@ export class ReplicaHealth {
   /** As of the last tick. */
   #appliedIndex = 0;
   #silentSinceMs = 0;
-  #ledAtMs: number;
-  #ledElsewhereAtMs = -Infinity;
+  #leaderSeenAtMs: number;
+  #remoteLeaderSeenAtMs = -Infinity;
   #checkedAtMs = -Infinity;
   #isolatedAtMs = 0;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
-    this.#ledAtMs = deps.clock.monotonicMs();
+    this.#leaderSeenAtMs = deps.clock.monotonicMs();
   }
 
   /** Whether it has had no leader for longer than an election takes. */
   get isLeaderless(): boolean {
     const { group, clock } = this.#deps;
-    return group.leaderStoreId === 0 && clock.monotonicMs() - this.#ledAtMs >= LEADERLESS_MS;
+    return group.leaderStoreId === 0 && clock.monotonicMs() - this.#leaderSeenAtMs >= LEADERLESS_MS;
   }
 
   /**
@@ -60,7 +60,9 @@ export class ReplicaHealth {
    * REJOIN_MS.
    */
   get failoverAtMs(): number {
-    return this.isIsolated ? this.#isolatedAtMs + Math.min(REJOIN_MS, this.#isolatedAtMs - this.#ledAtMs) : Infinity;
+    return this.isIsolated
+      ? this.#isolatedAtMs + Math.min(REJOIN_MS, this.#isolatedAtMs - this.#leaderSeenAtMs)
+      : Infinity;
   }
 
   onServedElsewhere(): void {
@@ -95,12 +97,12 @@ export class ReplicaHealth {
 
   /** Asks the other stores after a failure to reach the leader. Resolves to true if one leads, which means that this replica is isolated. */
   async checkIsolation(): Promise<boolean> {
-    const isLed = await this.#deps.isLedElsewhere();
+    const hasLeader = await this.#deps.hasRemoteLeader();
     const nowMs = this.#deps.clock.monotonicMs();
-    if (isLed && !this.isIsolated) this.#isolatedAtMs = nowMs;
-    if (isLed) [this.isIsolated, this.#ledElsewhereAtMs] = [true, nowMs];
-    else if (nowMs - this.#ledElsewhereAtMs >= ISOLATED_MS) this.isIsolated = false;
-    return isLed;
+    if (hasLeader && !this.isIsolated) this.#isolatedAtMs = nowMs;
+    if (hasLeader) [this.isIsolated, this.#remoteLeaderSeenAtMs] = [true, nowMs];
+    else if (nowMs - this.#remoteLeaderSeenAtMs >= ISOLATED_MS) this.isIsolated = false;
+    return hasLeader;
   }
 
   /** Runs ReadIndex in the background, because there may be no leader when a call needs it. */
@@ -108,11 +110,11 @@ export class ReplicaHealth {
     const { group } = this.#deps;
     if (this.#isProbing || group.leaderStoreId === 0) return;
     this.#isProbing = true;
-    const isAnswered = await group.readIndex().then(
+    const hasResponse = await group.readIndex().then(
       () => true,
       () => false,
     );
-    if (isAnswered) this.#onCaughtUp();
+    if (hasResponse) this.#onCaughtUp();
     else this.#hasProbeFailed = true;
     this.#isProbing = false;
   }
@@ -131,10 +133,10 @@ export class ReplicaHealth {
     if (!isWatched || isLeader || appliedIndex !== this.#appliedIndex) this.#onProgress(nowMs);
     this.#appliedIndex = appliedIndex;
     if (!this.hasCaughtUp || this.isIsolated || nowMs - this.#silentSinceMs >= SILENT_MS) void this.probe();
-    if (leaderStoreId !== 0 && !this.#hasProbeFailed) this.#ledAtMs = nowMs;
+    if (leaderStoreId !== 0 && !this.#hasProbeFailed) this.#leaderSeenAtMs = nowMs;
     // Early, so that the answer is there before watchers are told that there is no leader.
-    if (this.isIsolated || (isWatched && nowMs - this.#ledAtMs >= LEADERLESS_MS / 2)) this.checkIsolationIfDue();
-    return nowMs - this.#ledAtMs >= LEADERLESS_MS;
+    if (this.isIsolated || (isWatched && nowMs - this.#leaderSeenAtMs >= LEADERLESS_MS / 2)) this.checkIsolationIfDue();
+    return nowMs - this.#leaderSeenAtMs >= LEADERLESS_MS;
   }
 
   /**
@@ -142,8 +144,8 @@ export class ReplicaHealth {
    * than early.
    */
   tryIdle(nowMs: number, idleMs: number): boolean {
-    if (!this.hasCaughtUp || this.isIsolated || this.#ledAtMs !== nowMs) return false;
-    this.#ledAtMs += idleMs;
+    if (!this.hasCaughtUp || this.isIsolated || this.#leaderSeenAtMs !== nowMs) return false;
+    this.#leaderSeenAtMs += idleMs;
     return true;
   }
 

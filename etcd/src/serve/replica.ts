@@ -16,11 +16,11 @@ import { Reply } from "../replies/reply.js";
 import { applyCommand } from "../state/commands.js";
 import type { Version } from "../state/key-index.js";
 import { KeyspaceState } from "../state/keyspace-state.js";
-import { Authorizer, requireEntry } from "../state/authorizer.js";
+import { Authorizer, requireAccess } from "../state/authorizer.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
-import type { WatchStream, Watched } from "../watch/stream.js";
+import type { WatchStream, WatchedReplica } from "../watch/stream.js";
 import { perform, waitFor, type Work } from "../work.js";
 import { FollowerCapacity } from "./follower-capacity.js";
 import type { HeapGuard } from "./heap-guard.js";
@@ -39,11 +39,11 @@ const SCAN_COST_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 const LONG_LOAD_SLICES = 16;
 
 interface Dependencies extends Pick<Replica, "host" | "tenant" | "passwords" | "heap" | "portUrlAt"> {
-  readonly isLedElsewhere: () => Promise<boolean>;
-  readonly askIndexLimit: (storeId: number) => Promise<number>;
+  readonly hasRemoteLeader: () => Promise<boolean>;
+  readonly fetchIndexLimit: (storeId: number) => Promise<number>;
 }
 
-export class Replica implements Watched {
+export class Replica implements WatchedReplica {
   readonly name: string;
   readonly group: Group;
   readonly host: Host;
@@ -87,7 +87,7 @@ export class Replica implements Watched {
   /** Reads that wait until the current entry is applied. */
   readonly #deferredReads: (() => void)[] = [];
   /** Bytes that the current command may still write before its tenant is charged extra. Only the proposing store charges. */
-  #paidBytes = Infinity;
+  #prechargedBytes = Infinity;
   /** Ticks before this time are skipped, unless the replica has calls. */
   #idleUntilMs = 0;
 
@@ -99,7 +99,7 @@ export class Replica implements Watched {
     this.logger = rateLimitedLogger(this.host.logger, this.host.clock);
     this.stats = new ReplicaStats(group);
     this.backlog = new Backlog(this.tenant.budgets.responses);
-    this.followerCapacity = new FollowerCapacity(group, this.host.storeId, deps.askIndexLimit);
+    this.followerCapacity = new FollowerCapacity(group, this.host.storeId, deps.fetchIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...deps, state: this.state, backlog: this.backlog, group, onError });
@@ -113,7 +113,7 @@ export class Replica implements Watched {
     this.health = new ReplicaHealth({
       group,
       clock: this.host.clock,
-      isLedElsewhere: deps.isLedElsewhere,
+      hasRemoteLeader: deps.hasRemoteLeader,
       onCaughtUp,
     });
     this.#loading = this.#load();
@@ -132,8 +132,8 @@ export class Replica implements Watched {
     return this.group.members.some(({ storeId, isLearner }) => storeId === this.host.storeId && isLearner);
   }
 
-  get owesAnswers(): boolean {
-    return [...this.calls].some(({ isBound }) => isBound);
+  get hasPinnedCalls(): boolean {
+    return [...this.calls].some(({ isPinnedToReplica }) => isPinnedToReplica);
   }
 
   lacksLeaderFor({ requiresLeader }: Pick<ReplicaCall, "requiresLeader">): boolean {
@@ -190,8 +190,8 @@ export class Replica implements Watched {
 
   /** Prepares a call about this member, such as Status, which must work without a quorum. */
   *admitAsMember({ caller }: Pick<ReplicaCall, "caller">): Work<Authorizer> {
-    const ownAnswers = this.health.waitForAcknowledged();
-    if (ownAnswers !== undefined) yield ownAnswers;
+    const acknowledgedWrites = this.health.waitForAcknowledged();
+    if (acknowledgedWrites !== undefined) yield acknowledgedWrites;
     try {
       return new Authorizer(this.state, caller);
     } catch {
@@ -263,7 +263,7 @@ export class Replica implements Watched {
   }
 
   endCalls(status: Status): void {
-    for (const stream of this.streams) stream.onLeave(status);
+    for (const stream of this.streams) stream.onShutdown(status);
     for (const call of this.calls) call.fail(status);
   }
 
@@ -276,9 +276,9 @@ export class Replica implements Watched {
 
   /** Sends open calls back to their routers. A cleanly removed replica finishes those that cannot be retried. */
   #redirectCalls(): void {
-    for (const stream of this.streams) stream.onLeave(ERRORS.replicaGone);
+    for (const stream of this.streams) stream.onShutdown(ERRORS.replicaGone);
     for (const call of this.calls) {
-      if (!call.isBound) call.fail(ERRORS.misdirected);
+      if (!call.isPinnedToReplica) call.fail(ERRORS.misdirected);
       else if (this.#isClosed || !this.group.hasLeft) call.fail(ERRORS.replicaGone);
     }
     this.#endWaits();
@@ -299,8 +299,8 @@ export class Replica implements Watched {
       // The store with the connection may reach a leader that this one does not.
       // Never fail over in the middle of a response: without a leader, no replica could complete it.
       const isIdle = stream.outbox.queuedBytes === 0 && nowMs - stream.beganMs >= LEADERLESS_MS;
-      const mayDoBetter = isRelayed && !requiresLeader && isIdle;
-      if (isLeaderless && (nowMs >= health.failoverAtMs || mayDoBetter)) stream.onLeave(ERRORS.replicaGone);
+      const shouldFailOver = isRelayed && !requiresLeader && isIdle;
+      if (isLeaderless && (nowMs >= health.failoverAtMs || shouldFailOver)) stream.onShutdown(ERRORS.replicaGone);
       else if (isLeaderless && requiresLeader && !health.isIsolated) stream.outbox.fail(ERRORS.noLeader);
       else stream.tick(nowMs);
     }
@@ -308,8 +308,8 @@ export class Replica implements Watched {
 
   /** A short command can write long rows: a value that it copies, keys that it deletes, a role that it changes. */
   #chargeRow(bytes: number): void {
-    const paid = Math.min(bytes, this.#paidBytes);
-    this.#paidBytes -= paid;
+    const paid = Math.min(bytes, this.#prechargedBytes);
+    this.#prechargedBytes -= paid;
     this.tenant.charge((bytes - paid) * COST_MS.byte, "apply");
   }
 
@@ -342,11 +342,11 @@ export class Replica implements Watched {
       if (at > 0) yield;
       const { action, request, caller, secret } = KeyspaceCommand.decode(command);
       const proposal = proposer instanceof Proposal ? proposer : undefined;
-      const reply = proposal && Reply.onHeapOf(this.host);
+      const reply = proposal && Reply.withHeapLimit(this.host);
       const { record } = state;
-      this.#paidBytes = proposal === undefined ? Infinity : command.length;
+      this.#prechargedBytes = proposal === undefined ? Infinity : command.length;
       try {
-        yield* applyCommand(action, { state, request, caller, secret, stamp: timestamp, reply });
+        yield* applyCommand(action, { state, request, caller, secret, timestamp, reply });
         if (reply !== undefined) proposal?.answer(reply.field(1, this.header(state.revision)));
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
@@ -376,7 +376,7 @@ export class Replica implements Watched {
     if (record.state !== before.state || !isSameAccess) {
       for (const outbox of this.calls) {
         try {
-          if (outbox.call.caller !== null) requireEntry(this.state, outbox.call.caller);
+          if (outbox.call.caller !== null) requireAccess(this.state, outbox.call.caller);
         } catch {
           outbox.fail(ERRORS.accessChanged);
         }

@@ -1,7 +1,7 @@
 import { deferred, type Environment } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import * as pb from "@rhea/proto/etcd";
-import { DISTRUSTED, WATCH_PATH, type Call, type Session } from "../call.js";
+import { UNTRUSTED_CA, WATCH_PATH, type Call, type Session } from "../call.js";
 import { MessageAssembler } from "../grpc-framing.js";
 import { SUCCESS } from "../replica-call.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
@@ -71,7 +71,7 @@ export class KeyspaceClient {
     if (!(error instanceof EtcdError) || this.#dependencies.isClosed()) return false;
     const { code, message } = error;
     if (message === ERRORS.noLeader.message) return !this.#credentials.requiresLeader;
-    return code === CODE.unavailable ? message !== DISTRUSTED.message : message === ERRORS.tooManyRequests.message;
+    return code === CODE.unavailable ? message !== UNTRUSTED_CA.message : message === ERRORS.tooManyRequests.message;
   }
 
   #backOff(): Promise<void> {

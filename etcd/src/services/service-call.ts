@@ -21,7 +21,7 @@ export interface ServiceMethod {
 
 interface Dependencies extends ClientDependencies {
   readonly tenant: Tenant;
-  readonly onOver: () => void;
+  readonly onFinished: () => void;
 }
 
 /** Runs the handler of one Lock, Election or Health call, and gives it cancellation, a deadline and backpressure. `Keyspaces` creates it. */
@@ -29,7 +29,7 @@ export class ServiceCall implements CallListener {
   readonly client: KeyspaceClient;
   readonly #call: Call;
   readonly #method: ServiceMethod;
-  readonly #onOver: () => void;
+  readonly #onFinished: () => void;
   readonly #reservation: MemoryBudget;
   readonly #deadline: TimerHandle | undefined;
   readonly #abort = new AbortController();
@@ -38,11 +38,11 @@ export class ServiceCall implements CallListener {
   #hasStarted = false;
 
   constructor(call: Call, method: ServiceMethod, dependencies: Dependencies) {
-    const { tenant, scheduler, onOver } = dependencies;
+    const { tenant, scheduler, onFinished } = dependencies;
     this.client = new KeyspaceClient(dependencies, call, this.#abort.signal);
     this.#call = call;
     this.#method = method;
-    this.#onOver = onOver;
+    this.#onFinished = onFinished;
     this.#reservation = tenant.budgets[method.isLongLived ? "watchers" : "requests"].child();
     if (call.timeoutMs <= MAX_TIMER_MS)
       this.#deadline = scheduler.setTimer(call.timeoutMs, () => this.end(ERRORS.deadline));
@@ -108,7 +108,7 @@ export class ServiceCall implements CallListener {
   #finish(status: Status): void {
     this.#deadline?.cancel();
     this.#reservation.release();
-    this.#onOver();
+    this.#onFinished();
     this.#call.end(status);
   }
 }

@@ -71,7 +71,7 @@ describe("the services beside KV", () => {
 
     it("removes the key of a waiter that times out, or whose store stops", async () => {
       const [late, stopped] = [await waiter(11n, 2, { timeoutMs: 5_000 }), await waiter(12n)];
-      void cluster.store(4).leave();
+      void cluster.store(4).drain();
       assert.equal((await stopped.answer()).error, "14 etcdserver: server stopped");
       assert.equal((await late.answer()).error, "4 context deadline exceeded");
       assert.deepEqual(await keys(), ["l/a"]);
@@ -122,7 +122,7 @@ describe("the services beside KV", () => {
     const watch = cluster.at(4).begin("HealthWatch", {});
     assert.deepEqual(await cluster.at(4).ask("Check", {}), { status: 1 });
     assert.equal((await cluster.at(4).ask("Check", { service: "x" })).error, "5 unknown service");
-    void cluster.store(4).leave();
+    void cluster.store(4).drain();
     assert.equal((await watch.answer()).error, "14 etcdserver: server stopped");
     assert.deepEqual(watch.responses, [{ status: 1 }]);
   });

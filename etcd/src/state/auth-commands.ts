@@ -13,7 +13,7 @@ import {
 } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
 import { ROOT } from "./auth-store.js";
-import type { Application } from "./command.js";
+import type { ApplyContext } from "./command.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { Authorizer } from "./authorizer.js";
 import { spanOf } from "./span.js";
@@ -25,21 +25,21 @@ function change<Request>(
   codec: { decode(bytes: Uint8Array): Request },
   apply: (state: KeyspaceState, request: Request, secret: Uint8Array) => unknown,
 ) {
-  return ({ state, caller, request, secret }: Application): void => {
+  return ({ state, caller, request, secret }: ApplyContext): void => {
     new Authorizer(state, caller).requireRoot();
     const isCounted = apply(state, decode(codec, request), secret) !== false;
     if (isCounted) state.update({ authRevision: state.record.authRevision + 1 });
   };
 }
 
-export function userNamed({ accounts }: KeyspaceState, name: string): KeyspaceUser {
-  const user = accounts.users.get(name);
+export function userNamed({ authStore }: KeyspaceState, name: string): KeyspaceUser {
+  const user = authStore.users.get(name);
   if (user === undefined) throw ERRORS.userNotFound;
   return user;
 }
 
-export function roleNamed({ accounts }: KeyspaceState, name: string): readonly Permission[] {
-  const role = accounts.roles.get(name);
+export function roleNamed({ authStore }: KeyspaceState, name: string): readonly Permission[] {
+  const role = authStore.roles.get(name);
   if (role === undefined) throw ERRORS.roleNotFound;
   return role;
 }
@@ -50,7 +50,7 @@ const isSameRange = (a: Keys, b: Keys): boolean =>
 
 export const enableAuth = change(AuthNameRequest, (state, _, tokenSecret) => {
   if (state.record.isAuthEnabled) return false;
-  const root = state.accounts.users.get(ROOT);
+  const root = state.authStore.users.get(ROOT);
   if (root === undefined) throw ERRORS.noRootUser;
   if (!root.roles.includes(ROOT)) throw ERRORS.noRootRole;
   state.update({ isAuthEnabled: true, tokenSecret });
@@ -63,11 +63,11 @@ export const disableAuth = change(AuthNameRequest, (state) => {
   return true;
 });
 
-export const addUser = change(AuthUserAddRequest, ({ accounts }, { name, options }, password) => {
+export const addUser = change(AuthUserAddRequest, ({ authStore }, { name, options }, password) => {
   if (name === "") throw ERRORS.userEmpty;
-  if (accounts.users.has(name)) throw ERRORS.userExists;
+  if (authStore.users.has(name)) throw ERRORS.userExists;
   const refusesPassword = options?.noPassword === true;
-  accounts.saveUser(name, {
+  authStore.saveUser(name, {
     password: refusesPassword ? EMPTY_BYTES : password,
     roles: [],
     refusesPassword,
@@ -78,27 +78,27 @@ export const addUser = change(AuthUserAddRequest, ({ accounts }, { name, options
 export const deleteUser = change(AuthNameRequest, (state, { name }) => {
   if (state.record.isAuthEnabled && name === ROOT) throw ERRORS.invalidAuthChange;
   userNamed(state, name);
-  state.accounts.saveUser(name, undefined);
+  state.authStore.saveUser(name, undefined);
 });
 
 export const changePassword = change(AuthNameRequest, (state, { name }, password) => {
   const user = userNamed(state, name);
-  if (!user.refusesPassword) state.accounts.saveUser(name, { ...user, password, bcryptHash: null });
+  if (!user.refusesPassword) state.authStore.saveUser(name, { ...user, password, bcryptHash: null });
 });
 
 /** Proposed by a store after a login. The request has the hash that was checked, since the password may have changed meanwhile. */
-export function addBcryptHash({ state: { accounts }, request, secret }: Application): void {
+export function addBcryptHash({ state: { authStore }, request, secret }: ApplyContext): void {
   const { name, password } = decode(StoredUser, request);
-  const user = accounts.users.get(name);
+  const user = authStore.users.get(name);
   if (user !== undefined && Buffer.compare(user.password, password) === 0)
-    accounts.saveUser(name, { ...user, bcryptHash: secret });
+    authStore.saveUser(name, { ...user, bcryptHash: secret });
 }
 
 export const grantRole = change(AuthUserRoleRequest, (state, { user: name, role }) => {
   const user = userNamed(state, name);
   if (role !== ROOT) roleNamed(state, role);
   if (user.roles.includes(role)) return false;
-  state.accounts.saveUser(name, { ...user, roles: [...user.roles, role].sort() });
+  state.authStore.saveUser(name, { ...user, roles: [...user.roles, role].sort() });
   return true;
 });
 
@@ -106,22 +106,22 @@ export const revokeRole = change(AuthUserRoleRequest, (state, { user: name, role
   if (state.record.isAuthEnabled && name === ROOT && role === ROOT) throw ERRORS.invalidAuthChange;
   const user = userNamed(state, name);
   if (!user.roles.includes(role)) throw ERRORS.roleNotGranted;
-  state.accounts.saveUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });
+  state.authStore.saveUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });
 });
 
-export const addRole = change(AuthNameRequest, ({ accounts }, { name }) => {
+export const addRole = change(AuthNameRequest, ({ authStore }, { name }) => {
   if (name === "") throw ERRORS.roleEmpty;
-  if (accounts.roles.has(name)) throw ERRORS.roleExists;
-  accounts.saveRole(name, []);
+  if (authStore.roles.has(name)) throw ERRORS.roleExists;
+  authStore.saveRole(name, []);
 });
 
 export const deleteRole = change(AuthNameRequest, (state, { name: role }) => {
   if (state.record.isAuthEnabled && role === ROOT) throw ERRORS.invalidAuthChange;
   roleNamed(state, role);
-  state.accounts.saveRole(role, undefined);
-  for (const [name, user] of state.accounts.users)
+  state.authStore.saveRole(role, undefined);
+  for (const [name, user] of state.authStore.users)
     if (user.roles.includes(role))
-      state.accounts.saveUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });
+      state.authStore.saveUser(name, { ...user, roles: user.roles.filter((other) => other !== role) });
 });
 
 export const grantPermission = change(AuthRoleGrantPermissionRequest, (state, { name, perm }) => {
@@ -131,7 +131,7 @@ export const grantPermission = change(AuthRoleGrantPermissionRequest, (state, { 
   const granted = [...roleNamed(state, name)];
   const at = granted.findIndex((other) => isSameRange(other, perm));
   granted[at < 0 ? granted.length : at] = perm;
-  state.accounts.saveRole(
+  state.authStore.saveRole(
     name,
     granted.sort((a, b) => Buffer.compare(a.key, b.key)),
   );
@@ -141,5 +141,5 @@ export const revokePermission = change(AuthRoleRevokePermissionRequest, (state, 
   const granted = roleNamed(state, request.role);
   const left = granted.filter((other) => !isSameRange(other, request));
   if (left.length === granted.length) throw ERRORS.permissionNotGranted;
-  state.accounts.saveRole(request.role, left);
+  state.authStore.saveRole(request.role, left);
 });

@@ -6,19 +6,19 @@ describe("a keyspace's users and roles", () => {
   it("count against the heap, and what many users share is not kept once for each", async () => {
     const rig = await Rig.start();
     const { state } = rig.peer(1).replica;
-    const { accounts } = state;
+    const { authStore } = state;
     await rig.at(1).must("RoleAdd", { name: "wide" });
     for (const name of keysUpTo(8)) {
       await rig.at(1).must("UserAdd", { name, options: { noPassword: true } });
       await rig.at(1).must("UserGrantRole", { user: name, role: "wide" });
     }
     const keptCount = () => {
-      const first = [...accounts.users.values()].map((user) => ({ user, reach: accounts.permissionsOf(user) }));
-      return first.reverse().filter(({ user, reach }) => accounts.permissionsOf(user) === reach).length;
+      const first = [...authStore.users.values()].map((user) => ({ user, reach: authStore.permissionsOf(user) }));
+      return first.reverse().filter(({ user, reach }) => authStore.permissionsOf(user) === reach).length;
     };
     assert.equal(keptCount(), 8);
     const [permType, rangeEnd] = [PermissionType.READWRITE, Buffer.alloc(0)];
-    accounts.saveRole(
+    authStore.saveRole(
       "wide",
       keysUpTo(10_000).map((key) => ({ permType, key: Buffer.from(key), rangeEnd })),
     );

@@ -31,7 +31,7 @@ export class AuthStore {
   readonly roles = new Map<string, readonly Permission[]>();
   readonly #rows: Pick<Rows, "put">;
   readonly #sizes = new Map<string, number>();
-  #reach: { readonly user: KeyspaceUser; readonly reach: Permissions; readonly bytes: number }[] = [];
+  #permissionCache: { readonly user: KeyspaceUser; readonly permissions: Permissions; readonly bytes: number }[] = [];
   #bytes = 0;
 
   constructor(rows: Pick<Rows, "put">) {
@@ -49,7 +49,7 @@ export class AuthStore {
   restore(key: string, row: Uint8Array | undefined): void {
     const [name, own] = [nameOfKey(key), row && new Uint8Array(row)];
     this.#bytes += (own === undefined ? 0 : key.length + own.length) - (this.#sizes.get(key) ?? 0);
-    this.#reach = [];
+    this.#permissionCache = [];
     if (own === undefined) {
       this.#sizes.delete(key);
       (key.startsWith(ROW.user) ? this.users : this.roles).delete(name);
@@ -84,16 +84,18 @@ export class AuthStore {
   }
 
   permissionsOf(user: KeyspaceUser): Permissions {
-    const known = this.#reach.find((one) => one.user === user)?.reach;
+    const known = this.#permissionCache.find((one) => one.user === user)?.permissions;
     if (known !== undefined) return known;
     const granted = user.roles.flatMap((role) => this.roles.get(role) ?? []);
-    const but = (type: PermissionType) => join(granted.filter(({ permType }) => permType !== type).map(spanOf));
-    const reach = { readable: but(PermissionType.WRITE), writable: but(PermissionType.READ) };
+    const spansExcept = (type: PermissionType) => join(granted.filter(({ permType }) => permType !== type).map(spanOf));
+    const permissions = { readable: spansExcept(PermissionType.WRITE), writable: spansExcept(PermissionType.READ) };
     const bytes = user.roles.reduce((sum, role) => sum + (this.#sizes.get(nameKey(ROW.role, role)) ?? 0), 0);
-    let freeBytes = this.#bytes + KEPT_REACHES.spareBytes - bytes;
-    const others = this.#reach.slice(0, KEPT_REACHES.count - 1).filter((one) => (freeBytes -= one.bytes) >= 0);
-    this.#reach = [{ user, reach, bytes }, ...others];
-    return reach;
+    let freeBytes = this.#bytes + PERMISSION_CACHE.spareBytes - bytes;
+    const others = this.#permissionCache
+      .slice(0, PERMISSION_CACHE.count - 1)
+      .filter((one) => (freeBytes -= one.bytes) >= 0);
+    this.#permissionCache = [{ user, permissions, bytes }, ...others];
+    return permissions;
   }
 
   #save(key: string, row: Uint8Array | undefined): void {
@@ -104,8 +106,8 @@ export class AuthStore {
   }
 }
 
-/** Together they are made of no more than all rows, and a little: users may share one large role. */
-const KEPT_REACHES = { count: 32, spareBytes: 16 << 10 } as const;
+/** Bounds the cache of merged permissions to the size of all rows plus `spareBytes`, since users may share one large role. */
+const PERMISSION_CACHE = { count: 32, spareBytes: 16 << 10 } as const;
 
 const decodePermission = (bytes: Uint8Array): Permission => Permission.decode(bytes);
 

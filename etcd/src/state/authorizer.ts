@@ -18,11 +18,11 @@ export class Authorizer {
 
   /** `caller` is null for the store itself. Throws if the keyspace is not serving, or the certificate or token is no longer valid. */
   constructor(state: KeyspaceState, caller: KeyspaceCaller | null) {
-    requireEntry(state, caller);
+    requireAccess(state, caller);
     const isChecked = caller !== null && state.record.isAuthEnabled;
     this.#state = state;
     this.name = !isChecked ? "" : caller.token === "" ? caller.user : userOfToken(state, caller.token);
-    this.#user = isChecked ? state.accounts.users.get(this.name) : undefined;
+    this.#user = isChecked ? state.authStore.users.get(this.name) : undefined;
     this.isRoot = !isChecked || this.hasRole(ROOT);
   }
 
@@ -42,11 +42,11 @@ export class Authorizer {
   }
 
   requireRead(span: Span): void {
-    if (!this.isRoot) requireWithin(this.#state.accounts.permissionsOf(this.#known()).readable, span);
+    if (!this.isRoot) requireWithin(this.#state.authStore.permissionsOf(this.#known()).readable, span);
   }
 
   requireWrite(span: Span): void {
-    if (!this.isRoot) requireWithin(this.#state.accounts.permissionsOf(this.#known()).writable, span);
+    if (!this.isRoot) requireWithin(this.#state.authStore.permissionsOf(this.#known()).writable, span);
   }
 
   #known(): KeyspaceUser {
@@ -56,7 +56,7 @@ export class Authorizer {
 }
 
 /** Throws unless the keyspace is serving and still admits the caller's connection. */
-export function requireEntry(state: KeyspaceState, caller: KeyspaceCaller | null): void {
+export function requireAccess(state: KeyspaceState, caller: KeyspaceCaller | null): void {
   const phase = state.record.state;
   if (phase !== Phase.KEYSPACE_SERVING) throw phase === Phase.KEYSPACE_LOADING ? ERRORS.loading : ERRORS.absent;
   if (caller === null || caller.authority === "") return;
@@ -78,7 +78,7 @@ export function tokenFor(state: KeyspaceState, name: string, { password }: Keysp
 
 function userOfToken(state: KeyspaceState, token: string): string {
   const name = Buffer.from(token.slice(0, Math.max(0, token.indexOf("."))), "base64url").toString();
-  const user = state.accounts.users.get(name);
+  const user = state.authStore.users.get(name);
   if (user === undefined || user.password.length === 0) throw ERRORS.invalidToken;
   const [given, due] = [Buffer.from(token), Buffer.from(tokenFor(state, name, user))];
   if (given.length !== due.length || !timingSafeEqual(given, due)) throw ERRORS.invalidToken;

@@ -4,17 +4,17 @@ import type { Reply } from "../replies/reply.js";
 import type { Work } from "../work.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 
-export interface Application {
+export interface ApplyContext {
   readonly state: KeyspaceState;
   readonly request: Uint8Array;
   /** Null: the store itself, or an administrator of the cluster. */
   readonly caller: KeyspaceCaller | null;
   readonly secret: Uint8Array;
   /** The entry's timestamp on the group's replicated clock, in milliseconds. */
-  readonly stamp: number;
+  readonly timestamp: number;
   /** Receives the response, without its header. Set only on the proposing replica, so no state change may depend on it. */
   readonly reply: Reply | undefined;
 }
 
 /** Changes the state deterministically. If it throws an EtcdError, it has changed nothing except the NOSPACE alarm. */
-export type Command = ((application: Application) => void) | ((application: Application) => Work<void>);
+export type Command = ((context: ApplyContext) => void) | ((context: ApplyContext) => Work<void>);

@@ -4,7 +4,7 @@ import { AlarmAction, AlarmRequest, DeleteRangeRequest, PutRequest } from "@rhea
 import { decode } from "../status.js";
 import type { Work } from "../work.js";
 import * as auth from "./auth-commands.js";
-import type { Application, Command } from "./command.js";
+import type { ApplyContext, Command } from "./command.js";
 import { compact, sweep } from "./compaction.js";
 import { expireLease, grantLease, renewLease, revokeLease } from "./lease-commands.js";
 import { manage } from "./manage.js";
@@ -14,10 +14,10 @@ import { beginRun, execute } from "./transaction.js";
 
 const writing =
   (read: (request: Uint8Array) => Operation) =>
-  ({ state, caller, request, reply }: Application): Work<void> =>
+  ({ state, caller, request, reply }: ApplyContext): Work<void> =>
     execute(beginRun(state, new Authorizer(state, caller), true), read(request), reply);
 
-function setAlarm({ state, caller, request }: Application): void {
+function setAlarm({ state, caller, request }: ApplyContext): void {
   new Authorizer(state, caller).requireRoot();
   state.update({ isOutOfSpace: decode(AlarmRequest, request).action === AlarmAction.ACTIVATE });
 }
@@ -55,10 +55,10 @@ const BY_NUMBER = new Map<number, Command>(Object.values<readonly [number, Comma
 export const numberOf = (action: Action): number => COMMANDS[action][0];
 
 /** Throws VERSION_UNSUPPORTED for a number that this build does not know: a replica must not guess. */
-export function* applyCommand(action: number, application: Application): Work<void> {
+export function* applyCommand(action: number, context: ApplyContext): Work<void> {
   const command = BY_NUMBER.get(action);
   if (command === undefined)
     throw new RheaError("VERSION_UNSUPPORTED", `a keyspace's command ${action} is not known to this store; upgrade it`);
-  const work = command(application) as Work<void> | undefined;
+  const work = command(context) as Work<void> | undefined;
   if (work !== undefined) yield* work;
 }

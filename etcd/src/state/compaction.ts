@@ -7,7 +7,7 @@ import { KeyspaceState as Phase } from "@rhea/proto";
 import { CompactionRequest } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
-import type { Application } from "./command.js";
+import type { ApplyContext } from "./command.js";
 import { obsoleteCount, type History } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { Authorizer } from "./authorizer.js";
@@ -16,7 +16,7 @@ import { NO_END } from "./span.js";
 /** What one sweep does at most. All replicas must have the same numbers, so changing one takes a feature level. */
 const SWEEP = { keys: 8_192, rows: 512 } as const;
 
-export function compact({ state, request, caller }: Application): void {
+export function compact({ state, request, caller }: ApplyContext): void {
   new Authorizer(state, caller).requireRoot();
   const { revision } = decode(CompactionRequest, request);
   const { compactedRevision } = state.record;
@@ -34,10 +34,11 @@ export function needsSweep({ record }: KeyspaceState): boolean {
 }
 
 /** Deletes some rows: obsolete ones, or any of a keyspace that is being deleted. */
-export function* sweep({ state }: Application): Work<void> {
+export function* sweep({ state }: ApplyContext): Work<void> {
   const { sweepFrom, compactedRevision } = state.record;
   if (state.record.state === Phase.KEYSPACE_DELETING) {
-    if ((yield* sweepVersions(state, "", ({ versions }) => versions.length)) === undefined) yield* sweepTheRest(state);
+    if ((yield* sweepVersions(state, "", ({ versions }) => versions.length)) === undefined)
+      yield* sweepLeasesAndAuth(state);
   } else if (sweepFrom !== null) {
     const next = yield* sweepVersions(state, toLatin1(sweepFrom), (one) => obsoleteCount(one, compactedRevision));
     const isOutOfSpace = state.record.isOutOfSpace && state.isNearQuota;
@@ -65,7 +66,7 @@ function* sweepVersions(
   return undefined;
 }
 
-function* sweepTheRest(state: KeyspaceState): Work<void> {
+function* sweepLeasesAndAuth(state: KeyspaceState): Work<void> {
   // Map order differs between replicas, so delete the lowest IDs to stay deterministic.
   const least: bigint[] = [];
   let seen = 0;
@@ -81,12 +82,12 @@ function* sweepTheRest(state: KeyspaceState): Work<void> {
   }
   for (const id of least) state.deleteLease(id);
   if (state.leases.size > 0) return;
-  for (const name of [...state.accounts.users.keys()]) state.accounts.saveUser(name, undefined);
-  for (const name of [...state.accounts.roles.keys()]) state.accounts.saveRole(name, undefined);
+  for (const name of [...state.authStore.users.keys()]) state.authStore.saveUser(name, undefined);
+  for (const name of [...state.authStore.roles.keys()]) state.authStore.saveRole(name, undefined);
   state.erase();
 }
 
-/** A checksum of all that can be read up to a revision; the same on all replicas, however far each has swept. Throws `overtaken`. */
+/** A checksum of all that can be read up to a revision; the same on all replicas, however far each has swept. Throws `compactedDuringRead`. */
 export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> {
   const { compactedRevision } = state.record;
   let hash = 0;
@@ -100,6 +101,6 @@ export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> 
     }
     yield;
   }
-  if (state.record.compactedRevision !== compactedRevision) throw ERRORS.overtaken;
+  if (state.record.compactedRevision !== compactedRevision) throw ERRORS.compactedDuringRead;
   return hash;
 }

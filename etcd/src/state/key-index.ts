@@ -76,7 +76,7 @@ export class KeyIndex {
 
   get(key: string): History | undefined {
     const histories = this.#leaves[this.#leafAt(key)]?.histories ?? [];
-    const found = histories[placeIn(histories, key)];
+    const found = histories[lowerBound(histories, key)];
     return found?.key === key ? found : undefined;
   }
 
@@ -85,11 +85,11 @@ export class KeyIndex {
     const at = Math.min(this.#leafAt(key), this.#leaves.length - 1);
     let leaf = this.#leaves[at];
     if (leaf === undefined) this.#leaves.push((leaf = { histories: [], live: 0, newest: 0 }));
-    const place = placeIn(leaf.histories, key);
-    let history = leaf.histories[place];
+    const position = lowerBound(leaf.histories, key);
+    let history = leaf.histories[position];
     const wasLive = history?.key === key && isLive(history);
     if (history?.key === key) append(history, version);
-    else leaf.histories.splice(place, 0, (history = { key, versions: [version] }));
+    else leaf.histories.splice(position, 0, (history = { key, versions: [version] }));
     this.#countLive(leaf, Number(version.count > 0) - Number(wasLive));
     leaf.newest = Math.max(leaf.newest, version.revision);
     if (leaf.histories.length > LEAF_KEYS) {
@@ -112,7 +112,7 @@ export class KeyIndex {
     const at = this.#leafAt(history.key);
     const leaf = this.#leaves[at];
     if (leaf === undefined) return removed;
-    leaf.histories = leaf.histories.toSpliced(placeIn(leaf.histories, history.key), 1);
+    leaf.histories = leaf.histories.toSpliced(lowerBound(leaf.histories, history.key), 1);
     this.#countLive(leaf, -Number(wasLive));
     if (leaf.histories.length === 0) this.#leaves.splice(at, 1);
     return removed;
@@ -122,7 +122,7 @@ export class KeyIndex {
   *slices(start: string, end: string): Iterable<History[]> {
     for (let from = start, isPast = false; ; isPast = true) {
       const histories = this.#leaves[this.#leafAt(from, isPast)]?.histories ?? [];
-      const some = histories.slice(placeIn(histories, from, isPast), placeIn(histories, end));
+      const some = histories.slice(lowerBound(histories, from, isPast), lowerBound(histories, end));
       if (some.length === 0) return;
       from = some.at(-1)?.key ?? "";
       yield some;
@@ -155,7 +155,9 @@ export class KeyIndex {
         const { histories } = leaf;
         const [firstKey, lastKey] = [histories[0]?.key ?? "", histories.at(-1)?.key ?? ""];
         const isPassed = isFrom(firstKey, from, isPast) && lastKey < end && passes(leaf);
-        const visited = isPassed ? [] : histories.slice(placeIn(histories, from, isPast), placeIn(histories, end));
+        const visited = isPassed
+          ? []
+          : histories.slice(lowerBound(histories, from, isPast), lowerBound(histories, end));
         let versions = 0;
         for (const history of visited) {
           if ((versions += visit(history)) < STEP_KEYS) continue;
@@ -183,5 +185,5 @@ export class KeyIndex {
 /** A scan resumes after its last key. Computing that key's successor would copy up to 1.5 MiB per suspended scan. */
 const isFrom = (key: string, from: string, isPast: boolean): boolean => (isPast ? key > from : key >= from);
 
-const placeIn = (histories: readonly History[], key: string, isPast = false): number =>
+const lowerBound = (histories: readonly History[], key: string, isPast = false): number =>
   firstWhere(histories, (one) => isFrom(one.key, key, isPast));

@@ -53,7 +53,7 @@ export function changeOf(history: History, version: Version): Change {
 export class KeyspaceState {
   readonly index = new KeyIndex();
   readonly leases = new IdMap<Lease>();
-  readonly accounts: AuthStore;
+  readonly authStore: AuthStore;
   /** No lease ends before this. */
   earliestLeaseEnd = Infinity;
   /** The total size of the rows that this replica has written, including those deleted since. */
@@ -84,7 +84,7 @@ export class KeyspaceState {
         onWrite(value?.length ?? 0);
       },
     };
-    this.accounts = new AuthStore(this.#rows);
+    this.authStore = new AuthStore(this.#rows);
   }
 
   get record(): Readonly<KeyspaceRecord> {
@@ -108,18 +108,18 @@ export class KeyspaceState {
   }
 
   get rowCount(): number {
-    return this.#versions + this.leases.size + this.accounts.count + Number(this.#record !== NO_RECORD);
+    return this.#versions + this.leases.size + this.authStore.count + Number(this.#record !== NO_RECORD);
   }
 
   /** What counts against the quota. */
   get bytes(): number {
-    return this.#versionBytes + this.accounts.bytes + this.rowCount * ROW_OVERHEAD;
+    return this.#versionBytes + this.authStore.bytes + this.rowCount * ROW_OVERHEAD;
   }
 
-  /** What the index, the leases and the accounts take of the heap, estimated. Each key's deletion counts in advance: it is never refused. */
+  /** What the index, the leases and the auth store take of the heap, estimated. Each key's deletion counts in advance: it is never refused. */
   get heapBytes(): number {
     const index = this.#keyHeapBytes + (this.#versions + this.index.liveKeys) * HEAP_BYTES.version;
-    return index + this.leases.size * HEAP_BYTES.lease + this.accounts.bytes * HEAP_BYTES.accountsByte;
+    return index + this.leases.size * HEAP_BYTES.lease + this.authStore.bytes * HEAP_BYTES.accountsByte;
   }
 
   get isNearQuota(): boolean {
@@ -137,14 +137,14 @@ export class KeyspaceState {
       const kv = KeyValue.decode(value);
       this.#index(toLatin1(kv.key), kv, subOfKey(key), value.length);
       this.#revision = Math.max(this.#revision, kv.modRevision);
-    } else if (key.startsWith(ROW.lease)) this.#keepLease(leaseOfKey(key), KeyspaceLease.decode(value));
-    else if (key === ROW.record) this.#keepRecord(KeyspaceRecord.decode(Buffer.from(value)));
-    else this.accounts.restore(key, value);
+    } else if (key.startsWith(ROW.lease)) this.#cacheLease(leaseOfKey(key), KeyspaceLease.decode(value));
+    else if (key === ROW.record) this.#cacheRecord(KeyspaceRecord.decode(Buffer.from(value)));
+    else this.authStore.restore(key, value);
   }
 
-  /** A version's encoded KeyValue. Throws `overtaken` for one that is gone, and CORRUPTION. */
+  /** A version's encoded KeyValue. Throws `compactedDuringRead` for one that is gone, and CORRUPTION. */
   read(version: Version): Uint8Array {
-    if (version.isSwept) throw ERRORS.overtaken;
+    if (version.isSwept) throw ERRORS.compactedDuringRead;
     const row = this.#recentRows.get(version) ?? this.#rows.get(versionKey(version));
     if (row?.length === version.size) return row;
     const what = `the row of revision ${version.revision}.${version.sub} is ${row === undefined ? "missing" : "another"}`;
@@ -165,7 +165,7 @@ export class KeyspaceState {
   update(change: Partial<KeyspaceRecord>): void {
     const bytes = toBytes(KeyspaceRecord, { ...this.#record, ...change });
     this.#rows.put(ROW.record, bytes);
-    this.#keepRecord(KeyspaceRecord.decode(Buffer.from(bytes)));
+    this.#cacheRecord(KeyspaceRecord.decode(Buffer.from(bytes)));
   }
 
   /** Deletes the last row: the keyspace is as if it had never been. */
@@ -174,7 +174,7 @@ export class KeyspaceState {
     this.#revision = 1;
     this.longestRowBytes = 0;
     this.#changes = [];
-    this.#keepRecord(NO_RECORD);
+    this.#cacheRecord(NO_RECORD);
   }
 
   /** `before`: what the key is now. */
@@ -215,7 +215,7 @@ export class KeyspaceState {
   /** Grants or renews. */
   saveLease(id: bigint, lease: KeyspaceLease): void {
     this.#rows.put(leaseKey(id), toBytes(KeyspaceLease, lease));
-    this.#keepLease(id, lease);
+    this.#cacheLease(id, lease);
   }
 
   deleteLease(id: bigint): void {
@@ -265,14 +265,14 @@ export class KeyspaceState {
     return [history, version];
   }
 
-  #keepLease(id: bigint, { ttlSeconds, endsAt }: KeyspaceLease): void {
+  #cacheLease(id: bigint, { ttlSeconds, endsAt }: KeyspaceLease): void {
     const known = this.leases.get(id);
     if (known === undefined) this.leases.set(id, { id, ttlSeconds, endsAt, keys: new Set() });
     else known.endsAt = endsAt;
     this.earliestLeaseEnd = Math.min(this.earliestLeaseEnd, endsAt);
   }
 
-  #keepRecord(record: KeyspaceRecord): void {
+  #cacheRecord(record: KeyspaceRecord): void {
     this.#record = record;
     this.#authorities = new Set(record.settings?.clientCas?.certificates.map(digestOf));
     // An imported keyspace begins above all its versions, and a compaction may have taken the newest one if that was a deletion.

@@ -29,47 +29,47 @@ export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, 
   }
   if (state.record.tokenSecret.length > 0) {
     const isRepeated =
-      state.record.isAuthEnabled === auth.isEnabled && state.accounts.count === auth.users.length + auth.roles.length;
+      state.record.isAuthEnabled === auth.isEnabled && state.authStore.count === auth.users.length + auth.roles.length;
     if (isRepeated) return;
     throw refused(name, "it has other users and roles already: load them all in one call");
   }
-  yield* saveAll(state.accounts, name, auth);
+  yield* saveAll(state.authStore, name, auth);
   state.update({ isAuthEnabled: auth.isEnabled, authRevision: Math.max(1, auth.revision), tokenSecret });
 }
 
-function* saveAll(accounts: AuthStore, keyspace: string, auth: KeyspaceAuth): Work<void> {
+function* saveAll(authStore: AuthStore, keyspace: string, auth: KeyspaceAuth): Work<void> {
   let permissionCount = 0;
   for (const bytes of auth.roles) {
     const { name, permissions } = decode(StoredRole, bytes);
-    if (name === "" || accounts.roles.has(name)) throw invalid(keyspace, "a role's name is empty or repeated");
+    if (name === "" || authStore.roles.has(name)) throw invalid(keyspace, "a role's name is empty or repeated");
     const granted = permissions.filter(isEffective);
     permissionCount += granted.length;
     if (permissionCount > MAX_PERMISSIONS)
       throw refused(keyspace, `its roles may have ${MAX_PERMISSIONS} permissions in all`);
-    accounts.saveRole(name, granted);
+    authStore.saveRole(name, granted);
     yield;
   }
   for (const bytes of auth.users) {
     const { name, password, roles, options } = decode(StoredUser, bytes);
-    if (name === "" || accounts.users.has(name)) throw invalid(keyspace, "a user's name is empty or repeated");
+    if (name === "" || authStore.users.has(name)) throw invalid(keyspace, "a user's name is empty or repeated");
     if (password.length > 0 && !isScryptHash(password)) requireBcrypt(keyspace, name, password);
     const refusesPassword = options?.noPassword === true;
-    accounts.saveUser(name, { password, roles: [...roles].sort(), refusesPassword, bcryptHash: null });
+    authStore.saveUser(name, { password, roles: [...roles].sort(), refusesPassword, bcryptHash: null });
     yield;
   }
 }
 
 function requireBcrypt(keyspace: string, user: string, hash: Uint8Array): void {
-  const flaw = bcryptHashProblem(hash);
-  if (flaw !== undefined)
-    throw invalid(keyspace, `the password of user ${JSON.stringify(user)} ${flaw}: give it a new one`);
+  const problem = bcryptHashProblem(hash);
+  if (problem !== undefined)
+    throw invalid(keyspace, `the password of user ${JSON.stringify(user)} ${problem}: give it a new one`);
 }
 
 export function setPassword(state: KeyspaceState, { name, user, passwordHash }: ManageKeyspaceRequest): void {
-  const [stored, password] = [state.accounts.users.get(user), Buffer.from(passwordHash)];
+  const [stored, password] = [state.authStore.users.get(user), Buffer.from(passwordHash)];
   if (stored === undefined) throw new EtcdError(CODE.notFound, `keyspace ${name} has no user ${JSON.stringify(user)}`);
   if (stored.refusesPassword) throw refused(name, `user ${JSON.stringify(user)} was added with --no-password`);
   requireBcrypt(name, user, password);
-  state.accounts.saveUser(user, { ...stored, password, bcryptHash: null });
+  state.authStore.saveUser(user, { ...stored, password, bcryptHash: null });
   state.update({ authRevision: state.record.authRevision + 1 });
 }

@@ -18,13 +18,20 @@ import { KeyValue, LeaseGrantRequest } from "@rhea/proto/etcd";
 import { CODE, EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
 import { classifyCa } from "./client-access.js";
-import type { Application } from "./command.js";
+import type { ApplyContext } from "./command.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { LEASE_TTL, startLease } from "./lease-commands.js";
 import { loadAuth, setPassword } from "./manage-auth.js";
 import { ROW_OVERHEAD } from "./rows.js";
 
-const MOST = { cas: 8, caBytes: 4_096, names: 64, nameLength: 253, ownerLength: 512, ...KEYSPACE_LOAD_LIMITS } as const;
+const LIMITS = {
+  cas: 8,
+  caBytes: 4_096,
+  names: 64,
+  nameLength: 253,
+  ownerLength: 512,
+  ...KEYSPACE_LOAD_LIMITS,
+} as const;
 const NUMBERS = ["quotaBytes", "historyMs", "progressMs", "maxRequestBytes", "maxTxnOps"] as const;
 const ACTIONS: readonly number[] = Object.values(KeyspaceAction);
 
@@ -39,10 +46,10 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
   if (!ACTIONS.includes(action)) throw invalid(request, `this store knows no action ${action}; upgrade it`);
   if (action !== KeyspaceAction.KEYSPACE_DESCRIBE && (id < 1 || !Number.isSafeInteger(id)))
     throw invalid(request, `${id} is no id`);
-  if ((owner ?? "").length > MOST.ownerLength)
-    throw invalid(request, `its owner may have ${MOST.ownerLength} characters`);
-  if (keys.length + leases.length > MOST.rows) throw invalid(request, `load ${MOST.rows} rows at a time`);
-  if (revision > MOST.revision) throw invalid(request, `revision ${revision} is above ${MOST.revision}`);
+  if ((owner ?? "").length > LIMITS.ownerLength)
+    throw invalid(request, `its owner may have ${LIMITS.ownerLength} characters`);
+  if (keys.length + leases.length > LIMITS.rows) throw invalid(request, `load ${LIMITS.rows} rows at a time`);
+  if (revision > LIMITS.revision) throw invalid(request, `revision ${revision} is above ${LIMITS.revision}`);
   for (const setting of NUMBERS) {
     const [value, { min, max }] = [settings?.[setting] ?? null, KEYSPACE_SETTINGS[setting]];
     if (value !== null && (value < min || value > max))
@@ -57,13 +64,13 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
 function checkClientSettings(request: ManageKeyspaceRequest, featureLevel: number): void {
   const { name, settings } = request;
   const cas = settings?.clientCas?.certificates ?? [];
-  if (cas.length > MOST.cas || cas.some(({ length }) => length > MOST.caBytes))
-    throw invalid(request, `it may have ${MOST.cas} client CAs of ${MOST.caBytes} bytes`);
+  if (cas.length > LIMITS.cas || cas.some(({ length }) => length > LIMITS.caBytes))
+    throw invalid(request, `it may have ${LIMITS.cas} client CAs of ${LIMITS.caBytes} bytes`);
   const kinds = cas.map((der) => classifyCa(der, name));
   if (kinds.includes("invalid")) throw invalid(request, "each client CA must be the certificate of a CA, in DER");
   const names = settings?.clientNames?.names ?? [];
-  if (names.length > MOST.names || names.some(({ length }) => length === 0 || length > MOST.nameLength))
-    throw invalid(request, `it may have ${MOST.names} client names of 1 to ${MOST.nameLength} characters`);
+  if (names.length > LIMITS.names || names.some(({ length }) => length === 0 || length > LIMITS.nameLength))
+    throw invalid(request, `it may have ${LIMITS.names} client names of 1 to ${LIMITS.nameLength} characters`);
   if (names.some((one) => one !== "*" && one.includes("*")))
     throw invalid(request, "client names are not patterns: give exact names, or * alone");
   if (featureLevel < KEYSPACE_CLIENTS_LEVEL && (kinds.includes("shared") || needsClientsLevel(settings)))
@@ -73,26 +80,26 @@ function checkClientSettings(request: ManageKeyspaceRequest, featureLevel: numbe
     );
 }
 
-export function* manage({ state, request: bytes, stamp, secret }: Application): Work<void> {
+export function* manage({ state, request: bytes, timestamp, secret }: ApplyContext): Work<void> {
   const request = decode(ManageKeyspaceRequest, bytes);
   const { record } = state;
   if (request.action === KeyspaceAction.KEYSPACE_CREATE) {
     create(state, request);
     return;
   }
-  const isThere = record.id === request.id && record.state !== Phase.KEYSPACE_DELETING;
+  const exists = record.id === request.id && record.state !== Phase.KEYSPACE_DELETING;
   if (request.action === KeyspaceAction.KEYSPACE_DELETE) {
-    if (isThere) state.update({ state: Phase.KEYSPACE_DELETING });
+    if (exists) state.update({ state: Phase.KEYSPACE_DELETING });
     return;
   }
-  if (!isThere) throw new EtcdError(CODE.notFound, `keyspace ${request.name} with id ${request.id} does not exist`);
+  if (!exists) throw new EtcdError(CODE.notFound, `keyspace ${request.name} with id ${request.id} does not exist`);
   if (request.action === KeyspaceAction.KEYSPACE_CONFIGURE) {
     state.update({ settings: merged(record.settings, request.settings), owner: request.owner ?? record.owner });
     if (record.isOutOfSpace && !state.isNearQuota) state.update({ isOutOfSpace: false });
-  } else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, stamp);
+  } else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, timestamp);
   else if (request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH) yield* loadAuth(state, request, secret);
   else if (request.action === KeyspaceAction.KEYSPACE_SET_PASSWORD) setPassword(state, request);
-  else yield* open(state, request, stamp);
+  else yield* open(state, request, timestamp);
 }
 
 function create(state: KeyspaceState, { name, id, owner, settings, forLoading }: ManageKeyspaceRequest): void {
@@ -127,25 +134,25 @@ function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null
   };
 }
 
-function* load(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: number): Work<void> {
+function* load(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: number): Work<void> {
   if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(request, "it is not being loaded");
   const leases = request.leases.map((bytes) => decode(LeaseGrantRequest, bytes));
   const isNew = ({ key }: KeyValue): boolean => state.index.get(toLatin1(key)) === undefined;
   const keys = request.keys.map((bytes) => decode(KeyValue, bytes)).filter(isNew);
-  const coming = new Set(leases.map(({ id }) => id));
+  const loadedLeaseIds = new Set(leases.map(({ id }) => id));
   if (leases.some(({ id, ttl }) => id === 0n || ttl > LEASE_TTL.max)) throw invalid(request, "a lease is malformed");
   for (const { key, createRevision, modRevision, version, lease } of keys) {
-    const isSound = createRevision >= 1 && createRevision <= modRevision && modRevision < MOST.revision;
-    if (key.length === 0 || !isSound || version < 1 || version > MOST.revision)
+    const isValid = createRevision >= 1 && createRevision <= modRevision && modRevision < LIMITS.revision;
+    if (key.length === 0 || !isValid || version < 1 || version > LIMITS.revision)
       throw invalid(request, `a key with revision ${modRevision} is malformed`);
-    if (lease !== 0n && !state.leases.has(lease) && !coming.has(lease))
+    if (lease !== 0n && !state.leases.has(lease) && !loadedLeaseIds.has(lease))
       throw invalid(request, `a key is held by lease ${lease.toString(16)}, which was not loaded`);
   }
   const growth = keys.reduce((sum, { key, value }) => sum + 2 * key.length + value.length + ROW_OVERHEAD, 0);
   if (state.bytes + growth + leases.length * ROW_OVERHEAD > state.quotaBytes)
     throw refused(request, `the data exceed its quota of ${state.quotaBytes} bytes: start again with a larger one`);
   for (const { id, ttl } of leases)
-    if (!state.leases.has(id)) startLease(state, id, Math.max(ttl, LEASE_TTL.min), stamp);
+    if (!state.leases.has(id)) startLease(state, id, Math.max(ttl, LEASE_TTL.min), timestamp);
   for (const kv of keys) {
     if (isNew(kv)) state.import(kv);
     yield;
@@ -153,12 +160,12 @@ function* load(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: numb
 }
 
 /** Opens a loaded keyspace. Leases restart, because nobody could renew them before. */
-function* open(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: number): Work<void> {
+function* open(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: number): Work<void> {
   if (state.record.state !== Phase.KEYSPACE_LOADING) return;
   if (request.revision <= state.revision)
     throw invalid(request, `it cannot begin at revision ${request.revision}: its keys reach ${state.revision}`);
   for (const { id, ttlSeconds } of state.leases.values()) {
-    startLease(state, id, ttlSeconds, stamp);
+    startLease(state, id, ttlSeconds, timestamp);
     yield;
   }
   state.update({ state: Phase.KEYSPACE_SERVING, compactedRevision: request.revision });
@@ -167,11 +174,11 @@ function* open(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: numb
 /** All of a KeyspaceInfo that the state knows. */
 export function describe(state: KeyspaceState): KeyspaceInfoInit {
   const { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled } = state.record;
-  const figures = {
+  const stats = {
     revision: state.revision,
     keys: state.index.liveKeys,
     leases: state.leases.size,
     bytes: state.bytes,
   };
-  return { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, ...figures };
+  return { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, ...stats };
 }

@@ -31,20 +31,20 @@ export function* eachLive(
     if (version !== undefined) visit(span.start, version);
     return;
   }
-  const endsStep = keyCounter(perStep);
+  const shouldYield = keyCounter(perStep);
   for (const slice of index.slices(span.start, span.end)) {
     for (const history of slice) {
       const version = liveAt(history, revision);
       if (version !== undefined && !visit(history.key, version)) return;
-      if (endsStep(history.key)) yield;
+      if (shouldYield(history.key)) yield;
     }
   }
 }
 
 /** Throws unless a request's revision, if it names one, can be read. */
-export function requireRevision(state: KeyspaceState, asked: number, present: number): void {
-  if (asked > present) throw ERRORS.futureRevision;
-  if (asked > 0 && asked < state.record.compactedRevision) throw ERRORS.compacted;
+export function requireRevision(state: KeyspaceState, requested: number, current: number): void {
+  if (requested > current) throw ERRORS.futureRevision;
+  if (requested > 0 && requested < state.record.compactedRevision) throw ERRORS.compacted;
 }
 
 /** Whether sorting or filtering needs every key in the range, whatever the limit. Without a sort order, etcd sorts only the first `limit + 1`. */
@@ -59,10 +59,10 @@ export function needsFullScan(request: RangeRequest): boolean {
 export function* range(
   state: KeyspaceState,
   { span, request }: OperationOf<"range">,
-  present: number,
+  current: number,
   reply: Reply,
 ): Work<void> {
-  const revision = request.revision > 0 ? request.revision : present;
+  const revision = request.revision > 0 ? request.revision : current;
   const limit = request.limit > 0 ? request.limit : Infinity;
   const enough = request.countOnly ? 0 : needsFullScan(request) ? Infinity : limit + 1;
   let found: Found[] = [];
@@ -74,10 +74,10 @@ export function* range(
   });
   if (count > enough && !span.isSingle) count = yield* state.index.count(span, revision);
   if (found.length > 1) found = yield* inOrder(state, request, found);
-  const endsStep = keyCounter();
+  const shouldYield = keyCounter();
   const listed = Math.min(found.length, limit);
   for (let from = 0, to = 1; to <= listed && !reply.isTooLarge; to++) {
-    const isStepOver = endsStep((found[to - 1] as Found).key);
+    const isStepOver = shouldYield((found[to - 1] as Found).key);
     if (!isStepOver && to < listed) continue;
     const some = found.slice(from, to);
     from = to;

@@ -56,20 +56,20 @@ export function deleteOperation(request: DeleteRangeRequest): OperationOf<"delet
   return { kind: "delete", span: spanOf(request), request };
 }
 
-/** `most` is etcd's --max-txn-ops: the limit for each list, less the lengths of the enclosing lists. Apply omits it, since the leader has checked it. */
-export function readTransaction(bytes: Uint8Array, most = MAX_NESTED_OPERATIONS, all = { count: 0 }): Transaction {
+/** `max` is etcd's --max-txn-ops: the limit for each list, less the lengths of the enclosing lists. Apply omits it, since the leader has checked it. */
+export function readTransaction(bytes: Uint8Array, max = MAX_NESTED_OPERATIONS, all = { count: 0 }): Transaction {
   const lists = decode(BOUNDED_TXN, bytes);
   if (lists === undefined) throw ERRORS.tooManyOps;
   const { compare, success, failure } = lists;
   const longest = Math.max(compare.length, success.length, failure.length);
   all.count += compare.length + success.length + failure.length;
-  if (longest > most || all.count > MAX_NESTED_OPERATIONS) throw ERRORS.tooManyOps;
+  if (longest > max || all.count > MAX_NESTED_OPERATIONS) throw ERRORS.tooManyOps;
   if (compare.some(({ key }) => key.length === 0)) throw ERRORS.emptyKey;
   const read = ({ requestRange, requestPut, requestDeleteRange, requestTxn }: RequestOp): Operation => {
     if (requestRange !== null) return rangeOperation(requestRange);
     if (requestPut !== null) return putOperation(requestPut);
     if (requestDeleteRange !== null) return deleteOperation(requestDeleteRange);
-    if (requestTxn !== null) return readTransaction(requestTxn, most - longest, all);
+    if (requestTxn !== null) return readTransaction(requestTxn, max - longest, all);
     throw ERRORS.keyNotFound;
   };
   const compares = compare.map((request) => ({ span: spanOf(request), request }));

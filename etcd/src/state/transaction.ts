@@ -80,10 +80,10 @@ export function* authorize(run: Run, operation: Operation, checkedLeases = new I
 export function* requireLease(state: KeyspaceState, authorizer: Authorizer, id: bigint): Work<void> {
   authorizer.requireUser();
   if (authorizer.isRoot) return;
-  const endsStep = keyCounter();
+  const shouldYield = keyCounter();
   for (const { key } of state.leases.get(id)?.keys ?? []) {
     authorizer.requireWrite(single(key));
-    if (endsStep(key)) yield;
+    if (shouldYield(key)) yield;
   }
 }
 

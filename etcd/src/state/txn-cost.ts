@@ -25,7 +25,7 @@ interface Parts {
   readonly puts: (readonly [key: number, value: number])[];
 }
 
-const SORT = { looks: 3, reads: 32 } as const;
+const SORT = { visits: 3, reads: 32 } as const;
 /** The cost of reading the largest possible value. */
 const VALUE_UNITS = 6 << 10;
 
@@ -36,7 +36,7 @@ const costOf = ({ visits, reads }: Scan, keyBytes: number, valueBytes: number): 
   visits * (1 + (keyBytes >> 8)) + reads * (8 + (valueBytes >> 8));
 
 function scanOf({ span, request: { sortTarget, revision } }: OperationOf<"range">): Scan {
-  const visits = sortTarget === SortTarget.BY_KEY ? 1 : SORT.looks;
+  const visits = sortTarget === SortTarget.BY_KEY ? 1 : SORT.visits;
   const reads = sortTarget === SortTarget.BY_VALUE ? SORT.reads : 0;
   return { span, visits, reads, revision: revision > 0 ? revision : Infinity };
 }
@@ -60,8 +60,8 @@ export const readsManyValues = (operation: Operation): boolean =>
 
 /** An upper bound for the extra cost if pending writes are applied first. `units` counts one per key and per 256 bytes. */
 export function costOfPending(operation: Operation, units: number): number {
-  const mostOf = (scan: Scan) => (scan.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(scan, 0, 0));
-  return gather(operation).scans.reduce((sum, scan) => sum + mostOf(scan), 0);
+  const maxCostOf = (scan: Scan) => (scan.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(scan, 0, 0));
+  return gather(operation).scans.reduce((sum, scan) => sum + maxCostOf(scan), 0);
 }
 
 /** Scans only if the keyspace is large enough to exceed the limit, since a follower has no other reason to read the ranges. */
@@ -70,14 +70,14 @@ export function* exceedsCostLimit(state: KeyspaceState, transaction: Transaction
   // Each key has a row, so this is at least one for each key and for each 256 bytes of keys and values.
   let units = state.bytes / Math.min(ROW_OVERHEAD, 256);
   for (const [key, value] of puts) units += 1 + ((key + value) >> 8);
-  const most = scans.reduce((sum, scan) => sum + units * costOf(scan, 0, 0), 0);
-  return most > maxTxnCost(state) && (yield* txnCost(state, transaction)) > maxTxnCost(state);
+  const max = scans.reduce((sum, scan) => sum + units * costOf(scan, 0, 0), 0);
+  return max > maxTxnCost(state) && (yield* txnCost(state, transaction)) > maxTxnCost(state);
 }
 
-/** The cost of both branches. Counting stops above the limit, and each value counts as at least `leastBytes`. */
-export function* txnCost(state: KeyspaceState, operation: Operation, leastBytes = 0): Work<number> {
+/** The cost of both branches. Counting stops above the limit, and each value counts as at least `minBytes`. */
+export function* txnCost(state: KeyspaceState, operation: Operation, minBytes = 0): Work<number> {
   const { scans, puts } = gather(operation);
-  const [allowed, endsStep] = [maxTxnCost(state), keyCounter()];
+  const [allowed, shouldYield] = [maxTxnCost(state), keyCounter()];
   let cost = 0;
   for (const scan of scans) {
     const { start, end, isSingle } = scan.span;
@@ -86,9 +86,9 @@ export function* txnCost(state: KeyspaceState, operation: Operation, leastBytes 
     for (const slice of state.index.slices(start, end)) {
       for (const history of slice) {
         const size = liveAt(history, scan.revision ?? Infinity)?.size;
-        cost += costOf(scan, history.key.length, size === undefined ? 0 : Math.max(leastBytes, size));
+        cost += costOf(scan, history.key.length, size === undefined ? 0 : Math.max(minBytes, size));
         if (cost > allowed) return cost;
-        if (endsStep(history.key)) yield;
+        if (shouldYield(history.key)) yield;
       }
     }
     yield;

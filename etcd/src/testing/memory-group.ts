@@ -55,7 +55,7 @@ export class MemoryPeer implements Group, Rows {
   readonly saidLoading: boolean[] = [];
   /** While set, it applies nothing. Call {@link MemoryPeer.goOn} afterwards. */
   isStalled = false;
-  /** It was removed without hearing of it, and finds no leader. */
+  /** It was removed without being notified, and finds no leader. */
   isForgotten = false;
   readonly #log: MemoryLog;
   readonly #storeId: number;

@@ -50,11 +50,11 @@ export class ChangeHistory {
   *read(from: number): Work<ChangeBatch> {
     const { changes, to } = this.#found ?? (yield* this.#scan());
     this.#found = undefined;
-    const endsStep = keyCounter(4 * STEP_KEYS);
+    const shouldYield = keyCounter(4 * STEP_KEYS);
     for (let entry; (entry = this.#later.shift()) !== undefined;) {
       for (const change of entry) {
         if (change.version.revision > to && contains(this.#span, change.key)) changes.push(change);
-        if (endsStep(change.key)) yield;
+        if (shouldYield(change.key)) yield;
       }
     }
     this.#found = { changes, to: this.#end };

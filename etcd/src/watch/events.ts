@@ -42,7 +42,7 @@ export function* pagesOf(
   host: Pick<Host, "heapLimitBytes">,
 ): Work<Page[]> {
   const pages: Page[] = [];
-  let [events, firstRevision, revision] = [Reply.onHeapOf(host), 0, 0];
+  let [events, firstRevision, revision] = [Reply.withHeapLimit(host), 0, 0];
   for (const [at, { version, previous }] of changes.entries()) {
     if (at % STEP_KEYS === STEP_KEYS - 1) yield;
     const isDeletion = version.count === 0;
@@ -53,7 +53,7 @@ export function* pagesOf(
     const isFull = events.size + event.size > PAGE.bytes || events.weight > PAGE.weight;
     if (events.size > 0 && isFull && (!isFragment || filter.takesFragments)) {
       pages.push({ events, firstRevision, revision, isFragment });
-      events = Reply.onHeapOf(host);
+      events = Reply.withHeapLimit(host);
     }
     if (events.size === 0) firstRevision = version.revision;
     events.inline(11, event);

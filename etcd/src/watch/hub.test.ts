@@ -150,8 +150,8 @@ describe("watchers", function () {
   });
 
   for (const [when, storeId, code, end] of [
-    ["their store stops", 2, 14, (rig: Rig) => void rig.store(2).leave()],
-    ["their store, which has no replica, stops", 4, 14, (rig: Rig) => void rig.store(4).leave()],
+    ["their store stops", 2, 14, (rig: Rig) => void rig.store(2).drain()],
+    ["their store, which has no replica, stops", 4, 14, (rig: Rig) => void rig.store(4).drain()],
     ["their replica goes", 2, undefined, (rig: Rig) => rig.store(2).drop("a")],
   ] as const) {
     it(`hear how far they have come, if they take progress, when ${when}`, async () => {
@@ -178,7 +178,7 @@ describe("watchers", function () {
     const [[stream], before] = [rig.peer(1).replica.streams, queryObjects(Reply, { format: "count" })];
     // Behind half a message, the caller would not find it.
     stream!.outbox.call.write = () => assert.fail("a word ahead of unsent events");
-    void rig.store(1).leave();
+    void rig.store(1).drain();
     assert.ok(queryObjects(Reply, { format: "count" }) < before - 100 && stream?.outbox.isOver);
     call.readOn();
     await rig.time.advance(50);

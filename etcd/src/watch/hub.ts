@@ -12,7 +12,7 @@ import { readOnce } from "../replies/reply.js";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
 import { ERRORS } from "../status.js";
-import { STEP_KEYS, asLongAs, keyCounter, perform, type Work } from "../work.js";
+import { STEP_KEYS, runWhile, keyCounter, perform, type Work } from "../work.js";
 import { pagesOf, since, filterKey, type Page, type WatchFilter } from "./events.js";
 import { ChangeHistory } from "./change-history.js";
 
@@ -35,7 +35,7 @@ export interface Watcher extends WatchFilter {
   /** The lowest revision that it may still receive. An unsynced watcher has received all events below it. */
   next: number;
   /** After a failover, the client has part of a response that ends at this revision. Those events must be resent byte for byte, with `prev_kv`. */
-  readonly mendsTo: number;
+  readonly resendThrough: number;
   isRemoved: boolean;
   /** Cached by the hub, so that closing a stream does not have to hash the keys of all its watchers. */
   group?: WatcherGroup;
@@ -73,7 +73,7 @@ interface Dependencies {
 }
 
 /** Changes waiting for synced watchers. It exists only while there are watchers, so it never outlives its keyspace. */
-class Feed {
+class DispatchQueue {
   /** The changes above `begun`, by entry. Empty if there were too many. */
   entries: (readonly Change[])[] = [];
   changeCount = 0;
@@ -100,7 +100,7 @@ export class WatchHub {
   readonly #rangeTree: RangeTree<WatcherGroup>;
   /** Streams with an unsynced watcher that may be able to take events. */
   readonly #lagging = new Set<Listener>();
-  #feed: Feed | undefined;
+  #queue: DispatchQueue | undefined;
   #isCatchingUp = false;
 
   constructor(deps: Dependencies) {
@@ -110,7 +110,7 @@ export class WatchHub {
 
   /** Whether synced watchers have received the events of all entries. */
   get isIdle(): boolean {
-    return this.#feed?.isRunning !== true;
+    return this.#queue?.isRunning !== true;
   }
 
   canAdd(span: Span): boolean {
@@ -126,7 +126,7 @@ export class WatchHub {
     if (!span.isSingle && group.watchers.size === 0) this.#rangeTree.add(group);
     group.watchers.add(watcher);
     this.#deps.tenant.budgets.watchers.reserve(weightOf(span));
-    this.#feed ??= new Feed(this.#deps.state.revision);
+    this.#queue ??= new DispatchQueue(this.#deps.state.revision);
     this.#markUnsynced(watcher);
   }
 
@@ -141,43 +141,43 @@ export class WatchHub {
     listener.unsynced.delete(watcher);
     if (listener.unsynced.size === 0) this.#lagging.delete(listener);
     this.#deps.tenant.budgets.watchers.release(weightOf(span));
-    if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#feed = undefined;
+    if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#queue = undefined;
   }
 
   /** Its stream has ended. */
   forget(listener: Listener): void {
-    this.#feed?.awaitingProgress.delete(listener);
+    this.#queue?.awaitingProgress.delete(listener);
   }
 
   /** Synced watchers have received all events up to this revision. */
   get progress(): number {
-    return this.#feed?.ended ?? 0;
+    return this.#queue?.ended ?? 0;
   }
 
   notifyProgress(listener: Listener): void {
-    if (listener.onProgress(this.progress)) this.#feed?.awaitingProgress.add(listener);
+    if (listener.onProgress(this.progress)) this.#queue?.awaitingProgress.add(listener);
   }
 
   /** Takes the changes of an entry. */
   publish(changes: readonly Change[]): void {
     const { host, state, tenant, onError } = this.#deps;
-    const feed = this.#feed;
-    if (feed === undefined || changes.length === 0) return;
-    for (const { key } of changes) feed.keyBytes += key.length;
-    if (feed.changeCount > WAITING_CHANGES || feed.keyBytes > WAITING_KEYS_HEAP_RATIO * host.heapLimitBytes)
-      feed.entries = [];
-    else feed.entries.push(changes);
-    feed.changeCount += changes.length;
-    feed.applied = state.revision;
-    feed.history?.follow(changes);
-    if (feed.isRunning) return;
-    feed.isRunning = true;
-    perform(tenant, this.#rounds(feed), onError, { queue: "bulk", isWanted: () => this.#feed === feed });
+    const queue = this.#queue;
+    if (queue === undefined || changes.length === 0) return;
+    for (const { key } of changes) queue.keyBytes += key.length;
+    if (queue.changeCount > WAITING_CHANGES || queue.keyBytes > WAITING_KEYS_HEAP_RATIO * host.heapLimitBytes)
+      queue.entries = [];
+    else queue.entries.push(changes);
+    queue.changeCount += changes.length;
+    queue.applied = state.revision;
+    queue.history?.follow(changes);
+    if (queue.isRunning) return;
+    queue.isRunning = true;
+    perform(tenant, this.#rounds(queue), onError, { queue: "bulk", isWanted: () => this.#queue === queue });
   }
 
   /** Frees the catch-up cache, whose memory is unaccounted for. */
   clearIdleHistory(): void {
-    if (this.#feed !== undefined && !this.#isCatchingUp) this.#feed.history = undefined;
+    if (this.#queue !== undefined && !this.#isCatchingUp) this.#queue.history = undefined;
   }
 
   /** Resumes catch-up, after backpressure on a stream or the keyspace has ended. */
@@ -189,21 +189,21 @@ export class WatchHub {
   }
 
   /** An exception here ends all watchers, and with them the feed. */
-  *#rounds(feed: Feed): Work<void> {
-    while (feed.changeCount > 0) {
-      const changes = feed.entries.length === 1 ? (feed.entries[0] ?? []) : feed.entries.flat();
-      [feed.entries, feed.changeCount, feed.keyBytes, feed.begun] = [[], 0, 0, feed.applied];
-      if (changes.length === 0) yield* this.#markAllUnsynced(feed.ended + 1);
+  *#rounds(queue: DispatchQueue): Work<void> {
+    while (queue.changeCount > 0) {
+      const changes = queue.entries.length === 1 ? (queue.entries[0] ?? []) : queue.entries.flat();
+      [queue.entries, queue.changeCount, queue.keyBytes, queue.begun] = [[], 0, 0, queue.applied];
+      if (changes.length === 0) yield* this.#markAllUnsynced(queue.ended + 1);
       if (this.#ofKeys.size > 0) yield* this.#toKeys(changes);
       if (this.#ofRanges.size > 0) yield* this.#toRanges(changes);
-      feed.ended = feed.begun;
-      for (const listener of [...feed.awaitingProgress]) {
-        feed.awaitingProgress.delete(listener);
+      queue.ended = queue.begun;
+      for (const listener of [...queue.awaitingProgress]) {
+        queue.awaitingProgress.delete(listener);
         this.notifyProgress(listener);
         yield;
       }
     }
-    feed.isRunning = false;
+    queue.isRunning = false;
   }
 
   *#markAllUnsynced(from: number): Work<void> {
@@ -219,9 +219,9 @@ export class WatchHub {
 
   *#toKeys(changes: readonly Change[]): Work<void> {
     const byGroup = new Map<WatcherGroup, Change[]>();
-    const endsStep = keyCounter();
+    const shouldYield = keyCounter();
     for (const change of changes) {
-      if (endsStep(change.key)) yield;
+      if (shouldYield(change.key)) yield;
       const group = this.#ofKeys.get(hashable(change.key));
       if (group === undefined) continue;
       if (byGroup.get(group)?.push(change) === undefined) byGroup.set(group, [change]);
@@ -230,13 +230,13 @@ export class WatchHub {
   }
 
   *#toRanges(changes: readonly Change[]): Work<void> {
-    const endsStep = keyCounter(4 * STEP_KEYS);
+    const shouldYield = keyCounter(4 * STEP_KEYS);
     const affected = new Set<WatcherGroup>();
     for (const { key } of changes) {
-      if (endsStep(key)) yield;
+      if (shouldYield(key)) yield;
       for (const group of this.#rangeTree.holding(key)) {
         affected.add(group);
-        if (endsStep(key)) yield;
+        if (shouldYield(key)) yield;
       }
     }
     // The changes are listed for one range at a time, because overlapping ranges would multiply their memory.
@@ -244,7 +244,7 @@ export class WatchHub {
       let own: Change[] | undefined;
       for (const change of changes) {
         if (contains(group, change.key)) (own ??= []).push(change);
-        if (endsStep(change.key)) yield;
+        if (shouldYield(change.key)) yield;
       }
       if (own !== undefined) yield* this.#toGroup(group, own);
     }
@@ -284,7 +284,7 @@ export class WatchHub {
       return [{ ...page, events, isRead: true }];
     } catch (error) {
       // Each stream cancels its own watcher when it finds the values gone.
-      if (error === ERRORS.overtaken) return pages;
+      if (error === ERRORS.compactedDuringRead) return pages;
       throw error;
     }
   }
@@ -317,16 +317,16 @@ export class WatchHub {
   }
 
   #canContinue(watcher: Watcher): boolean {
-    const [{ listener, span, next }, history] = [watcher, this.#feed?.history];
+    const [{ listener, span, next }, history] = [watcher, this.#queue?.history];
     const hasCapacity = listener.hasCapacity && this.#deps.backlog.hasCapacity;
     return hasCapacity && listener.unsynced.has(watcher) && history?.covers(span, next) === true;
   }
 
   #historyFor({ span, next }: Watcher): ChangeHistory {
-    const feed = this.#feed;
+    const queue = this.#queue;
     const history =
-      feed?.history?.covers(span, next) === true ? feed.history : new ChangeHistory(this.#deps.state, span, next);
-    if (feed !== undefined) feed.history = history;
+      queue?.history?.covers(span, next) === true ? queue.history : new ChangeHistory(this.#deps.state, span, next);
+    if (queue !== undefined) queue.history = history;
     return history;
   }
 
@@ -335,21 +335,21 @@ export class WatchHub {
     const { listener, next } = watcher;
     const { compactedRevision } = state.record;
     const lacksPrevious = watcher.wantsPrevious && next === compactedRevision;
-    if (next < Math.max(1, compactedRevision) || (lacksPrevious && next <= watcher.mendsTo)) {
+    if (next < Math.max(1, compactedRevision) || (lacksPrevious && next <= watcher.resendThrough)) {
       listener.onCompacted(watcher);
       return;
     }
     const isNeeded = () =>
       !watcher.isRemoved && state.record.compactedRevision <= Math.max(compactedRevision, next - 1);
-    const found = yield* asLongAs(isNeeded, this.#historyFor(watcher).read(next));
+    const found = yield* runWhile(isNeeded, this.#historyFor(watcher).read(next));
     if (found === undefined) return;
     const { changes, to } = found;
-    const pages = yield* asLongAs(isNeeded, pagesOf(changes, watcher, compactedRevision, this.#deps.host));
+    const pages = yield* runWhile(isNeeded, pagesOf(changes, watcher, compactedRevision, this.#deps.host));
     if (pages === undefined) return;
     watcher.next = to + 1;
     listener.unsynced.delete(watcher);
     // A round that has already begun may have skipped this watcher.
-    if (to < (this.#feed?.begun ?? 0)) listener.unsynced.add(watcher);
+    if (to < (this.#queue?.begun ?? 0)) listener.unsynced.add(watcher);
     listener.deliver(watcher, pages);
   }
 }

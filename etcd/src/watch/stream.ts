@@ -27,7 +27,7 @@ import type { Listener, WatchHub, Watcher } from "./hub.js";
 const DECODED_PER_BYTE = 12;
 
 /** The replica, as its watch streams see it. */
-export interface Watched extends Sender {
+export interface WatchedReplica extends Sender {
   readonly host: Host;
   readonly tenant: Tenant;
   readonly state: KeyspaceState;
@@ -40,7 +40,7 @@ export interface Watched extends Sender {
   readonly health: { catchUp(): Work<void>; onServedElsewhere(): void };
 }
 
-interface OwnWatcher extends Watcher {
+interface StreamWatcher extends Watcher {
   readonly id: bigint;
   /** Its id as a field of a response. */
   readonly label: Uint8Array;
@@ -49,16 +49,16 @@ interface OwnWatcher extends Watcher {
   readonly wantsProgress: boolean;
   hadEvents: boolean;
   /** It was cancelled because a queued response was compacted, so its later responses are dropped. */
-  isOvertaken: boolean;
+  isCompacted: boolean;
 }
 
 /** A queued response for one watcher. */
 class WatcherReply extends Reply {
-  readonly watcher: OwnWatcher;
+  readonly watcher: StreamWatcher;
   /** The revision of its first event, if it has any. */
   readonly firstRevision: number;
 
-  constructor(watcher: OwnWatcher, firstRevision = Infinity) {
+  constructor(watcher: StreamWatcher, firstRevision = Infinity) {
     super();
     this.watcher = watcher;
     this.firstRevision = firstRevision;
@@ -79,22 +79,22 @@ export class WatchStream implements CallListener, Listener {
   readonly unsynced = new Set<Watcher>();
   readonly outbox: Outbox;
   readonly beganMs: number;
-  readonly #replica: Watched;
-  readonly #watchers = new IdMap<OwnWatcher>();
+  readonly #replica: WatchedReplica;
+  readonly #watchers = new IdMap<StreamWatcher>();
   readonly #requests = new Queue<Uint8Array>();
   readonly #reservation: MemoryBudget;
   #requestBytes = 0;
   #nextId = 0n;
   #isReading = false;
   /** The state's revisions at the first and the last request for progress that have no answer yet. */
-  #asked: { readonly first: number; readonly last: number } | undefined;
-  #owesPeriodic = false;
+  #progressRequests: { readonly first: number; readonly last: number } | undefined;
+  #isPeriodicProgressDue = false;
   #periodBeganMs: number;
   /** The last bookmark's revision, and the bytes queued at that time. Undefined if the forwarding store is too old for bookmarks. */
   #bookmark: { readonly revision: number; readonly queuedBytes: number } | undefined;
   #isTakenOver = false;
 
-  constructor(call: ReplicaCall, replica: Watched) {
+  constructor(call: ReplicaCall, replica: WatchedReplica) {
     this.#replica = replica;
     this.beganMs = this.#periodBeganMs = replica.host.clock.monotonicMs();
     this.#reservation = replica.tenant.budgets.requests.child();
@@ -105,11 +105,11 @@ export class WatchStream implements CallListener, Listener {
   }
 
   get hasCapacity(): boolean {
-    return this.#mayAnswer && this.outbox.queuedBytes < QUEUED_BYTES;
+    return this.#canRespond && this.outbox.queuedBytes < QUEUED_BYTES;
   }
 
   /** A short response takes many times its size in memory, so only one may be queued while the backlog is full. */
-  get #mayAnswer(): boolean {
+  get #canRespond(): boolean {
     return !this.outbox.isOver && (this.outbox.queuedBytes === 0 || this.#replica.backlog.hasCapacity);
   }
 
@@ -143,7 +143,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** Ends the call after a final bookmark and progress notification. The client needs the latter to resume if its own store stops. */
-  onLeave(status: Status): void {
+  onShutdown(status: Status): void {
     const { progress } = this.#replica.hub;
     if (this.#bookmark !== undefined) this.outbox.sendAtOnce(this.#response({ isBookmark: true }, this.#reached()));
     for (const watcher of this.#watchers.values()) {
@@ -153,7 +153,7 @@ export class WatchStream implements CallListener, Listener {
     this.outbox.fail(status);
   }
 
-  deliver(watcher: OwnWatcher, pages: readonly Page[]): void {
+  deliver(watcher: StreamWatcher, pages: readonly Page[]): void {
     for (const { events, firstRevision, revision, isFragment } of pages) {
       const response = new WatcherReply(watcher, firstRevision)
         .field(1, this.#replica.header(revision))
@@ -170,7 +170,7 @@ export class WatchStream implements CallListener, Listener {
     this.outbox.pump();
   }
 
-  onCompacted(watcher: OwnWatcher): void {
+  onCompacted(watcher: StreamWatcher): void {
     this.#remove(watcher, { compactRevision: Math.max(1, this.#replica.state.record.compactedRevision) });
   }
 
@@ -184,30 +184,30 @@ export class WatchStream implements CallListener, Listener {
   }
 
   onProgress(revision: number): boolean {
-    const isTold = (watcher: OwnWatcher) => this.#mayNotify(watcher, revision);
-    if (this.#watchers.size === 0) this.#asked = undefined;
-    if (this.#asked !== undefined && this.#asked.first <= revision && this.unsynced.size === 0) {
-      const { last } = this.#asked;
-      if ([...this.#watchers.values()].every(isTold)) {
-        this.#asked = last > revision ? { first: last, last } : undefined;
+    const canNotify = (watcher: StreamWatcher) => this.#mayNotify(watcher, revision);
+    if (this.#watchers.size === 0) this.#progressRequests = undefined;
+    if (this.#progressRequests !== undefined && this.#progressRequests.first <= revision && this.unsynced.size === 0) {
+      const { last } = this.#progressRequests;
+      if ([...this.#watchers.values()].every(canNotify)) {
+        this.#progressRequests = last > revision ? { first: last, last } : undefined;
         this.#send({ watchId: NO_WATCHER }, revision);
-      } else if (revision === this.#replica.state.revision) this.#asked = undefined;
+      } else if (revision === this.#replica.state.revision) this.#progressRequests = undefined;
     }
-    if (this.#owesPeriodic) {
-      this.#owesPeriodic = false;
+    if (this.#isPeriodicProgressDue) {
+      this.#isPeriodicProgressDue = false;
       for (const watcher of this.#watchers.values()) {
-        if (watcher.wantsProgress && !watcher.hadEvents && isTold(watcher) && this.hasCapacity)
+        if (watcher.wantsProgress && !watcher.hadEvents && canNotify(watcher) && this.hasCapacity)
           this.#sendTo(watcher, {}, revision);
         watcher.hadEvents = false;
       }
     }
-    return this.#asked !== undefined && this.unsynced.size === 0;
+    return this.#progressRequests !== undefined && this.unsynced.size === 0;
   }
 
   tick(nowMs: number): void {
     const periodMs = this.#replica.state.record.settings?.progressMs ?? KEYSPACE_SETTINGS.progressMs.default;
     if (nowMs - this.#periodBeganMs < periodMs) return;
-    [this.#periodBeganMs, this.#owesPeriodic] = [nowMs, true];
+    [this.#periodBeganMs, this.#isPeriodicProgressDue] = [nowMs, true];
     this.#replica.tenant.run(() => (this.#replica.hub.notifyProgress(this), false), "bulk");
   }
 
@@ -226,12 +226,12 @@ export class WatchStream implements CallListener, Listener {
 
   /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
   *reauthorize(): Work<void> {
-    const endsStep = keyCounter();
+    const shouldYield = keyCounter();
     try {
       const authorizer = new Authorizer(this.#replica.state, this.outbox.call.caller);
       for (const { span } of authorizer.isRoot ? [] : this.#watchers.values()) {
         authorizer.requireRead(span);
-        if (endsStep(span.start) || endsStep(span.end)) yield;
+        if (shouldYield(span.start) || shouldYield(span.end)) yield;
       }
     } catch {
       if (this.#watchers.size > 0) this.outbox.fail(ERRORS.accessChanged);
@@ -246,7 +246,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** Whether progress may be reported. A client would resume from that revision, even if it is below its start or its last event. */
-  #mayNotify(watcher: OwnWatcher, revision: number): boolean {
+  #mayNotify(watcher: StreamWatcher, revision: number): boolean {
     return watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.unsynced.has(watcher);
   }
 
@@ -263,7 +263,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   *#readRequests(): Work<void> {
-    for (let bytes; this.#mayAnswer && (bytes = this.#requests.shift()) !== undefined; yield) {
+    for (let bytes; this.#canRespond && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
       this.#reservation.release(requestMemoryBytes(bytes));
       // It may wait for the leader, also after the call has ended.
@@ -284,11 +284,11 @@ export class WatchStream implements CallListener, Listener {
     else if (cancelRequest !== null) {
       this.#remove(this.#watchers.get(cancelRequest.watchId), {});
       // It may have been the last unsynced watcher.
-      if (this.#asked !== undefined) this.#replica.hub.notifyProgress(this);
+      if (this.#progressRequests !== undefined) this.#replica.hub.notifyProgress(this);
     } else if (progressRequest !== null) {
       yield* this.#refusal(this.#replica.admit(this.outbox.call));
       const last = this.#replica.state.revision;
-      this.#asked = { first: this.#asked?.first ?? last, last };
+      this.#progressRequests = { first: this.#progressRequests?.first ?? last, last };
       this.#replica.hub.notifyProgress(this);
     }
   }
@@ -330,50 +330,57 @@ export class WatchStream implements CallListener, Listener {
 
   *#create(request: WatchCreateRequest): Work<void> {
     const { hub, state } = this.#replica;
-    const { startRevision, filters, watchId, keeping } = request;
-    const { resumesAt = null, nextId = 0n, lacksRoom = false, mendsTo = 0, toldRevision = 0 } = keeping ?? {};
+    // `keeping` is the wire name of the state with which a watcher resumes after a failover.
+    const { startRevision, filters, watchId, keeping: resumeState } = request;
+    const {
+      resumesAt = null,
+      nextId = 0n,
+      lacksRoom: isOverBudget = false,
+      mendsTo: resendThrough = 0,
+      toldRevision: reportedRevision = 0,
+    } = resumeState ?? {};
     const isResumed = resumesAt !== null;
     const hasId = isResumed || watchId !== 0n;
     const span = spanOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd: request.rangeEnd });
     let cancelReason = yield* this.#refusal(
-      isResumed ? this.#takeOver(mendsTo > 0) : this.#replica.admit(this.outbox.call),
+      isResumed ? this.#takeOver(resendThrough > 0) : this.#replica.admit(this.outbox.call),
       span,
     );
     if (span.start >= span.end) cancelReason ??= "mvcc: watcher range is empty";
     if (hasId && this.#watchers.has(watchId)) cancelReason ??= "mvcc: duplicate watch ID provided on the WatchStream";
-    if (lacksRoom || !hub.canAdd(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
+    if (isOverBudget || !hub.canAdd(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
     if (cancelReason !== undefined) {
       this.#send({ watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
       return;
     }
     const id = hasId ? watchId : this.#freeId(nextId);
-    const revision = Math.max(state.revision, toldRevision);
-    const watcher: OwnWatcher = {
+    const revision = Math.max(state.revision, reportedRevision);
+    const watcher: StreamWatcher = {
       id,
       label: unpooled(toBytes(WatchResponse, { watchId: id })),
       span,
       listener: this,
       startRevision,
       next: resumesAt ?? (startRevision === 0 ? revision + 1 : startRevision),
-      mendsTo,
+      resendThrough,
       wantsPuts: !filters.includes(FilterType.NOPUT),
       wantsDeletions: !filters.includes(FilterType.NODELETE),
       wantsPrevious: request.prevKv,
       takesFragments: request.fragment,
       wantsProgress: request.progressNotify,
       hadEvents: false,
-      isOvertaken: false,
+      isCompacted: false,
       isRemoved: false,
     };
     this.outbox.queue(this.#response({ watchId: id, created: true, isBookmark: isResumed }, revision));
-    if (keeping !== null) this.#bookmark = { revision: 0, queuedBytes: 0 };
+    if (resumeState !== null) this.#bookmark = { revision: 0, queuedBytes: 0 };
     if (this.outbox.isOver) return;
     this.#watchers.set(id, watcher);
     hub.add(watcher);
     this.outbox.pump();
   }
 
-  #remove(watcher: OwnWatcher | undefined, why: WatchResponseInit): void {
+  #remove(watcher: StreamWatcher | undefined, why: WatchResponseInit): void {
     if (watcher === undefined) return;
     this.#watchers.delete(watcher.id);
     this.#replica.hub.remove(watcher);
@@ -385,20 +392,20 @@ export class WatchStream implements CallListener, Listener {
     const { watcher, firstRevision } = reply;
     const { hub, state } = this.#replica;
     const compactRevision = state.record.compactedRevision;
-    if (watcher.isOvertaken) return undefined;
+    if (watcher.isCompacted) return undefined;
     if (firstRevision > compactRevision) return reply;
     if (![...reply.versions()].some(({ isSwept }) => isSwept)) {
       this.outbox.preload(compactRevision);
       return reply;
     }
-    watcher.isOvertaken = true;
+    watcher.isCompacted = true;
     if (!watcher.isRemoved) this.#watchers.delete(watcher.id);
     hub.remove(watcher);
-    if (this.#asked !== undefined) hub.notifyProgress(this);
+    if (this.#progressRequests !== undefined) hub.notifyProgress(this);
     return this.#response({ watchId: watcher.id, canceled: true, compactRevision });
   }
 
-  #sendTo(watcher: OwnWatcher, response: WatchResponseInit, revision?: number): void {
+  #sendTo(watcher: StreamWatcher, response: WatchResponseInit, revision?: number): void {
     this.outbox.send(new WatcherReply(watcher).raw(this.#response({ ...response, watchId: watcher.id }, revision)));
   }
 

@@ -106,7 +106,7 @@ export class AppliedStates {
       if (envelope !== undefined) rows.set(key, envelope);
     }
     const { start, end } = descriptor;
-    this.#states.push({ start, end, revision, sequenceFloor, regionTimeMs: time.stamp, timeMs: this.#now(), rows });
+    this.#states.push({ start, end, revision, sequenceFloor, regionTimeMs: time.timestamp, timeMs: this.#now(), rows });
   }
 }
 

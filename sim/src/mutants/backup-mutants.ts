@@ -123,7 +123,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
     name: "keyspaceUntracked",
     file: "store/src/keyspaces/entry-rows.ts",
     find: "tracked.add(key)",
-    replace: "this.#loose.get(key) && tracked.add(key)",
+    replace: "this.#unpacked.get(key) && tracked.add(key)",
     breaks: "an incremental backup lacks a keyspace's compactions",
     test: WORLDS,
   },

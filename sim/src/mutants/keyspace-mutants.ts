@@ -31,7 +31,7 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "keyspaceRepeatsWrites",
-    file: "etcd/src/front/routed-call.ts",
+    file: "etcd/src/routing/routed-call.ts",
     find: "code === CODE.unavailable && this.method.isIdempotent",
     replace: "code === CODE.unavailable",
     breaks: "a store sends a keyspace's write again that may have been applied",

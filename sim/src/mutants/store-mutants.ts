@@ -21,8 +21,8 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: "store/src/region/apply.ts",
-        find: "stray: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),",
-        replace: "stray: undefined,",
+        find: "outOfRangeKey: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),",
+        replace: "outOfRangeKey: undefined,",
       },
     ],
     breaks: "a command that was checked before a split is applied by the region that no longer owns its key",

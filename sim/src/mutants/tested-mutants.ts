@@ -94,7 +94,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "freshFromTheAnswer",
     file: "store/src/region/freshness.ts",
-    find: "Math.max(this.#asOfMs, beganMs)",
+    find: "Math.max(this.#asOfMs, startMs)",
     replace: "this.#clock.monotonicMs()",
     breaks: "after a late answer of its leader, a replica serves reads that are older than their bound",
     test: ["sim/src/client/replica-reads.test.ts", "counts from when the replica asked its leader"],
@@ -150,8 +150,8 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "renewalIsLost",
     file: "store/src/region/commands/locks.ts",
-    find: "Math.max(held.endsAt, stamp + asked.leaseMs)",
-    replace: "Math.max(held.endsAt, stamp)",
+    find: "Math.max(held.endsAt, timestamp + requested.leaseMs)",
+    replace: "Math.max(held.endsAt, timestamp)",
     breaks: "a renewal is acknowledged, and the lease ends as before",
     test: ["sim/src/mixed-campaign.test.ts", "linearizable with every command"],
   },

@@ -26,7 +26,7 @@ export function checkRegionInvariants(stores: readonly SeenStore[]): void {
   const byEpoch = new Map<string, string>();
   for (const { storeId, engine } of stores) {
     if (engine === undefined) continue;
-    if (engine.comparisons.counts.odd > 0)
+    if (engine.comparisons.counts.divergent > 0)
       throw new InvariantError(`store ${storeId}: a comparison found replicas that differ`);
     let end = "";
     let endedBy = 0;

@@ -24,7 +24,7 @@ export class WritePause {
   readonly #expiry: TimerHandle;
   /** Each region's revision when the `Hold` RPC returned. */
   readonly #revisions = new Map<Region, number>();
-  #answeredMs = 0;
+  #respondedMs = 0;
 
   constructor({ env, writeBatcher }: RegionContext, holdMs: number) {
     this.#env = env;
@@ -39,8 +39,8 @@ export class WritePause {
   /** Waits for the leaders to apply their logs, for half of the hold at most, and then notes every replica's revision. */
   async drain(regions: ReadonlyMap<number, Region>): Promise<void> {
     const { clock, scheduler } = this.#env;
-    const beganMs = clock.monotonicMs();
-    const waitedMs = (): number => clock.monotonicMs() - beganMs;
+    const startMs = clock.monotonicMs();
+    const waitedMs = (): number => clock.monotonicMs() - startMs;
     const isBusy = (region: Region): boolean => {
       if (!region.isLeader || region.node?.isAllQuiet === true || isDrained(region)) return false;
       return region.exclusive === undefined || waitedMs() < RANGE_DELETE_WAIT_MS;
@@ -54,17 +54,17 @@ export class WritePause {
     }
     this.wasTooShort ||= busy.length > 0;
     for (const region of regions.values()) this.#revisions.set(region, region.revision);
-    this.#answeredMs = clock.monotonicMs();
+    this.#respondedMs = clock.monotonicMs();
   }
 
-  /** Whether the region's rows are the same as when the hold was answered. */
+  /** Whether the region's rows are the same as when the `Hold` RPC returned. */
   isUnchanged(region: Region): boolean {
     return this.#revisions.get(region) === region.revision;
   }
 
-  /** The region's time when the hold was answered, so that a late release shortens no TTL. */
+  /** The region's time when the `Hold` RPC returned, so that a late release shortens no TTL. */
   regionTimeMs({ time }: Region): number {
-    return Math.max(time.stamp, Math.floor(time.now() - (this.#env.clock.monotonicMs() - this.#answeredMs)));
+    return Math.max(time.timestamp, Math.floor(time.now() - (this.#env.clock.monotonicMs() - this.#respondedMs)));
   }
 
   end(): void {

@@ -17,7 +17,7 @@ export class EngineCounters {
   readonly readTimes = byKind(READ_NAMES);
   readonly logSyncTimes = new Durations();
   readonly engineWriteTimes = new Durations();
-  /** Answers that were errors, by code. */
+  /** Error responses, by code. */
   readonly errors = new Map<ErrorCode, number>();
 
   countError(code: ErrorCode): void {

@@ -11,7 +11,7 @@ const BACK_RATIO = 1.25;
 const FILLING_RATIO = 0.3;
 
 /** The space that deferrable work must leave free. */
-export const leastFreeBytes = (reserveBytes: number): number => reserveBytes * NONE_RATIO;
+export const minFreeBytes = (reserveBytes: number): number => reserveBytes * NONE_RATIO;
 
 /** Classifies free space, given the previous state. With `reserveBytes` 0 there is always enough. */
 export function classifySpace(before: DiskSpace, freeBytes: number, reserveBytes: number): DiskSpace {

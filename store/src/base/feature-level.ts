@@ -2,14 +2,14 @@
 import { RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { FEATURE_LEVEL_KEY } from "../format/keys.js";
-import { sealed, unsealed } from "../format/region-record.js";
+import { withChecksum, verifyChecksum } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 
-/** Loads the persisted value; 1 where it kept nothing. Throws VERSION_UNSUPPORTED if this build is older than the cluster. */
+/** Loads the persisted value; 1 if there is none. Throws VERSION_UNSUPPORTED if this build is older than the cluster. */
 export function readFeatureLevel(kv: KvEngine): number {
   const record = kv.get(FEATURE_LEVEL_KEY);
-  const level = record === undefined ? 1 : unsealed(record, "feature level").readUInt32LE(0);
+  const level = record === undefined ? 1 : verifyChecksum(record, "feature level").readUInt32LE(0);
   if (level <= FEATURE_LEVEL) return level;
   throw new RheaError(
     "VERSION_UNSUPPORTED",
@@ -27,10 +27,10 @@ export class ActiveFeatureLevel {
   /** The newest raise: it may not be durable yet. */
   #raising: { readonly level: number; readonly done: Promise<void> };
 
-  /** `kept`: from {@link readFeatureLevel}. */
-  constructor(kept: number, overlay: Overlay) {
-    this.#level = kept;
-    this.#raising = { level: kept, done: Promise.resolve() };
+  /** `stored`: from {@link readFeatureLevel}. */
+  constructor(stored: number, overlay: Overlay) {
+    this.#level = stored;
+    this.#raising = { level: stored, done: Promise.resolve() };
     this.#overlay = overlay;
   }
 
@@ -40,14 +40,14 @@ export class ActiveFeatureLevel {
 
   /** Adopts a level that the cluster is known to have reached, and resolves when it is durable. Lower levels are ignored. */
   raise(level: number): Promise<void> {
-    if (level > this.#raising.level) this.#raising = { level, done: this.#keep(level) };
+    if (level > this.#raising.level) this.#raising = { level, done: this.#persist(level) };
     return this.#raising.done;
   }
 
-  async #keep(level: number): Promise<void> {
+  async #persist(level: number): Promise<void> {
     const record = Buffer.alloc(4);
     record.writeUInt32LE(level);
-    this.#overlay.put(FEATURE_LEVEL_KEY, sealed(record));
+    this.#overlay.put(FEATURE_LEVEL_KEY, withChecksum(record));
     await this.#overlay.flush();
     this.#level = Math.max(this.#level, level);
   }

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { StoreEngineOptions } from "./api.js";
 
-/** What this build speaks on a client's stream. */
+/** The version of the client stream protocol. */
 export const PROTOCOL_VERSION = 1;
 
 /** Why a client that names this cluster is refused; undefined for ours, and for 0: who does not know it yet learns it from the response. */

@@ -13,7 +13,7 @@ export class RangeIndex<T extends RangeHolder> {
   readonly #holders = new Set<T>();
   #sorted: T[] | undefined;
   /** For each place in that order, the furthest end up to there. After a crash, claims overlap until they are released. */
-  #reach: string[] = [];
+  #maxEnds: string[] = [];
 
   add(holder: T): void {
     this.#holders.add(holder);
@@ -26,9 +26,9 @@ export class RangeIndex<T extends RangeHolder> {
   }
 
   /** Removes and returns the `claims` that must yield to an overlapping holder. All are evaluated before any is removed. */
-  release(claims: readonly T[], givesWay: (claim: T, other: T) => boolean): readonly T[] {
+  release(claims: readonly T[], yieldsTo: (claim: T, other: T) => boolean): readonly T[] {
     const leaving = claims.filter((claim) =>
-      this.overlapping(claim.descriptor).some((other) => other !== claim && givesWay(claim, other)),
+      this.overlapping(claim.descriptor).some((other) => other !== claim && yieldsTo(claim, other)),
     );
     for (const claim of leaving) this.delete(claim);
     return leaving;
@@ -43,10 +43,10 @@ export class RangeIndex<T extends RangeHolder> {
   sorted(): readonly T[] {
     if (this.#sorted !== undefined) return this.#sorted;
     this.#sorted = [...this.#holders].sort((a, b) => (a.descriptor.start < b.descriptor.start ? -1 : 1));
-    let reach: string | undefined;
-    this.#reach = this.#sorted.map(({ descriptor: { end } }) => {
-      if (reach === undefined || (reach !== "" && (end === "" || end > reach))) reach = end;
-      return reach;
+    let maxEnd: string | undefined;
+    this.#maxEnds = this.#sorted.map(({ descriptor: { end } }) => {
+      if (maxEnd === undefined || (maxEnd !== "" && (end === "" || end > maxEnd))) maxEnd = end;
+      return maxEnd;
     });
     return this.#sorted;
   }
@@ -63,7 +63,7 @@ export class RangeIndex<T extends RangeHolder> {
   /** All holders that share a key with the range. */
   overlapping(range: KeyRange): T[] {
     const sorted = this.sorted();
-    const from = firstWhere(this.#reach, (end) => end === "" || end > range.start);
+    const from = firstWhere(this.#maxEnds, (end) => end === "" || end > range.start);
     const to = firstWhere(sorted, ({ descriptor }) => range.end !== "" && descriptor.start >= range.end);
     return sorted.slice(from, to).filter((holder) => overlaps(holder.descriptor, range));
   }

@@ -1,6 +1,6 @@
 /** Keeps ordinary clients out while PD reports a restore from backup. The flag is stored in the engine, so it is durable before any restored row. */
 import { RESTORE_GATE_KEY } from "../format/keys.js";
-import { sealedJson } from "../format/region-record.js";
+import { encodeJsonRecord } from "../format/region-record.js";
 import type { Overlay } from "../overlay/overlay.js";
 
 export class RestoreGate {
@@ -20,7 +20,7 @@ export class RestoreGate {
   set(isClosed: boolean): void {
     if (isClosed === this.#isClosed) return;
     this.#isClosed = isClosed;
-    this.#overlay.put(RESTORE_GATE_KEY, isClosed ? sealedJson({}) : undefined);
+    this.#overlay.put(RESTORE_GATE_KEY, isClosed ? encodeJsonRecord({}) : undefined);
     // A flush fails only if the key-value engine does, which stops the process.
     this.#overlay.flush().catch(() => undefined);
   }

@@ -30,9 +30,9 @@ export function eachInSlices<T>(
   onPause: (workedMs: number) => void,
   from = 0,
 ): Promise<void> | undefined {
-  const beganMs = env.clock.monotonicMs();
+  const startMs = env.clock.monotonicMs();
   for (let at = from; at < items.length; at++) {
-    const workedMs = at === from ? 0 : env.clock.monotonicMs() - beganMs;
+    const workedMs = at === from ? 0 : env.clock.monotonicMs() - startMs;
     if (workedMs >= SLICE_MS) {
       onPause(workedMs);
       return yieldBeforeLongStep(env.scheduler).then(() => eachInSlices(env, items, step, onPause, at));

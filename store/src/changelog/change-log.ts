@@ -5,14 +5,14 @@ import {
   encodeChangeLog,
   encodeChunk,
   isBefore,
-  markAfter,
+  positionAfter,
   sizeOf,
   type ChangeLogRecord,
   type Chunk,
   type KeyChange,
-  type Mark,
+  type LogPosition,
 } from "../format/changes.js";
-import { changeChunkKey, changeLogKey, markOfChunkKey } from "../format/keys.js";
+import { changeChunkKey, changeLogKey, positionOfChunkKey } from "../format/keys.js";
 import { inSlices, type KvEngine, type KvSnapshot } from "../kv/engine.js";
 import type { LocalRecord, Overlay, OverlayParticipant } from "../overlay/overlay.js";
 
@@ -32,14 +32,14 @@ export class ChangeLog implements OverlayParticipant {
   readonly id: number;
   readonly regionId: number;
   readonly #storage: LogStorage;
-  #start: Mark;
+  #start: LogPosition;
   #bytes: number;
   /** The newest chunks, without a gap up to the tail. Invariant: all others are in the engine. */
   readonly #recent: Chunk[] = [];
   /** Those of them that no batch has taken yet. */
   #unbatched: { readonly chunk: Chunk; readonly bytes: number }[] = [];
   #tail: KeyChange[] = [];
-  #tailFrom: Mark;
+  #tailFrom: LogPosition;
   #tailBytes = 0;
 
   constructor(storage: LogStorage, id: number, record: ChangeLogRecord) {
@@ -52,14 +52,14 @@ export class ChangeLog implements OverlayParticipant {
   }
 
   /** Changes before it are gone. */
-  get start(): Mark {
+  get start(): LogPosition {
     return this.#start;
   }
 
   /** Just after the newest change. */
-  get end(): Mark {
+  get end(): LogPosition {
     const newest = this.#tail.at(-1);
-    return newest === undefined ? this.#tailFrom : markAfter(newest);
+    return newest === undefined ? this.#tailFrom : positionAfter(newest);
   }
 
   /** The size of all chunks. */
@@ -68,7 +68,7 @@ export class ChangeLog implements OverlayParticipant {
   }
 
   /** Changes from here on are read from memory. */
-  get memoryStart(): Mark {
+  get memoryStart(): LogPosition {
     return this.#recent[0]?.from ?? this.#tailFrom;
   }
 
@@ -111,24 +111,24 @@ export class ChangeLog implements OverlayParticipant {
   }
 
   /** The changes from `from` on, which is not before {@link ChangeLog.memoryStart}. The first list may begin earlier. */
-  inMemory(from: Mark): (readonly KeyChange[])[] {
+  inMemory(from: LogPosition): (readonly KeyChange[])[] {
     const first = this.#recent.findLastIndex(({ to }) => !isBefore(from, to)) + 1;
     return [...this.#recent.slice(first).map(({ changes }) => changes), this.#tail];
   }
 
   /** The chunks between `from` and {@link ChangeLog.memoryStart}, as they are when the first is asked for. */
-  onDisk(from: Mark, onFetched: (bytes: number) => void): AsyncGenerator<Chunk> {
+  onDisk(from: LogPosition, onFetched: (bytes: number) => void): AsyncGenerator<Chunk> {
     return readChunks(this.#storage.kv, this.id, from, this.memoryStart, onFetched);
   }
 
-  /** Deletes the oldest durable chunks while `mustGo` accepts a chunk's end position. Calls must not overlap. */
-  async trim(mustGo: (to: Mark) => boolean): Promise<void> {
+  /** Deletes the oldest durable chunks while `shouldDelete` accepts a chunk's end position. Calls must not overlap. */
+  async trim(shouldDelete: (to: LogPosition) => boolean): Promise<void> {
     const { kv, overlay } = this.#storage;
     const range = { start: `${changeChunkKey(this.id, this.#start)}\0`, end: `${changeChunkKey(this.id, this.end)}\0` };
     for await (const rows of inSlices(kv.iterate(range), SLICE_ROWS)) {
       for (const { key, value } of rows) {
-        const to = markOfChunkKey(key);
-        if (!mustGo(to)) return;
+        const to = positionOfChunkKey(key);
+        if (!shouldDelete(to)) return;
         this.#start = to;
         this.#bytes -= key.length + value.length;
         overlay.put(key, undefined);
@@ -145,8 +145,8 @@ export class ChangeLog implements OverlayParticipant {
 export async function* readChunks(
   source: Pick<KvSnapshot, "iterate">,
   logId: number,
-  from: Mark,
-  end: Mark,
+  from: LogPosition,
+  end: LogPosition,
   onFetched?: (bytes: number) => void,
 ): AsyncGenerator<Chunk> {
   if (!isBefore(from, end)) return;
@@ -164,6 +164,6 @@ export async function* readChunks(
   if (isBefore(reached, end)) throw gapAt(reached);
 }
 
-function gapAt({ step }: Mark): RheaError {
+function gapAt({ step }: LogPosition): RheaError {
   return new RheaError("CORRUPTION", `the changelog lacks a chunk at step ${step}; this peer must be replaced`);
 }

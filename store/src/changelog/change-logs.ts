@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import type { StoreEnvironment, StoreLimits } from "../base/api.js";
-import { decodeChangeLog, isBefore, type Chunk, type Mark } from "../format/changes.js";
+import { decodeChangeLog, isBefore, type Chunk, type LogPosition } from "../format/changes.js";
 import { CHANGE_LOG_RANGE, changeLogKey, sequenceOfKey } from "../format/keys.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
@@ -29,7 +29,7 @@ export class ChangeLogs {
   readonly #storage: LogStorage;
   readonly #logs = new Map<number, ChangeLog>();
   /** Samples of each log's end position over monotonic time, oldest first. Ages restart with the process, so downtime expires nothing. */
-  readonly #ages = new WeakMap<ChangeLog, { readonly atMs: number; readonly end: Mark }[]>();
+  readonly #ages = new WeakMap<ChangeLog, { readonly atMs: number; readonly end: LogPosition }[]>();
   /** Logs that a snapshot is filling: no region names them yet. */
   readonly #installing = new Set<ChangeLog>();
   /** The durable chunks that are still in memory, oldest first. */
@@ -65,7 +65,7 @@ export class ChangeLogs {
   }
 
   /** An empty log, which a region must name in the same event-loop iteration. */
-  create(regionId: number, start: Mark): ChangeLog {
+  create(regionId: number, start: LogPosition): ChangeLog {
     // Random, so that a record which names a log that is gone never finds another one.
     const id = this.#options.env.rng.bytes(6).readUIntBE(0, 6);
     if (this.#logs.has(id)) return this.create(regionId, start);
@@ -103,17 +103,17 @@ export class ChangeLogs {
     const logs = [...this.#logs.values()];
     const unread = new Set(logs.filter((log) => !named.has(log.id) && !this.#installing.has(log)));
     const sizes = logs.map((log) => (unread.has(log) ? 0 : log.bytes));
-    const mostBytes = capOfEach(sizes, limits.changelogBytes * (isShortOfSpace ? SHARE : 1));
-    let hasCut = false;
+    const maxBytes = capOfEach(sizes, limits.changelogBytes * (isShortOfSpace ? SHARE : 1));
+    let hasTruncated = false;
     for (const log of logs) {
       if (this.#isClosed) break;
       const agedEnd = this.#agedEnd(log);
       if (unread.has(log)) await this.#remove(log);
-      else if (log.bytes <= mostBytes && !isBefore(log.start, agedEnd)) continue;
-      else await log.trim((to) => log.bytes > mostBytes || !isBefore(agedEnd, to));
-      hasCut = true;
+      else if (log.bytes <= maxBytes && !isBefore(log.start, agedEnd)) continue;
+      else await log.trim((to) => log.bytes > maxBytes || !isBefore(agedEnd, to));
+      hasTruncated = true;
     }
-    if (hasCut) await overlay.flush();
+    if (hasTruncated) await overlay.flush();
   }
 
   async #remove(log: ChangeLog): Promise<void> {
@@ -125,15 +125,15 @@ export class ChangeLogs {
     this.#logs.delete(log.id);
   }
 
-  /** The mark before which the log's changes are too old. Notes where it ends now, for later. */
-  #agedEnd(log: ChangeLog): Mark {
+  /** The position before which the log's changes are too old. Notes where it ends now, for later. */
+  #agedEnd(log: ChangeLog): LogPosition {
     const { env, limits } = this.#options;
     const nowMs = env.clock.monotonicMs();
     const ages = this.#ages.get(log) ?? [];
     this.#ages.set(log, ages);
     if (nowMs - (ages.at(-1)?.atMs ?? -Infinity) >= SHARE * limits.changelogMs)
       ages.push({ atMs: nowMs, end: log.end });
-    // The mark of a watch that has kept up is as old as its wait.
+    // The position of a watch that has kept up is as old as its wait.
     const aged = ages.findLastIndex(({ atMs }) => nowMs - atMs >= limits.changelogMs + WATCH_LIMITS.waitMs);
     return ages.splice(0, aged + 1).at(-1)?.end ?? log.start;
   }

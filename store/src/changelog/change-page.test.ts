@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { isInRange, toLatin1 } from "@rhea/common";
 import { ChangeKind } from "@rhea/proto";
-import { isBefore, markAt, sizeOf, type KeyChange } from "../format/changes.js";
+import { isBefore, positionAt, sizeOf, type KeyChange } from "../format/changes.js";
 import { ChangePage } from "./change-page.js";
 
 const deletion = (step: number, key: string): KeyChange => ({
@@ -18,14 +18,14 @@ describe("a page of changes", () => {
   const write = (step: number) => Array.from({ length: 10_000 }, (_, i) => deletion(step, String(10_000 + i)));
 
   it("does not look at all keys of large writes to find one of them", () => {
-    const page = new ChangePage(queryOf("15000", "15000\0"), markAt(1), markAt(5));
+    const page = new ChangePage(queryOf("15000", "15000\0"), positionAt(1), positionAt(5));
     page.add([...write(2), ...write(4)]);
-    assert.equal(page.finish(markAt(5)).changes?.length, 2);
+    assert.equal(page.finish(positionAt(5)).changes?.length, 2);
     assert.ok(page.seenBytes <= 6 * sizeOf(deletion(2, "15000")), `${page.seenBytes} bytes`);
   });
 
   it("wants no more when its range can have no more", () => {
-    assert.equal(new ChangePage(queryOf("15000", "15000\0"), markAt(1), markAt(3)).add(write(2)), false);
+    assert.equal(new ChangePage(queryOf("15000", "15000\0"), positionAt(1), positionAt(3)).add(write(2)), false);
   });
 
   it("holds exactly the changes of its range between its marks", () => {
@@ -48,7 +48,7 @@ describe("a page of changes", () => {
             (one) => isInRange(one.key, start, end) && !isBefore(one, from) && isBefore(one, until),
           );
           assert.deepEqual(
-            page.finish(markAt(5)).changes?.map((one) => `${one.step ?? 0}${toLatin1(one.key ?? Buffer.alloc(0))}`),
+            page.finish(positionAt(5)).changes?.map((one) => `${one.step ?? 0}${toLatin1(one.key ?? Buffer.alloc(0))}`),
             wanted.map((one) => `${one.step}${one.key}`),
           );
         },

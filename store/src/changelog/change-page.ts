@@ -1,7 +1,7 @@
-/** Builds one page of a watch response from changelog entries, filtered by key range and limited in size. A `Mark` is a changelog position. Pure. */
+/** Builds one page of a watch response from changelog entries, filtered by key range and limited in size. Pure. */
 import { fromLatin1, isInRange } from "@rhea/common";
 import type { ChangeMarkInit, ChangesPageInit, KeyChangeInit } from "@rhea/proto";
-import { isBefore, sizeOf, type KeyChange, type Mark } from "../format/changes.js";
+import { isBefore, sizeOf, type KeyChange, type LogPosition } from "../format/changes.js";
 import type { KeyRange } from "../format/descriptor.js";
 
 /** A page ends when this many bytes of changes have been examined, whether they were in its range or not. */
@@ -16,13 +16,13 @@ export interface Query extends KeyRange {
 }
 
 /** The first position at or after the given one where the range can have a change. Clamping keeps keys outside the range from leaking to the client. */
-export function within({ start, end }: KeyRange, { step, key }: Mark): Mark {
+export function within({ start, end }: KeyRange, { step, key }: LogPosition): LogPosition {
   if (end !== "" && key >= end) return { step: step + 1, key: start };
   return { step, key: key < start ? start : key };
 }
 
-export function markToWire(query: Query, mark: Mark): ChangeMarkInit {
-  const { step, key } = within(query, mark);
+export function positionToWire(query: Query, position: LogPosition): ChangeMarkInit {
+  const { step, key } = within(query, position);
   const { start, history } = query;
   return key === start ? { step, history } : { step, history, key: fromLatin1(key) };
 }
@@ -31,14 +31,14 @@ export class ChangePage {
   /** Total size of the changes examined so far. */
   seenBytes = 0;
   readonly #query: Query;
-  readonly #from: Mark;
+  readonly #from: LogPosition;
   /** The changes that it holds. */
   readonly taken: KeyChange[] = [];
   #bytes = 0;
-  /** It holds all changes of its range before this mark, once it has been given them. */
-  #until: Mark;
+  /** It holds all changes of its range before this position, once it has been given them. */
+  #until: LogPosition;
 
-  constructor(query: Query, from: Mark, until: Mark) {
+  constructor(query: Query, from: LogPosition, until: LogPosition) {
     this.#query = query;
     this.#from = from;
     this.#until = until;
@@ -66,9 +66,9 @@ export class ChangePage {
     return true;
   }
 
-  /** Ends it early, at a mark before which it has been given all. */
-  endAt(mark: Mark): void {
-    if (isBefore(mark, this.#until)) this.#until = mark;
+  /** Ends it early, at a position before which it has been given all. */
+  endAt(position: LogPosition): void {
+    if (isBefore(position, this.#until)) this.#until = position;
   }
 
   #take(change: KeyChange): void {
@@ -78,7 +78,7 @@ export class ChangePage {
     this.taken.push(wanted);
   }
 
-  get until(): Mark {
+  get until(): LogPosition {
     return this.#until;
   }
 
@@ -87,9 +87,13 @@ export class ChangePage {
   }
 
   /** `head`: after the region's newest change. */
-  finish(head: Mark): ChangesPageInit {
+  finish(head: LogPosition): ChangesPageInit {
     const next = isBefore(this.#until, this.#from) ? this.#from : this.#until;
-    return { changes: this.taken.map(changeToWire), next: markToWire(this.#query, next), more: isBefore(next, head) };
+    return {
+      changes: this.taken.map(changeToWire),
+      next: positionToWire(this.#query, next),
+      more: isBefore(next, head),
+    };
   }
 }
 
@@ -98,7 +102,7 @@ function changeToWire({ step, kind, key, value, previous: wanted }: KeyChange): 
   return { step, kind, key: fromLatin1(key), value, previous, previousOmitted };
 }
 
-function firstFrom(changes: readonly Mark[], from: Mark): number {
+function firstFrom(changes: readonly LogPosition[], from: LogPosition): number {
   let [low, high] = [0, changes.length];
   while (low < high) {
     const middle = (low + high) >>> 1;

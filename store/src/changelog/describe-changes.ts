@@ -15,15 +15,15 @@ export interface Replacement {
 
 export interface Revision {
   readonly revision: number;
-  /** Region time. */
-  readonly stamp: number;
+  /** The entry's timestamp on the region's replicated clock, in ms. */
+  readonly timestamp: number;
   readonly withPrevious: boolean;
 }
 
-/** The changes of values, in the order of their marks. A key that is written several times changes once. */
+/** The changes of values, in the order of their positions. A key that is written several times changes once. */
 export function describeChanges(
   rows: readonly Replacement[],
-  { revision, stamp, withPrevious }: Revision,
+  { revision, timestamp, withPrevious }: Revision,
 ): KeyChange[] {
   const step = 2 * revision;
   const overwritten: KeyChange[] = [];
@@ -31,7 +31,7 @@ export function describeChanges(
   for (const { key: engineKey, before, after } of rows.length > 1 ? oncePerKey(rows) : rows) {
     if (!engineKey.startsWith(DATA) || (before === undefined && after === undefined)) continue;
     const key = engineKey.slice(DATA.length);
-    const hasExpired = typeof before === "object" && expiryOf(before) <= stamp;
+    const hasExpired = typeof before === "object" && expiryOf(before) <= timestamp;
     const previous = before && (before === "unread" || !withPrevious ? "omitted" : valueIn(before));
     if (after === undefined) {
       changes.push({ step, key, kind: hasExpired ? CHANGE_EXPIRE : CHANGE_DELETE, value: undefined, previous });

@@ -64,10 +64,10 @@ export function joinRecordings(sides: readonly Side[], step: number): Recording 
 function newestOf(segments: readonly KeyedSegment[]): Segment[] {
   const ended = segments.map((segment, at) => {
     const next = segments.find(({ keys }, later) => later > at && overlaps(keys, segment.keys));
-    return { segment, stamp: next?.fromStamp ?? Number.MAX_VALUE };
+    return { segment, timestamp: next?.fromStamp ?? Number.MAX_VALUE };
   });
   // The sort is stable, so each key's segments stay in order, and what is cut off is the beginning of its history.
-  ended.sort((a, b) => a.stamp - b.stamp);
+  ended.sort((a, b) => a.timestamp - b.timestamp);
   return ended.slice(-MAX_SEGMENTS).map(({ segment }) => segment);
 }
 

@@ -1,5 +1,5 @@
 /** A region's watch history is a sequence of segments: its ancestors' changelogs from before splits, then its own. Pure helpers for that sequence. */
-import { isBefore, markAt, type Mark } from "../format/changes.js";
+import { isBefore, positionAt, type LogPosition } from "../format/changes.js";
 import type { Recording, RecordingLease } from "../format/region-record.js";
 
 /** What of a recording is the same on every replica. */
@@ -8,14 +8,14 @@ export const leaseOf = ({ segments: _segments, ...lease }: Recording): Recording
 /** A log, and the step from which it counts for the region. It does so until the next one begins. */
 export interface LogSegment {
   readonly fromStep: number;
-  readonly log: { readonly start: Mark };
+  readonly log: { readonly start: LogPosition };
 }
 
 /** The oldest position from which the history is complete. Needs at least one segment. */
-export function oldestOf(logSegments: readonly LogSegment[]): Mark {
-  let oldest = markAt(Infinity);
+export function oldestOf(logSegments: readonly LogSegment[]): LogPosition {
+  let oldest = positionAt(Infinity);
   for (const { fromStep, log } of logSegments.toReversed()) {
-    const from = markAt(fromStep);
+    const from = positionAt(fromStep);
     if (isBefore(from, log.start)) return isBefore(log.start, oldest) ? log.start : oldest;
     oldest = from;
   }

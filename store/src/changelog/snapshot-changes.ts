@@ -5,9 +5,9 @@ import {
   decodeChunk,
   encodeChunk,
   isBefore,
-  markAt,
+  positionAt,
   type ChangeLogRecord,
-  type Mark,
+  type LogPosition,
 } from "../format/changes.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { changeLogKey } from "../format/keys.js";
@@ -20,13 +20,13 @@ import { rangeHistoriesOf } from "./range-history.js";
 
 /** What a snapshot's manifest says of the changes in it. */
 export interface SentChanges extends RecordingLease {
-  readonly from: Mark;
+  readonly from: LogPosition;
   /** For a merged region: the ranges that have changes before `from`, which is the merge. */
   readonly before?: readonly SentRangeHistory[];
 }
 
 interface SentRangeHistory extends KeyRange {
-  readonly from: Mark;
+  readonly from: LogPosition;
   readonly previousFrom: number;
 }
 
@@ -49,7 +49,7 @@ export function changesToSend(
     .filter((rangeHistory) => isBefore(rangeHistory.from, from));
   async function* rows(): AsyncGenerator<Buffer> {
     for (const rangeHistory of rangeHistories) yield* rowsOf(snapshot, rangeHistory, rangeHistory.from, from);
-    yield* rowsOf(snapshot, { start: range.start, end: range.end, segments: common }, from, markAt(Infinity));
+    yield* rowsOf(snapshot, { start: range.start, end: range.end, segments: common }, from, positionAt(Infinity));
   }
   const before = rangeHistories.map(({ segments: _segments, ...rangeHistory }) => rangeHistory);
   return { sent: { ...leaseOf(recording), from, ...(before.length > 0 && { before }) }, rows: rows() };
@@ -58,12 +58,12 @@ export function changesToSend(
 async function* rowsOf(
   snapshot: KvSnapshot,
   { start, end, segments }: KeyRange & { readonly segments: readonly (Segment & { readonly log: ChangeLogRecord })[] },
-  oldest: Mark,
-  last: Mark,
+  oldest: LogPosition,
+  last: LogPosition,
 ): AsyncGenerator<Buffer> {
   for (const [at, { logId, log, fromStep }] of segments.entries()) {
-    const from = isBefore(oldest, markAt(fromStep)) ? markAt(fromStep) : oldest;
-    const until = markAt(segments[at + 1]?.fromStep ?? Infinity);
+    const from = isBefore(oldest, positionAt(fromStep)) ? positionAt(fromStep) : oldest;
+    const until = positionAt(segments[at + 1]?.fromStep ?? Infinity);
     if (!isBefore(from, until) || !isBefore(from, last)) continue;
     for await (const chunk of readChunks(snapshot, logId, from, log.end)) {
       const changes = chunk.changes.filter(
@@ -83,10 +83,10 @@ export class ChangesInstaller {
   readonly release: () => void;
   readonly #log: ChangeLog;
   readonly #before: readonly (SentRangeHistory & { readonly log: ChangeLog })[];
-  readonly #from: Mark;
+  readonly #from: LogPosition;
 
-  /** `stamp`: region time at the snapshot. */
-  constructor(logs: ChangeLogs, regionId: number, { from, before = [], ...lease }: SentChanges, stamp: number) {
+  /** `timestamp`: region time at the snapshot. */
+  constructor(logs: ChangeLogs, regionId: number, { from, before = [], ...lease }: SentChanges, timestamp: number) {
     this.#from = from;
     this.#log = logs.create(regionId, from);
     this.#before = before.map((rangeHistory) => ({ ...rangeHistory, log: logs.create(regionId, rangeHistory.from) }));
@@ -95,13 +95,13 @@ export class ChangesInstaller {
     const segments = this.#before.map(({ log, start, end, previousFrom }): Segment => ({
       logId: log.id,
       fromStep: log.start.step,
-      fromStamp: stamp,
+      fromStamp: timestamp,
       keys: { start, end },
       previousFrom,
     }));
     this.recording = {
       ...lease,
-      segments: [...segments, { logId: this.#log.id, fromStep: from.step, fromStamp: stamp }],
+      segments: [...segments, { logId: this.#log.id, fromStep: from.step, fromStamp: timestamp }],
     };
   }
 

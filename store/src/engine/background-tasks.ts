@@ -12,7 +12,7 @@ import { DiskSpaceMonitor } from "../base/disk-space.js";
 import type { EngineParts } from "./engine-parts.js";
 import { PeerDestroyer } from "../peers/peer-destroyer.js";
 import { SizeChecker } from "../maintenance/size-checker.js";
-import { BUSY_REASONS, listUnsure } from "../peers/summaries.js";
+import { BUSY_REASONS, listUnverified } from "../peers/summaries.js";
 import type { BusyReason } from "../peers/summaries.js";
 import { TransactionCoordinator } from "../transactions/coordinator.js";
 
@@ -60,7 +60,7 @@ export class BackgroundTasks {
       reserveBytes: limits.reserveBytes,
       liveRegions: (range) =>
         table.ranges.overlapping(range).flatMap(({ state, descriptor }) => (state === "live" ? [descriptor] : [])),
-      unsureRegions: () => listUnsure(store.host().waitingGroups(), table.regions.values()),
+      unsureRegions: () => listUnverified(store.host().waitingGroups(), table.regions.values()),
       resolveStore: (storeId) => options.resolveStore(storeId),
       allStores: () => (options.knownStores?.() ?? []).map(({ storeId }) => storeId ?? 0),
     });

@@ -149,7 +149,7 @@ describe("a peer that has applied its own removal", () => {
     await subject.env.time.advance(1_100);
     assert.equal(subject.engine.region(REGION), undefined);
     assert.equal(subject.raft.lifecycle(REGION), "destroyed");
-    assert.equal(subject.engine.kept.list().length, 1);
+    assert.equal(subject.engine.retained.list().length, 1);
   });
 
   it("ends when all members that it knew are others by now", async () => {
@@ -186,7 +186,7 @@ describe("a peer that has applied its own removal", () => {
     assert.equal(subject.raft.lifecycle(REGION), "live");
     await subject.env.time.advance(200_000);
     assert.equal(subject.raft.lifecycle(REGION), "destroyed");
-    assert.equal(subject.engine.kept.list().length, 1);
+    assert.equal(subject.engine.retained.list().length, 1);
   });
 
   for (const isWaiting of [false, true]) {

@@ -91,7 +91,7 @@ export async function openEngine(
     storeName: (storeId) => options.storeName?.(storeId),
     onTurnApplied: () => {
       replies.run();
-      overlay.endTurn();
+      overlay.scheduleFlush();
     },
     onUnknownPeer: (message) => engine.lifecycle.onUnknownPeer(message),
     onNewerPeer: (message) => engine.lifecycle.onNewerPeer(message),
@@ -121,6 +121,7 @@ async function openOwnLog(
   const { env, incarnation, onRecovering } = options;
   const place = { disk: env.disk, directory: options.logDirectory, onFailed };
   const { admission: authority, noteTakingPart, isPdAway } = options;
+  // In the raft library, `admission` is the stale-disk check and `LifeBook` the registry of incarnations.
   const staleDiskCheck =
     authority === undefined ? undefined : { authority, isPdAway, lives: await LifeBook.open(place) };
   const onSynced = (ms: number): void => counters.logSyncTimes.add(ms);

@@ -42,7 +42,7 @@ export class PeerLifecycle {
     }
     const state = initialState(initial, this.#context.storeId);
     const { descriptor } = state.record;
-    await this.#tasks.retention.kept.vacate(descriptor);
+    await this.#tasks.retention.retained.evacuateRange(descriptor);
     const [owner] = this.#table.ranges.overlapping(descriptor);
     if (owner !== undefined) {
       throw new RheaError(
@@ -107,7 +107,7 @@ export class PeerLifecycle {
     region.markRecordDirty();
     this.start(region, false, false);
     // Frees the range while the snapshot is in transit. Installing the snapshot waits for it.
-    this.#tasks.retention.kept.vacate(range).catch(() => undefined);
+    this.#tasks.retention.retained.evacuateRange(range).catch(() => undefined);
   }
 
   register(stored: StoredRegion, hasRange = true): Region {

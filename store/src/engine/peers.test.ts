@@ -42,10 +42,10 @@ describe("peers that come and go", () => {
     await put(subject, "a", "1");
     await leave(subject);
     assert.equal(subject.engine.region(REGION), undefined);
-    const [kept] = subject.engine.kept.list();
+    const [kept] = subject.engine.retained.list();
     assert.deepEqual([kept?.descriptor.epoch.confVer, kept?.peerId, kept?.leftMs], [3, 11, 600_000]);
     assert.notEqual(subject.kv.get("da"), undefined);
-    await settled(subject.env, subject.engine.kept.drop(1));
+    await settled(subject.env, subject.engine.retained.drop(1));
     await subject.env.time.settle();
     assert.equal(subject.kv.get("da"), undefined);
   });
@@ -89,7 +89,7 @@ describe("peers that come and go", () => {
     for (const storeId of [2, 3]) answers.set(storeId, [proof]);
     assert.equal(await settled(env, engine.destroyPeer(REGION, 11, proof)), true);
     assert.equal(engine.region(REGION), undefined);
-    assert.equal(engine.kept.list().length, 1);
+    assert.equal(engine.retained.list().length, 1);
   });
 
   it("say in the log by which proof they end", async () => {
@@ -168,7 +168,7 @@ describe("peers that come and go", () => {
       await settled(env, land(internal));
       if (isRemoved) assert.equal(await removed, true);
       else assert.equal(subject.region.descriptor.end, "m");
-      const kept = engine.kept.list().map(({ descriptor: { start, end } }) => `${start}..${end}`);
+      const kept = engine.retained.list().map(({ descriptor: { start, end } }) => `${start}..${end}`);
       assert.deepEqual(kept, isRemoved ? ["m..", "..m"] : ["m.."]);
       assert.notEqual(kv.get("dx"), undefined);
     });
@@ -181,7 +181,7 @@ describe("peers that come and go", () => {
     subject.raft.installing = REGION;
     const restarted = await open(subject);
     await leave(restarted);
-    assert.equal(restarted.engine.kept.list().length, 1);
+    assert.equal(restarted.engine.retained.list().length, 1);
     assert.notEqual(subject.kv.get("da"), undefined);
   });
 
@@ -197,7 +197,7 @@ describe("peers that come and go", () => {
     await env.time.settle();
     assert.equal(restarted.engine.region(50), undefined);
     assert.deepEqual(
-      restarted.engine.kept.list().map(({ place }) => place),
+      restarted.engine.retained.list().map(({ place }) => place),
       ["engine"],
     );
     assert.notEqual(kv.get("dx"), undefined);
@@ -222,12 +222,12 @@ describe("peers that come and go", () => {
     const subject = await open();
     await put(subject, "a", "1");
     const { internal } = subject;
-    subject.engine.kept.keep(internal.stored(), "it was removed");
+    subject.engine.retained.retain(internal.stored(), "it was removed");
     for (const isDamaged of [true, false]) {
       internal.fault = isDamaged ? new RheaError("CORRUPTION", "a bad block") : undefined;
-      subject.engine.kept.tick(true);
+      subject.engine.retained.tick(true);
       await subject.env.time.advance(60_000);
-      assert.equal(subject.engine.kept.list().length, isDamaged ? 1 : 0);
+      assert.equal(subject.engine.retained.list().length, isDamaged ? 1 : 0);
     }
   });
 

@@ -71,8 +71,8 @@ export function createRegionContext(
       table.regions.set(child.regionId, child);
       engine.lifecycle.start(child, campaign, true);
     },
-    keep: (stored, reason) => tasks.retention.kept.keep(stored, reason),
-    vacate: (range) => tasks.retention.kept.vacate(range),
+    retain: (stored, reason) => tasks.retention.retained.retain(stored, reason),
+    evacuateRange: (range) => tasks.retention.retained.evacuateRange(range),
     destroyRemoved: (region) => tasks.destroyer.leave(region),
     markCorrupt: (region, reason) => engine.lifecycle.markCorrupt(region, reason),
     ...createListeners(parts, tasks, engine),

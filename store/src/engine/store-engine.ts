@@ -181,7 +181,7 @@ export class StoreEngineCore implements StoreEngine {
     );
   }
 
-  get overlayCounts(): Pick<Overlay, "batches" | "fullTurns"> {
+  get overlayCounts(): Pick<Overlay, "batches" | "fullCycles"> {
     return this.#parts.overlay;
   }
 
@@ -190,11 +190,11 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   /** The retained data of removed peers, which `rheactl kept` manages. */
-  get kept(): RetainedData {
-    return this.#tasks.retention.kept;
+  get retained(): RetainedData {
+    return this.#tasks.retention.retained;
   }
 
-  /** Why writes are refused or stand still at this moment. */
+  /** Why writes are refused or stalled at this moment. */
   busyReasons(): BusyReason[] {
     return this.#tasks.busyReasons();
   }
@@ -215,7 +215,7 @@ export class StoreEngineCore implements StoreEngine {
   addServices(server: RpcServer): void {
     this.host.addServices(server, { membersBy: "the placement driver (rheactl add-peer, remove-peer)" });
     this.#addKvService(server);
-    addRetentionService(server, this.kept, this.#parts.options);
+    addRetentionService(server, this.retained, this.#parts.options);
     addVerifyService(server, this.comparisons);
     this.merges.addService(server);
     this.transactions.router.addService(server);

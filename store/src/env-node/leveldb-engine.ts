@@ -9,7 +9,7 @@ import { RowCache } from "../kv/row-cache.js";
 /** How to open a directory. Sizes in bytes. */
 export interface LevelKvOptions {
   readonly directory: string;
-  /** Half of it for uncompressed blocks, half for rows that were read lately; default 64 MiB. */
+  /** Half of it for uncompressed blocks, half for rows that were read recently; default 64 MiB. */
   readonly cacheBytes?: number;
   /** Writes kept in memory before a table file is written; default 64 MiB. */
   readonly writeBufferBytes?: number;

@@ -50,7 +50,7 @@ export function withStoppedData<T>(
   return withStoppedEngine(storeDirectory, async (kv) => run(await listReplicas(kv, `${storeDirectory}/data/kept`)));
 }
 
-/** Reads the groups of the store's log, while the store's lock is held; undefined: the log is not at hand. */
+/** Reads the groups of the store's log, while the store's lock is held; undefined: the log is unavailable. */
 export type ReadGroups = () => Promise<readonly LoggedGroup[] | undefined>;
 
 /**
@@ -121,8 +121,8 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
 }
 
 async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<StoppedReplica[]> {
-  const rowsHere = (descriptor: RegionDescriptor, stamp: number) => () =>
-    rowsInEngine(kv.snapshot(), descriptor, stamp);
+  const rowsHere = (descriptor: RegionDescriptor, timestamp: number) => () =>
+    rowsInEngine(kv.snapshot(), descriptor, timestamp);
   // A damaged marker must not keep anybody from saving what is left.
   const isWhole = await openBatchMarkers(kv).then(
     ({ check }) => check.kind === "whole",
@@ -142,7 +142,7 @@ async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<St
       rows: rowsHere(descriptor, applied.stamp),
       keyspaceRows: () => keyspaceRowsInEngine(kv.snapshot(), descriptor),
     }));
-  const kept = (await loadRetained(kv)).map(
+  const retained = (await loadRetained(kv)).map(
     ({ id, record: { descriptor, peerId, applied, place } }): StoppedReplica => ({
       kind: "kept",
       id,
@@ -161,5 +161,5 @@ async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<St
           : keyspaceRowsInFiles(nodeDisk, `${retainedDirectory}/${id}`, descriptor),
     }),
   );
-  return [...regions, ...kept];
+  return [...regions, ...retained];
 }

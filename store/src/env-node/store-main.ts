@@ -24,10 +24,10 @@ import { superviseStore } from "../process/supervise.js";
 import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { watchBackgroundThreads } from "./background-threads.js";
-import { keepHeapSmall } from "./small-heap.js";
+import { keepHeapSmall } from "./gc-tuning.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
-import { optimizeSooner } from "./optimize-sooner.js";
+import { optimizeSooner } from "./jit-tuning.js";
 import { readProcedures } from "./read-procedures.js";
 
 const THREAD_POLL_MS = 2_000;

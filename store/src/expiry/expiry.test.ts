@@ -86,7 +86,7 @@ describe("the sweep", () => {
     await putMany(subject, "a", 3_000, 500);
     await putFor(subject, "later", 20_000);
     await put(subject, "stays", "v");
-    kv.plant("klock", encodeEnvelope("klock", bytes("v"), 1, internal.time.stamp + 500));
+    kv.plant("klock", encodeEnvelope("klock", bytes("v"), 1, internal.time.timestamp + 500));
     await env.time.advance(1_000);
     const stored = () =>
       ["da0", "da999", "da2999", "klock", "dlater", "dstays"].filter((key) => isStored(subject, key));
@@ -126,9 +126,9 @@ describe("the sweep", () => {
     await sweep(subject, { begins: true });
     await putFor(subject, "b", 700);
     await sweep(subject, { ends: older });
-    assert.equal(expiries.earliest, time.stamp + 100);
-    await sweep(subject, { ends: expiries.scanIndex, earliest: time.stamp + 900 });
-    assert.equal(expiries.earliest, time.stamp + 700);
+    assert.equal(expiries.earliest, time.timestamp + 100);
+    await sweep(subject, { ends: expiries.scanIndex, earliest: time.timestamp + 900 });
+    assert.equal(expiries.earliest, time.timestamp + 700);
   });
 
   it("goes on in both halves of a split, and on a replica made from a snapshot", async () => {
@@ -137,7 +137,7 @@ describe("the sweep", () => {
     await putFor(subject, "z", 500);
     const land = await settled(subject.env, sendSnapshot(subject.internal, other));
     await settled(other.env, land(other.internal));
-    assert.equal(other.internal.expiries.earliest, subject.internal.time.stamp + 500);
+    assert.equal(other.internal.expiries.earliest, subject.internal.time.timestamp + 500);
     await settled(subject.env, subject.region.split(bytes("m"), 20, [21]));
     subject.raft.setLeader(20, true);
     await subject.env.time.advance(1_000);
@@ -257,7 +257,7 @@ describe("an export of a replica", () => {
     for await (const slice of rowsInEngine(
       subject.kv.snapshot(),
       subject.region.descriptor,
-      subject.internal.time.stamp,
+      subject.internal.time.timestamp,
     ))
       rows.push(...slice);
     assert.deepEqual(rows, [

@@ -16,9 +16,9 @@ import { STEP_BYTES } from "../region/expiry/sweep-step.js";
  * Time that no entry records is lost at a restart, so frequent restarts would prevent expiry. A no-op is therefore proposed when unrecorded time reaches
  * this share of the time to the next expiry, or of the uptime, within these bounds.
  */
-const UNSTAMPED = { share: 1 / 4, leastMs: 2_000, mostMs: 300_000 } as const;
+const UNRECORDED_TIME = { share: 1 / 4, leastMs: 2_000, mostMs: 300_000 } as const;
 /** Clock advances per tick. Each wakes a quiesced raft group. */
-const PUSHES_AT_ONCE = 256;
+const MAX_CLOCK_ADVANCES = 256;
 const SLICE_ROWS = 512;
 /** After a scan, the region and the whole store are throttled for these multiples of its cost. */
 const THROTTLE_RATIO = { region: 100, regionLeastMs: 5_000, store: 20 } as const;
@@ -46,15 +46,15 @@ export class Sweeper {
       const { earliest = Infinity } = region.expiries;
       const nextEnd = Math.min(earliest, region.context.keyspaces.earliestLeaseEnd(region));
       if (nextEnd === Infinity || !region.isLeader) continue;
-      const [now, stamp] = [region.time.now(), region.time.stamp];
+      const [now, timestamp] = [region.time.now(), region.time.timestamp];
       if (earliest <= now && (this.#regionThrottledUntilMs.get(region) ?? 0) <= nowMs)
         due.push({ region, overdueMs: now - earliest });
-      const shareMs = UNSTAMPED.share * Math.min(nextEnd - stamp, nowMs - this.#startedMs);
-      const overdueMs = now - stamp - Math.min(Math.max(shareMs, UNSTAMPED.leastMs), UNSTAMPED.mostMs);
+      const shareMs = UNRECORDED_TIME.share * Math.min(nextEnd - timestamp, nowMs - this.#startedMs);
+      const overdueMs = now - timestamp - Math.min(Math.max(shareMs, UNRECORDED_TIME.leastMs), UNRECORDED_TIME.mostMs);
       if (overdueMs >= 0) behind.push({ region, overdueMs });
     }
-    for (const region of oldestFirst(behind).slice(0, PUSHES_AT_ONCE))
-      region.pushTime().catch((error: unknown) => this.#onFailed(region, error));
+    for (const region of oldestFirst(behind).slice(0, MAX_CLOCK_ADVANCES))
+      region.advanceClock().catch((error: unknown) => this.#onFailed(region, error));
     if (due.length > 0 && !this.#isSweeping) void this.#sweep(oldestFirst(due));
   }
 
@@ -118,7 +118,7 @@ class SweepScan {
         for (const { key, value } of slice) {
           decodeEnvelope(key, value);
           const expiresAt = expiryOf(value);
-          if (expiresAt > region.time.stamp) {
+          if (expiresAt > region.time.timestamp) {
             earliest = Math.min(earliest, expiresAt);
             this.costMs += scanCostMs(1, key.length + value.length);
             continue;

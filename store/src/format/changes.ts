@@ -1,9 +1,9 @@
 /** The on-disk format of a changelog, the event history that watches read: chunks of changes and one metadata record (docs/internals/watch.md). */
 import { ChangeKind } from "@rhea/proto";
-import { sealed, sealedJson, unsealed, unsealedJson } from "./region-record.js";
+import { withChecksum, encodeJsonRecord, verifyChecksum, decodeJsonRecord } from "./region-record.js";
 
 /** A position in a changelog, which is ordered by step and then by key. It is the same on every replica. */
-export interface Mark {
+export interface LogPosition {
   /** Twice the revision; one less for the expiry of a value that the revision overwrites. */
   readonly step: number;
   /** Latin-1. */
@@ -11,7 +11,7 @@ export interface Mark {
 }
 
 /** What happened to one key. */
-export interface KeyChange extends Mark {
+export interface KeyChange extends LogPosition {
   readonly kind: ChangeKind;
   /** The value written by a put. */
   readonly value: Buffer | undefined;
@@ -19,10 +19,10 @@ export interface KeyChange extends Mark {
   readonly previous: Buffer | "omitted" | undefined;
 }
 
-/** All changes of a log from one mark up to the next, which is exclusive. Each chunk begins where the one before it ends. */
+/** All changes of a log from one position up to the next, which is exclusive. Each chunk begins where the one before it ends. */
 export interface Chunk {
-  readonly from: Mark;
-  readonly to: Mark;
+  readonly from: LogPosition;
+  readonly to: LogPosition;
   readonly changes: readonly KeyChange[];
 }
 
@@ -30,20 +30,20 @@ export interface Chunk {
 export interface ChangeLogRecord {
   /** The region that appends to this log. */
   readonly regionId: number;
-  readonly start: Mark;
-  readonly end: Mark;
+  readonly start: LogPosition;
+  readonly end: LogPosition;
   readonly bytes: number;
 }
 
-export function isBefore(a: Mark, b: Mark): boolean {
+export function isBefore(a: LogPosition, b: LogPosition): boolean {
   return a.step === b.step ? a.key < b.key : a.step < b.step;
 }
 
-export const markAt = (step: number): Mark => ({ step, key: "" });
-export const markAfter = ({ step, key }: Mark): Mark => ({ step, key: `${key}\0` });
+export const positionAt = (step: number): LogPosition => ({ step, key: "" });
+export const positionAfter = ({ step, key }: LogPosition): LogPosition => ({ step, key: `${key}\0` });
 
 /** `step f64 | key length u16 | key` */
-const MARK_BYTES = 10;
+const POSITION_BYTES = 10;
 /** Then `kind u8 | value length u32 | previous length u32 | value | previous`. */
 const LENGTHS_BYTES = 9;
 const NO_PREVIOUS = 0xffff_ffff;
@@ -52,44 +52,44 @@ const OMITTED = 0xffff_fffe;
 /** The bytes of a change in its chunk. */
 export function sizeOf({ key, value, previous }: KeyChange): number {
   const previousBytes = typeof previous === "object" ? previous.length : 0;
-  return MARK_BYTES + LENGTHS_BYTES + key.length + (value?.length ?? 0) + previousBytes;
+  return POSITION_BYTES + LENGTHS_BYTES + key.length + (value?.length ?? 0) + previousBytes;
 }
 
 export function encodeChunk({ from, to, changes }: Chunk): Buffer {
-  let length = 2 * MARK_BYTES + from.key.length + to.key.length;
+  let length = 2 * POSITION_BYTES + from.key.length + to.key.length;
   for (const change of changes) length += sizeOf(change);
   const bytes = Buffer.allocUnsafe(length);
-  let at = writeMark(bytes, to, writeMark(bytes, from, 0));
+  let at = writePosition(bytes, to, writePosition(bytes, from, 0));
   for (const change of changes) {
     const { kind, value, previous } = change;
-    at = bytes.writeUInt8(kind, writeMark(bytes, change, at));
+    at = bytes.writeUInt8(kind, writePosition(bytes, change, at));
     at = bytes.writeUInt32LE(value?.length ?? 0, at);
     at = bytes.writeUInt32LE(previous === "omitted" ? OMITTED : (previous?.length ?? NO_PREVIOUS), at);
     if (value !== undefined) at += value.copy(bytes, at);
     if (typeof previous === "object") at += previous.copy(bytes, at);
   }
-  return sealed(bytes);
+  return withChecksum(bytes);
 }
 
-function writeMark(bytes: Buffer, { step, key }: Mark, offset: number): number {
+function writePosition(bytes: Buffer, { step, key }: LogPosition, offset: number): number {
   const at = bytes.writeUInt16LE(key.length, bytes.writeDoubleLE(step, offset));
   return at + bytes.write(key, at, "latin1");
 }
 
 /** The values share memory with the row. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeChunk(row: Buffer): Chunk {
-  const bytes = unsealed(row, "chunk of the changelog");
+  const bytes = verifyChecksum(row, "chunk of the changelog");
   let at = 0;
   const take = (length: number): Buffer => bytes.subarray(at, (at += length));
-  const readMark = (): Mark => {
+  const readPosition = (): LogPosition => {
     const [step, length] = [bytes.readDoubleLE(at), bytes.readUInt16LE(at + 8)];
-    at += MARK_BYTES + length;
+    at += POSITION_BYTES + length;
     return { step, key: bytes.toString("latin1", at - length, at) };
   };
-  const [from, to] = [readMark(), readMark()];
+  const [from, to] = [readPosition(), readPosition()];
   const changes: KeyChange[] = [];
   while (at < bytes.length) {
-    const { step, key } = readMark();
+    const { step, key } = readPosition();
     const kind = bytes.readUInt8(at) as ChangeKind;
     const [valueBytes, previousBytes] = [bytes.readUInt32LE(at + 1), bytes.readUInt32LE(at + 5)];
     at += LENGTHS_BYTES;
@@ -100,9 +100,9 @@ export function decodeChunk(row: Buffer): Chunk {
   return { from, to, changes };
 }
 
-export const encodeChangeLog: (record: ChangeLogRecord) => Buffer = sealedJson;
+export const encodeChangeLog: (record: ChangeLogRecord) => Buffer = encodeJsonRecord;
 
 /** Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeChangeLog(row: Buffer): ChangeLogRecord {
-  return unsealedJson(row, "record of the changelog") as ChangeLogRecord;
+  return decodeJsonRecord(row, "record of the changelog") as ChangeLogRecord;
 }

@@ -117,7 +117,7 @@ export const KNOWN_RANGES: readonly KeyRange[] = [
   FEATURE_LEVEL_KEY,
   RESTORE_GATE_KEY,
 ].map((prefix) => ({ start: prefix, end: prefixEnd(prefix) }));
-/** All sessions that are kept with data number `id`. */
+/** All sessions of the retained data with this `id`. */
 export function retainedSessionRange(id: number): KeyRange {
   return { start: RETAINED_SESSION + bigEndian(id), end: RETAINED_SESSION + bigEndian(id + 1) };
 }
@@ -130,7 +130,7 @@ export const clientIdOfKey = (key: string): string => key.slice(SESSION.length +
 /** The number in the key of a region's record, a batch marker, a pending clear, retained data or a log of changes. */
 export const sequenceOfKey = (key: string): number => idAt(key, 2);
 /** Where the chunk under this key ends. */
-export const markOfChunkKey = (key: string): { step: number; key: string } => ({
+export const positionOfChunkKey = (key: string): { step: number; key: string } => ({
   step: idAt(key, CHANGE_CHUNK.length + 8),
   key: key.slice(CHANGE_CHUNK.length + 16),
 });

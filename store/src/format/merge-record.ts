@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { MergeAttempt as WireAttempt, MergeAttemptInit } from "@rhea/proto";
 import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "./descriptor.js";
 import { mergedKey } from "./keys.js";
-import { unsealedJson } from "./region-record.js";
+import { decodeJsonRecord } from "./region-record.js";
 import type { MergeAttempt } from "./merge-state.js";
 
 /** Records that a region has ended, and where its keys went. It is written once the merge is committed, and stays. */
@@ -19,7 +19,7 @@ export function readMergeTombstone(
   regionId: number,
 ): MergeTombstone | undefined {
   const row = state.get(mergedKey(regionId));
-  return row && (unsealedJson(row, `tombstone of region ${regionId}`) as MergeTombstone);
+  return row && (decodeJsonRecord(row, `tombstone of region ${regionId}`) as MergeTombstone);
 }
 
 export function attemptToProto({ target, source, attempt }: MergeAttempt): MergeAttemptInit {

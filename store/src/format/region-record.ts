@@ -42,7 +42,7 @@ export interface RecordingLease {
 export interface Segment {
   readonly logId: number;
   readonly fromStep: number;
-  /** Region time at which it began. */
+  /** The timestamp at which it began, on the region's replicated clock. The field name is stored. */
   readonly fromStamp: number;
   /** From before a merge: the keys that it counts for, and the step from which they have previous values. Absent: all keys. */
   readonly keys?: KeyRange | undefined;
@@ -70,11 +70,11 @@ export interface ApplyState {
   readonly term: number;
   /** Writes so far, over all keys. */
   readonly revision: number;
-  /** Region time, ms. */
+  /** The last applied timestamp on the region's replicated clock, in ms. Snapshots store this field name. */
   readonly stamp: number;
   readonly approximateSize: number;
   readonly approximateKeys: number;
-  /** How far off those two can be; absent: they are a guess. Replicas may differ in all three. */
+  /** The error bound of those two, under its stored name; absent: unbounded. Replicas may differ in all three. */
   readonly sizeDoubt?: SizeError | undefined;
   /** No row expires before this region time; absent: none expires at all. A hint, in which replicas may differ. */
   readonly earliestExpiry?: number | undefined;
@@ -83,12 +83,12 @@ export interface ApplyState {
 }
 
 export function encodeRegionRecord({ descriptor, ...rest }: RegionRecord): Buffer {
-  return sealedJson({ region: descriptorToBase64(descriptor), ...rest });
+  return encodeJsonRecord({ region: descriptorToBase64(descriptor), ...rest });
 }
 
 /** Decodes a region's record. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeRegionRecord(bytes: Buffer): RegionRecord {
-  const { region, ...rest } = unsealedJson(bytes, "region record") as Omit<RegionRecord, "descriptor"> & {
+  const { region, ...rest } = decodeJsonRecord(bytes, "region record") as Omit<RegionRecord, "descriptor"> & {
     region: string;
   };
   return { ...rest, descriptor: descriptorFromBase64(region) };
@@ -109,15 +109,15 @@ export function encodeApplyState(state: ApplyState): Buffer {
     bytes.writeDoubleLE(sizeDoubt.rows, errorAt);
     bytes.writeDoubleLE(sizeDoubt.rowBytes, errorAt + 8);
   }
-  if (sequenceFloor === 0) return sealed(bytes);
+  if (sequenceFloor === 0) return withChecksum(bytes);
   bytes.writeDoubleLE(sequenceFloor, bytes.length - 8);
-  return sealed(bytes, VERSION_WITH_FLOOR);
+  return withChecksum(bytes, VERSION_WITH_FLOOR);
 }
 
 /** Decodes an apply state. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeApplyState(sealedBytes: Buffer): ApplyState {
   const hasFloor = sealedBytes[0] === VERSION_WITH_FLOOR;
-  const body = unsealed(sealedBytes, "apply state", hasFloor ? VERSION_WITH_FLOOR : VERSION);
+  const body = verifyChecksum(sealedBytes, "apply state", hasFloor ? VERSION_WITH_FLOOR : VERSION);
   const bytes = hasFloor ? body.subarray(0, -8) : body;
   return {
     ...(hasFloor && { sequenceFloor: body.readDoubleLE(bytes.length) }),
@@ -135,7 +135,7 @@ export function decodeApplyState(sealedBytes: Buffer): ApplyState {
 }
 
 /** Puts `version u8 | crc u32` before the bytes of a local record. */
-export function sealed(bytes: Buffer, version = VERSION): Buffer {
+export function withChecksum(bytes: Buffer, version = VERSION): Buffer {
   const record = Buffer.allocUnsafe(5 + bytes.length);
   record[0] = version;
   record.writeUInt32LE(crc32(bytes), 1);
@@ -143,8 +143,8 @@ export function sealed(bytes: Buffer, version = VERSION): Buffer {
   return record;
 }
 
-/** Checks and strips what {@link sealed} put. `what` names the record for the error. */
-export function unsealed(record: Buffer, what: string, version = VERSION): Buffer {
+/** Checks and strips what {@link withChecksum} put. `what` names the record for the error. */
+export function verifyChecksum(record: Buffer, what: string, version = VERSION): Buffer {
   if (record[0] !== version)
     throw new RheaError("VERSION_UNSUPPORTED", `${what}: format version ${record[0] ?? 0} is not supported`);
   const bytes = record.subarray(5);
@@ -152,10 +152,10 @@ export function unsealed(record: Buffer, what: string, version = VERSION): Buffe
   return bytes;
 }
 
-export function sealedJson(value: unknown): Buffer {
-  return sealed(Buffer.from(JSON.stringify(value)));
+export function encodeJsonRecord(value: unknown): Buffer {
+  return withChecksum(Buffer.from(JSON.stringify(value)));
 }
 
-export function unsealedJson(record: Buffer, what: string): unknown {
-  return JSON.parse(unsealed(record, what).toString());
+export function decodeJsonRecord(record: Buffer, what: string): unknown {
+  return JSON.parse(verifyChecksum(record, what).toString());
 }

@@ -1,8 +1,8 @@
 /**
- * One client's session as it is stored, sealed: `floor | newest issuedAt | [oldest issuedAt | usedAt | use | user] | (seq | length u32 | result)*`, all
+ * One client's session as stored, after a checksum header: `floor | newest issuedAt | [oldest issuedAt | usedAt | use | user] | (seq | length u32 | result)*`, all
  * f64. Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
  */
-import { sealed, unsealed } from "./region-record.js";
+import { withChecksum, verifyChecksum } from "./region-record.js";
 
 /** A region's deduplication state for one client (raft thesis, section 6.3). */
 export interface SessionRecord {
@@ -53,13 +53,13 @@ export function encodeSession(session: SessionRecord): Buffer {
     if (result.length > SHORT) at += bytes.write(result, at, "latin1");
     else for (let i = 0; i < result.length; i++) bytes[at++] = result.charCodeAt(i);
   }
-  return sealed(bytes, version);
+  return withChecksum(bytes, version);
 }
 
 /** Decodes a session. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeSession(record: Buffer): SessionRecord {
   const version = record[0] === 2 ? 2 : 1;
-  const bytes = unsealed(record, "session record", version);
+  const bytes = verifyChecksum(record, "session record", version);
   const session = emptySession();
   for (const [i, field] of FIELDS[version].entries()) session[field] = bytes.readDoubleLE(8 * i);
   for (let at = 8 * FIELDS[version].length; at < bytes.length;) {

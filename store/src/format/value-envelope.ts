@@ -1,5 +1,5 @@
 /**
- * What stands around every user value and sequence in the engine (docs/internals/formats.md):
+ * The envelope of every user value and sequence in the engine (docs/internals/formats.md):
  * `version u8 | crc u32 | flags u8 | revision u64 | [expiry u64] | value`, little-endian. The CRC covers the key and all after itself.
  */
 import { RheaError, crc32, crc32OfLatin1 } from "@rhea/common";

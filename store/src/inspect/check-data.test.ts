@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL, KeepChanges, LOCK_LIMITS } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { FEATURE_LEVEL_KEY, applyStateKey, pendingClearKey, regionKey, batchMarkerKey } from "../format/keys.js";
-import { encodeRegionRecord, sealed, sealedJson } from "../format/region-record.js";
+import { encodeRegionRecord, withChecksum, encodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvEntry } from "../kv/engine.js";
 import {
   REGION,
@@ -120,7 +120,7 @@ describe("the check of a stopped store's data", () => {
     await set(regionKey(CHILD), undefined);
     const sequence = "stray: a sequence belongs to no region x1 s";
     assert.deepEqual(await found(), ["stray: a value belongs to no region x1 x", sequence]);
-    await set(pendingClearKey(1), sealedJson({ start: "t", end: "" }));
+    await set(pendingClearKey(1), encodeJsonRecord({ start: "t", end: "" }));
     await set("f?", bytes("?"));
     assert.deepEqual(await found(), [sequence, "stray: a row is of no kind that a store writes x1"]);
   });
@@ -161,7 +161,7 @@ describe("the check of a stopped store's data", () => {
 
   it("does not check what a newer build has written", async () => {
     const { set, check } = await filled();
-    await set(FEATURE_LEVEL_KEY, sealed(Buffer.from([FEATURE_LEVEL + 1, 0, 0, 0])));
+    await set(FEATURE_LEVEL_KEY, withChecksum(Buffer.from([FEATURE_LEVEL + 1, 0, 0, 0])));
     assert.equal((await rejection(check())).code, "VERSION_UNSUPPORTED");
   });
 });

@@ -7,7 +7,7 @@ import { decodeChangeLog } from "../format/changes.js";
 import { overlaps, type KeyRange, subtractRanges } from "../format/descriptor.js";
 import * as keys from "../format/keys.js";
 import { decodeLock } from "../format/lock-record.js";
-import { unsealed, unsealedJson } from "../format/region-record.js";
+import { verifyChecksum, decodeJsonRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { decodeRetainedRecord } from "../retention/retained-record.js";
@@ -27,11 +27,11 @@ export interface DataCheckOptions {
 
 /** What was read, and what is damaged. */
 export interface DataCheck {
-  readonly checked: Tally;
+  readonly checked: CheckCounts;
   readonly findings: readonly Finding[];
 }
 
-interface Tally {
+interface CheckCounts {
   regions: number;
   kept: number;
   /** Values, sequences and locks, of both. */
@@ -41,7 +41,7 @@ interface Tally {
 
 interface Check extends DataCheckOptions {
   readonly findings: Findings;
-  readonly checked: Tally;
+  readonly checked: CheckCounts;
 }
 
 /** The owner of a range's rows. Without a subject, they await deletion and are not checked. */
@@ -73,12 +73,15 @@ export async function checkData(options: DataCheckOptions): Promise<DataCheck> {
   // A snapshot being installed may be of a wider range than its region's record still has.
   const isInstalling = regions.some(({ state }) => state === "landing");
   const others = [...(await checkRetained(check)), ...(await readClears(check)), ...claimed];
-  for (const claim of [...owned, ...shareOut(gaps, [...others, { ...ALL, subject: isInstalling ? undefined : STRAY }])])
+  for (const claim of [
+    ...owned,
+    ...assignGaps(gaps, [...others, { ...ALL, subject: isInstalling ? undefined : STRAY }]),
+  ])
     await checkRows(check, claim);
   await checkChangeLogs(check, regions);
   for (const range of subtractRanges(keys.LOCAL_RANGE, keys.KNOWN_RANGES))
     await findings.scan(STORE, kv, range, async ({ value }) => {
-      await findings.attempt(STORE, "a record", () => unsealed(value, "record"));
+      await findings.attempt(STORE, "a record", () => verifyChecksum(value, "record"));
     });
   for (const range of subtractRanges(ALL, [keys.LOCAL_RANGE, ...keys.KNOWN_RANGES]))
     await findings.scan(STORE, kv, range, () => findings.add(STRAY, "a row is of no kind that a store writes"));
@@ -88,7 +91,7 @@ export async function checkData(options: DataCheckOptions): Promise<DataCheck> {
 async function checkFeatureLevel({ kv, findings }: Check): Promise<void> {
   const level = await findings.attempt(STORE, "the feature level", () => {
     const row = kv.get(keys.FEATURE_LEVEL_KEY);
-    return row && unsealed(row, "record");
+    return row && verifyChecksum(row, "record");
   });
   if (level !== undefined) readFeatureLevel(kv);
 }
@@ -122,7 +125,7 @@ function findGaps(owned: readonly Claim[], findings: Findings): KeyRange[] {
 }
 
 /** Gives each part of the gaps to the first claim that has it. */
-function shareOut(gaps: readonly KeyRange[], claims: readonly Claim[]): Claim[] {
+function assignGaps(gaps: readonly KeyRange[], claims: readonly Claim[]): Claim[] {
   return gaps.flatMap((gap) => {
     const inGap = claims.filter((claim) => overlaps(claim, gap));
     return inGap.flatMap((claim, at) => {
@@ -139,12 +142,12 @@ async function checkRows({ kv, findings, checked }: Check, { start, end, subject
     await findings.scan(subject, kv, keys.namespaceRange(namespace, start, end), (row) => {
       checked.rows++;
       if (subject.kind === "stray") findings.add(subject, `a ${name} belongs to no region`, row.key.slice(1));
-      else if (!isSound(namespace, row)) findings.add(subject, `a ${name} is damaged`, row.key.slice(1));
+      else if (!isValid(namespace, row)) findings.add(subject, `a ${name} is damaged`, row.key.slice(1));
     });
   }
 }
 
-function isSound(namespace: string, { key, value }: KvEntry): boolean {
+function isValid(namespace: string, { key, value }: KvEntry): boolean {
   try {
     const inner = decodeEnvelope(key, value);
     if (namespace === keys.LOCKS) decodeLock(inner);
@@ -189,7 +192,7 @@ async function checkRetainedFiles(
 async function readClears({ kv, findings }: Check): Promise<Claim[]> {
   const claims: Claim[] = [];
   await findings.scan(STORE, kv, keys.PENDING_CLEAR_RANGE, async ({ value }) => {
-    const read = () => unsealedJson(value, "pending clear") as KeyRange;
+    const read = () => decodeJsonRecord(value, "pending clear") as KeyRange;
     const range = await findings.attempt(STORE, "the record of a range that is to be cleared", read);
     if (range !== undefined) claims.push({ start: range.start, end: range.end, subject: undefined });
   });

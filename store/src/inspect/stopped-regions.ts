@@ -5,7 +5,7 @@ import { planStartup, type GroupLog, type StartupAction } from "../peers/startup
 import { REGION_RANGE, applyStateKey, sequenceOfKey } from "../format/keys.js";
 import { decodeApplyState, decodeRegionRecord, type RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
-import { mergedEnd } from "../merge/merges.js";
+import { missingMergeTombstone } from "../merge/merges.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
 import type { StoredRegion } from "../region/region.js";
 import { reasonOf, type Findings } from "./findings.js";
@@ -29,7 +29,7 @@ export interface StoppedRegion {
 
 const STORE = { kind: "store" } as const;
 
-/** Lists all by id, and adds what is wrong with them to `findings`. `groups` undefined: the log is not at hand, and is taken to fit the data. */
+/** Lists all by id, and adds what is wrong with them to `findings`. `groups` undefined: the log is unavailable, and is assumed to match the data. */
 export async function readRegions(
   kv: KvEngine,
   groups: readonly LoggedGroup[] | undefined,
@@ -38,9 +38,9 @@ export async function readRegions(
   const { stored, unreadable } = await readRecords(kv, findings);
   const markers = await findings.attempt(STORE, "a marker of the engine's batches", () => openBatchMarkers(kv));
   const logs: GroupLog[] = [];
-  for (const group of groups ?? stored.map(fittingLog)) {
+  for (const group of groups ?? stored.map(assumedLog)) {
     const what = `the tombstone of region ${group.groupId}`;
-    const lifecycle = (await findings.attempt(STORE, what, () => mergedEnd(kv, group))) ?? group.lifecycle;
+    const lifecycle = (await findings.attempt(STORE, what, () => missingMergeTombstone(kv, group))) ?? group.lifecycle;
     logs.push({ ...group, lifecycle, entries: () => [] });
   }
   const logOf = new Map(groups?.map((group) => [group.groupId, group]));
@@ -92,7 +92,7 @@ function present(row: Buffer | undefined): Buffer {
   return row;
 }
 
-function fittingLog({ record: { descriptor, peerId }, applied: { index, term } }: StoredRegion): LoggedGroup {
+function assumedLog({ record: { descriptor, peerId }, applied: { index, term } }: StoredRegion): LoggedGroup {
   const place = { truncatedIndex: index, lastIndex: index, hardState: { term, vote: 0, commit: index } };
   return { groupId: descriptor.regionId, lifecycle: { state: "live", peerId }, pendingInstall: undefined, ...place };
 }
@@ -110,11 +110,11 @@ function toStoppedRegion(recovery: StartupAction, logOf: ReadonlyMap<number, Log
   if (recovery.kind === "finishDestroy" || recovery.kind === "drop") return { ...region, state: "removed" };
   if (recovery.kind !== "start") return { ...region, state: "live" };
   if (recovery.unfinished === "snapshot") return { ...region, state: "landing" };
-  const cutAt = logOf.get(region.regionId)?.truncatedIndex ?? 0;
-  if (applied.index >= cutAt) return { ...region, state: "live" };
+  const truncatedIndex = logOf.get(region.regionId)?.truncatedIndex ?? 0;
+  if (applied.index >= truncatedIndex) return { ...region, state: "live" };
   return {
     ...region,
     state: "damaged",
-    why: `its data ends at entry ${applied.index}, and its log begins after ${cutAt}`,
+    why: `its data ends at entry ${applied.index}, and its log begins after ${truncatedIndex}`,
   };
 }

@@ -7,7 +7,7 @@ import type { Overlay } from "../overlay/overlay.js";
 import { PackedLayer } from "../overlay/packed-layer.js";
 
 /** Further rows are packed where they can be. One deletion has a row for each of its keys, and no follower can refuse it. */
-const LOOSE_ROWS = 1_024;
+const MAX_UNPACKED_ROWS = 1_024;
 
 export class EntryRows {
   /** The number of rows put so far. */
@@ -15,7 +15,7 @@ export class EntryRows {
   bytes = 0;
   readonly #overlay: Overlay;
   /** Invariant: newer than a packed row of the same key. */
-  readonly #loose = new Map<string, Buffer | undefined>();
+  readonly #unpacked = new Map<string, Buffer | undefined>();
   #packed: PackedLayer | undefined;
 
   constructor(overlay: Overlay) {
@@ -24,21 +24,21 @@ export class EntryRows {
 
   /** As it will be once they are published. */
   get(key: string): Buffer | undefined {
-    if (this.count > 0 && this.#loose.has(key)) return this.#loose.get(key);
+    if (this.count > 0 && this.#unpacked.has(key)) return this.#unpacked.get(key);
     return this.#packed?.get(key) ?? this.#overlay.get(key);
   }
 
   put(key: string, value: Buffer | undefined): void {
     this.bytes += key.length + (value?.length ?? 0);
-    const mayPack = ++this.count > LOOSE_ROWS && value !== undefined && !this.#loose.has(key);
-    if (!mayPack || !(this.#packed ??= new PackedLayer()).tryAppend(key, value)) this.#loose.set(key, value);
+    const mayPack = ++this.count > MAX_UNPACKED_ROWS && value !== undefined && !this.#unpacked.has(key);
+    if (!mayPack || !(this.#packed ??= new PackedLayer()).tryAppend(key, value)) this.#unpacked.set(key, value);
   }
 
   /** Records the keys as written by `revision`. Packed rows can be millions, so they are recorded as one range. */
   track(changedKeys: ChangedKeys, revision: number): void {
     const tracked = changedKeys.begin(revision);
     if (tracked === undefined) return;
-    for (const key of this.#loose.keys()) tracked.add(key);
+    for (const key of this.#unpacked.keys()) tracked.add(key);
     const packed = this.#packed;
     if (packed === undefined || packed.size === 0) return;
     tracked.addRange({ start: packed.keyAt(0), end: `${packed.keyAt(packed.size - 1)}\0` });
@@ -47,6 +47,6 @@ export class EntryRows {
   /** Nothing may be put afterwards. */
   publish(): void {
     if (this.#packed !== undefined) this.#overlay.putAll(this.#packed);
-    for (const [key, value] of this.#loose) this.#overlay.put(key, value);
+    for (const [key, value] of this.#unpacked) this.#overlay.put(key, value);
   }
 }

@@ -26,7 +26,7 @@ async function open(before?: Subject): Promise<Subject> {
 /** Hands the replica a call, and gives what has come of it so far. */
 async function call({ env, engine }: Subject, path: string, request: Uint8Array) {
   const heard: { pieces: Uint8Array[]; status?: Status } = { pieces: [] };
-  const listener = engine.keyspaces.all.serveHere({
+  const listener = engine.keyspaces.all.serveLocally({
     keyspace: NAME,
     path,
     caller:

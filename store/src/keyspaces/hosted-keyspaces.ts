@@ -38,8 +38,8 @@ export class HostedKeyspaces implements RegionKeyspaces {
   /** Call it when a region has begun, ended or changed. */
   reconcile(region: Region): void {
     const { start, end } = region.descriptor;
-    const isWhole = region.state === "live" && region.unfinished !== "snapshot" && region.fault === undefined;
-    const name = isWhole && !this.#isClosed ? keyspaceAt(start, end) : undefined;
+    const isHealthy = region.state === "live" && region.unfinished !== "snapshot" && region.fault === undefined;
+    const name = isHealthy && !this.#isClosed ? keyspaceAt(start, end) : undefined;
     if (this.#hosted.get(region)?.name === name) return;
     this.forget(region);
     if (name === undefined) return;
@@ -70,7 +70,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
       command: command.value ?? EMPTY_BYTES,
       proposer: pending?.sink instanceof ProposerSink ? pending.sink.proposer : undefined,
     }));
-    return replica.apply(committed, region.time.stamp, () => {
+    return replica.apply(committed, region.time.timestamp, () => {
       if (region.state === "destroyed") return;
       group.publish(replica.state);
       region.advance(entry.index, entry.term);
@@ -87,8 +87,8 @@ export class HostedKeyspaces implements RegionKeyspaces {
     return isRunning ? state.earliestLeaseEnd : Infinity;
   }
 
-  owesAnswers(region: Region): boolean {
-    return this.#hosted.get(region)?.replica.owesAnswers ?? false;
+  hasPinnedCalls(region: Region): boolean {
+    return this.#hosted.get(region)?.replica.hasPinnedCalls ?? false;
   }
 
   close(): void {

@@ -159,7 +159,7 @@ export class RegionGroup implements Group, Rows {
     this.#region.revision++;
     this.#pending.track(this.#region.changedKeys, this.#region.revision);
     load.wrote(this.#pending.count, this.#pending.bytes);
-    load.know({ bytes: size.bytes, keys: size.rowCount, rowBytes: 0 });
+    load.setExactSize({ bytes: size.bytes, keys: size.rowCount, rowBytes: 0 });
     this.#pending = new EntryRows(context.overlay);
   }
 }

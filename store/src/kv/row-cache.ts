@@ -1,4 +1,4 @@
-/** Rows that were read lately. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory. */
+/** Rows that were read recently. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory. */
 
 /** What a row takes of memory beside its bytes, about. */
 const ROW_BYTES = 256;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
-import { dividingKeys } from "../region/measure.js";
+import { chooseSplitKeys } from "../region/measure.js";
 import { REGION, bytes, execute, openAtLevel, put, restart, sendSnapshot, settled } from "../testing/test-engine.js";
 import type { Subject } from "../testing/test-engine.js";
 
@@ -41,15 +41,15 @@ describe("measuring a region", () => {
     }
     const survey = await settled(subject.env, subject.engine.sizeChecker.measure(subject.internal));
     assert.equal(survey.keys, 10);
-    assert.match(dividingKeys(survey, 1, NO_LIMIT).join(), /^[efg]$/);
+    assert.match(chooseSplitKeys(survey, 1, NO_LIMIT).join(), /^[efg]$/);
   });
 
   it("divides by bytes or by keys, whichever is nearer to its limit, and leaves no part empty", async () => {
     const subject = await filled(2_000, 1);
     for (const key of ["x", "y", "z"]) await put(subject, key, "v".repeat(1 << 20));
     const survey = await subject.env.time.finish(subject.engine.sizeChecker.measure(subject.internal));
-    assert.deepEqual(dividingKeys(survey, 16, { bytes: 1 << 20, keys: 1e6 }), ["x", "y", "z"]);
-    const byKeys = dividingKeys(survey, 3, { bytes: 1e9, keys: 600 });
+    assert.deepEqual(chooseSplitKeys(survey, 16, { bytes: 1 << 20, keys: 1e6 }), ["x", "y", "z"]);
+    const byKeys = chooseSplitKeys(survey, 3, { bytes: 1e9, keys: 600 });
     assert.deepEqual(
       byKeys.map((key) => Math.round(Number(key.slice(1)) / 20) * 20),
       [500, 1_000, 1_500],

@@ -1,6 +1,6 @@
 /** Schedules the throttled background scans that measure region sizes, which PD splits and merges by (docs/internals/regions.md). */
 import type { Extent } from "@rhea/proto";
-import { measureRegion, type Survey } from "../region/measure.js";
+import { measureRegion, type SizeScan } from "../region/measure.js";
 import type { Region } from "../region/region.js";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, createYielder, scanCostMs } from "../base/time-slices.js";
@@ -54,18 +54,18 @@ export class SizeChecker {
   }
 
   /** Scans a region now; what is found becomes its size. */
-  async measure(region: Region, maybeYield = createYielder(this.#env.clock, this.#env.scheduler)): Promise<Survey> {
+  async measure(region: Region, maybeYield = createYielder(this.#env.clock, this.#env.scheduler)): Promise<SizeScan> {
     const { load, context } = region;
     const take = load.beginScan();
-    const survey = await measureRegion(region, maybeYield);
+    const sizeScan = await measureRegion(region, maybeYield);
     const hasChanged =
-      load.sizeError === undefined || survey.bytes !== load.approximateSize || survey.keys !== load.approximateKeys;
+      load.sizeError === undefined || sizeScan.bytes !== load.approximateSize || sizeScan.keys !== load.approximateKeys;
     // Its records must not be written while a snapshot is being installed, nor after its end.
-    if (this.#isClosed || !isSteady(region) || !take(survey)) return survey;
+    if (this.#isClosed || !isSteady(region) || !take(sizeScan)) return sizeScan;
     context.overlay.markDirty(region);
-    context.overlay.endTurn();
+    context.overlay.scheduleFlush();
     if (hasChanged && region.isLeader) context.onChanged(region);
-    return survey;
+    return sizeScan;
   }
 
   close(): void {

@@ -26,16 +26,17 @@ export async function drive(store: MergeStore, target: Region, merge: MergeAttem
   const calls = new StoreCalls(store.options);
   const isOpen = (): boolean => !store.isClosing() && target.isLeader && isInAttempt(target.mergeState, merge);
   const stateNow = () => (target.mergeState?.state === "refused" ? "refused" : "reserved");
+  // MERGE_LOOK only polls the state, and MERGE_THAW unfreezes the source.
   let order: MergeOrder = MergeOrder.MERGE_LOOK;
   let why: string | undefined;
   try {
     for (let pauseMs: number = PAUSE_MS.first; isOpen(); pauseMs = Math.min(2 * pauseMs, PAUSE_MS[stateNow()])) {
       // Use only applied state: the source may unfreeze only after the abort has committed.
       if (stateNow() === "refused") order = MergeOrder.MERGE_THAW;
-      const responses = await askAll(store, calls, merge, order);
+      const responses = await queryAll(store, calls, merge, order);
       if (!isOpen()) break;
       const step = nextStep(stateNow(), responses, clock.monotonicMs() >= untilMs);
-      if (step.kind === "ask") {
+      if (step.kind === "query") {
         if (step.order === order) await sleep(scheduler, pauseMs);
         order = step.order;
         continue;
@@ -55,19 +56,19 @@ export async function drive(store: MergeStore, target: Region, merge: MergeAttem
   }
 }
 
-async function askAll(
+async function queryAll(
   store: MergeStore,
   calls: StoreCalls,
   merge: MergeAttempt,
   order: MergeOrder,
 ): Promise<Map<number, MergeStepResponse | undefined>> {
   const { clusterId, storeId: own } = store.options;
-  const ask = (storeId: number): Promise<MergeStepResponse | undefined> => {
+  const query = (storeId: number): Promise<MergeStepResponse | undefined> => {
     if (storeId === own) return handleStep(store, merge, order);
     const request = { clusterId, storeId, merge: attemptToProto(merge), order };
-    return calls.ask(storeId, (channel) => channel.unary(MergeMethods.Step, request, CALL_TIMEOUT));
+    return calls.tryCall(storeId, (channel) => channel.unary(MergeMethods.Step, request, CALL_TIMEOUT));
   };
   return new Map(
-    await Promise.all(merge.source.peers.map(async ({ storeId }) => [storeId, await ask(storeId)] as const)),
+    await Promise.all(merge.source.peers.map(async ({ storeId }) => [storeId, await query(storeId)] as const)),
   );
 }

@@ -1,5 +1,5 @@
 /**
- * The store-to-store RPCs of a region merge. `Step` freezes or unfreezes the source, and `Fates` reports whether regions are live or merged. Responses
+ * The store-to-store RPCs of a region merge. `Step` freezes or unfreezes the source, and `Fates` (region status) reports whether regions are live or merged. Responses
  * reflect only applied state.
  */
 import { RheaError, type RpcServer } from "@rhea/common";
@@ -16,11 +16,11 @@ import type { MergeAttempt, MergeState } from "../format/merge-state.js";
 import { attemptFromProto, readMergeTombstone } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
 import { propose, type MergeStore } from "./merge-store.js";
-import { hasMovedOn, isInAttempt, wasForced } from "../region/merge/rules.js";
+import { isPastAttempt, isInAttempt, wasForced } from "../region/merge/rules.js";
 import { CALL_TIMEOUT } from "./store-calls.js";
 
 /** Regions per `Fates` request, at most. */
-export const MAX_FATES = 256;
+export const MAX_STATUS_REGIONS = 256;
 /** The source's rows that expire are written again in the batch of the commit. */
 const MAX_EXPIRING_BYTES = 128 << 20;
 
@@ -35,7 +35,7 @@ export function addMergeService(server: RpcServer, store: MergeStore): void {
   });
   server.unary(MergeMethods.Fates, async ({ clusterId, regionIds }) => {
     requireCluster(clusterId, options);
-    return handleFates(store, regionIds);
+    return handleRegionStatuses(store, regionIds);
   });
 }
 
@@ -45,7 +45,7 @@ export async function handleStep(
   merge: MergeAttempt,
   order: MergeOrder,
 ): Promise<MergeStepResponse> {
-  const objection = await carryOut(store, merge, order);
+  const objection = await executeOrder(store, merge, order);
   const [target, source] = [healthyReplica(store, merge.target), healthyReplica(store, merge.source)];
   const hasOnDisk = (region: Region | undefined, state: MergeState["state"]): boolean =>
     region?.isRecordDurable === true && isInAttempt(region.mergeState, merge, state);
@@ -62,16 +62,17 @@ const peerOn = ({ options }: MergeStore, { peers }: RegionDescriptor): number | 
 
 function healthyReplica(store: MergeStore, descriptor: RegionDescriptor): Region | undefined {
   const region = store.regions.get(descriptor.regionId);
-  const isSound = region?.state === "live" && region.fault === undefined && region.peerId === peerOn(store, descriptor);
-  return isSound ? region : undefined;
+  const isHealthy =
+    region?.state === "live" && region.fault === undefined && region.peerId === peerOn(store, descriptor);
+  return isHealthy ? region : undefined;
 }
 
 /** Returns why the source is not frozen, if its leader here is against it. */
-async function carryOut(store: MergeStore, merge: MergeAttempt, order: MergeOrder): Promise<string | undefined> {
+async function executeOrder(store: MergeStore, merge: MergeAttempt, order: MergeOrder): Promise<string | undefined> {
   const source = store.regions.get(merge.source.regionId);
-  if (source?.isLeader !== true || hasMovedOn(source, merge)) return undefined;
+  if (source?.isLeader !== true || isPastAttempt(source, merge)) return undefined;
   const isToFreeze = order === MergeOrder.MERGE_FREEZE && source.mergeState?.state !== "frozen";
-  // Nobody would thaw a source that no target has reserved.
+  // Nothing would unfreeze a source that no target has reserved.
   const isReserved = isInAttempt(store.regions.get(merge.target.regionId)?.mergeState, merge, "reserved");
   if (isToFreeze ? !isReserved : order !== MergeOrder.MERGE_THAW) return undefined;
   if (isToFreeze && source.mergeState !== undefined) return "the source is the target of another merge";
@@ -94,16 +95,22 @@ async function carryOut(store: MergeStore, merge: MergeAttempt, order: MergeOrde
 function isPast(store: MergeStore, merge: MergeAttempt): boolean {
   const { regionId, epoch } = merge.source;
   const source = store.regions.get(regionId);
-  if (source?.state === "live") return hasMovedOn(source, merge);
+  if (source?.state === "live") return isPastAttempt(source, merge);
   // A frozen region removes no peer but by force, and is merged into no other than its target.
   const lifecycle = store.log.group(regionId)?.lifecycle;
   const peerId = peerOn(store, merge.source) ?? Infinity;
   return lifecycle?.state === "destroyed" && lifecycle.peerId >= peerId && !wasForced(epoch, lifecycle);
 }
 
-export function handleFates({ regions, overlay }: MergeStore, regionIds: readonly number[]): RegionFatesResponseInit {
-  if (regionIds.length > MAX_FATES)
-    throw new RheaError("BATCH_TOO_LARGE", `${regionIds.length} regions are asked about; at most ${MAX_FATES} may be`);
+export function handleRegionStatuses(
+  { regions, overlay }: MergeStore,
+  regionIds: readonly number[],
+): RegionFatesResponseInit {
+  if (regionIds.length > MAX_STATUS_REGIONS)
+    throw new RheaError(
+      "BATCH_TOO_LARGE",
+      `${regionIds.length} regions are asked about; at most ${MAX_STATUS_REGIONS} may be`,
+    );
   const here = regionIds.flatMap((regionId) => regions.get(regionId) ?? []);
   const ended = regionIds.flatMap((regionId) => readMergeTombstone(overlay, regionId) ?? []);
   return {

@@ -83,7 +83,7 @@ describe("a merge", function () {
       for (const storeId of ALL) {
         const engine = stores.engine(storeId);
         assert.deepEqual(stores.replica(target, storeId).descriptor.epoch, { confVer: 1, version: 3 });
-        assert.deepEqual([engine.kept.list(), engine.pendingClears, engine.wasDestroyed(source)], [[], 0, true]);
+        assert.deepEqual([engine.retained.list(), engine.pendingClears, engine.wasDestroyed(source)], [[], 0, true]);
         assert.deepEqual(await stores.kv(storeId).iterate(sessionRange(source)).next(1), []);
         assert.deepEqual(engine.merges.counts, { merged: 1, rolledBack: 0 });
       }
@@ -237,13 +237,13 @@ describe("a merge", function () {
         "LEADER_NOT_AVAILABLE",
       );
       await stores.time.finish(Promise.all([prepared, late]));
-      const before = [source.time.stamp, source.revision];
+      const before = [source.time.timestamp, source.revision];
       await stores.time.advance(500);
       await refused(
         stores.time.finish(propose(source, CMD_MERGE_ROLLBACK, { ...merge, attempt: 98 })),
         "OPERATION_REFUSED",
       );
-      assert.deepEqual([source.time.stamp, source.revision, source.isFrozen], [...before, true]);
+      assert.deepEqual([source.time.timestamp, source.revision, source.isFrozen], [...before, true]);
     });
 
     it("refuses splits and changes of members in both logs", async () => {
@@ -278,7 +278,7 @@ describe("a merge", function () {
       assert.equal(stores.shape(3), "1[,m)reserved 2[m,)frozen");
       stores.net.heal();
       await stores.becomes(APART);
-      assert.deepEqual([stores.engine(3).merges.staleReplicas.collected, stores.engine(3).kept.list()], [0, []]);
+      assert.deepEqual([stores.engine(3).merges.staleReplicas.collected, stores.engine(3).retained.list()], [0, []]);
       await stores.merge(1, 2);
       await stores.verify(1);
     });
@@ -442,7 +442,7 @@ describe("a merge", function () {
       assert.deepEqual(
         stores
           .engine(3)
-          .kept.list()
+          .retained.list()
           .map(({ descriptor }) => descriptor.regionId),
         [1, 2],
       );
@@ -559,7 +559,7 @@ describe("a merge", function () {
       await stores.time.finish(Promise.allSettled([comparisons.compare(1), comparisons.compare(2), outcome]));
       await stores.becomes("1[,)");
       await stores.verify(1);
-      assert.equal(comparisons.counts.odd, 0);
+      assert.equal(comparisons.counts.divergent, 0);
     }
   });
 });

@@ -11,7 +11,7 @@ import { epochError, mergingError, notLeaderError } from "../region/epoch-errors
 import type { Region, RegionMerges } from "../region/region.js";
 import { drive } from "./drive.js";
 import { StaleReplicas } from "./stale-replicas.js";
-import { addMergeService, handleFates } from "./merge-service.js";
+import { addMergeService, handleRegionStatuses } from "./merge-service.js";
 import { propose, type MergeStore } from "./merge-store.js";
 import { isInAttempt, isSameEpoch, whyNotMergeable } from "../region/merge/rules.js";
 import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
@@ -74,14 +74,14 @@ export class Merges implements RegionMerges {
     const { options } = this.#store;
     const calls = new StoreCalls(options);
     const request = { clusterId: options.clusterId, regionIds: [target.regionId, source.regionId] };
-    const ask = async ({ storeId }: RegionDescriptor["peers"][number]) => {
-      const fates =
+    const query = async ({ storeId }: RegionDescriptor["peers"][number]) => {
+      const statuses =
         storeId === options.storeId
-          ? handleFates(this.#store, request.regionIds)
-          : await calls.ask(storeId, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT));
-      return (fates?.awaiting ?? []).map((regionId) => ({ regionId, storeId }));
+          ? handleRegionStatuses(this.#store, request.regionIds)
+          : await calls.tryCall(storeId, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT));
+      return (statuses?.awaiting ?? []).map((regionId) => ({ regionId, storeId }));
     };
-    const [late] = (await Promise.all(target.peers.map(ask)).finally(() => calls.close())).flat();
+    const [late] = (await Promise.all(target.peers.map(query)).finally(() => calls.close())).flat();
     if (late === undefined) return;
     const { regionId, storeId } = late;
     const what = `its replica on store ${storeId} has yet to load its snapshot`;
@@ -169,7 +169,7 @@ export class Merges implements RegionMerges {
 }
 
 /** The tombstone that the raft log lacks if the process stopped right after a merge commit became durable. Throws CORRUPTION. */
-export function mergedEnd(kv: KvEngine, { groupId, lifecycle }: Pick<GroupLog, "groupId" | "lifecycle">) {
+export function missingMergeTombstone(kv: KvEngine, { groupId, lifecycle }: Pick<GroupLog, "groupId" | "lifecycle">) {
   if (lifecycle.state === "destroyed" || kv.get(regionKey(groupId)) !== undefined) return undefined;
   const tombstone = readMergeTombstone(kv, groupId);
   return tombstone && ({ state: "destroyed", peerId: lifecycle.peerId, ...tombstone.source.epoch } as const);
@@ -178,7 +178,7 @@ export function mergedEnd(kv: KvEngine, { groupId, lifecycle }: Pick<GroupLog, "
 /** Appends those missing tombstones at startup, before the log is reconciled with the region records. */
 export async function finishMerges(kv: KvEngine, log: RaftLog): Promise<void> {
   for (const group of [...log.groups()]) {
-    const end = mergedEnd(kv, group);
+    const end = missingMergeTombstone(kv, group);
     if (end === undefined) continue;
     const { groupId } = group;
     const sessions = sessionRange(groupId);

@@ -7,13 +7,13 @@ import { MERGE_LEVEL, MergeMethods, type RegionFatesResponse } from "@rhea/proto
 import { descriptorFromProto, overlaps, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeTombstone } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
-import { MAX_FATES } from "./merge-service.js";
+import { MAX_STATUS_REGIONS } from "./merge-service.js";
 import type { MergeStore } from "./merge-store.js";
 import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
 
 /** How long a replica is suspect before other stores are queried. A learner never notices that its leader is gone. */
 const TIMEOUT_MS = { likely: 1_000, leaderless: 10_000, learner: 600_000 } as const;
-const LONGEST_PAUSE_MS = 600_000;
+const MAX_BACKOFF_MS = 600_000;
 /** Additional stores queried per round, round-robin, because the region's last members may all be unknown here. */
 const OTHER_STORES = 16;
 const CHECKS_PER_TICK = 200;
@@ -24,7 +24,7 @@ interface Suspect {
   dueMs: number;
 }
 
-interface Fates {
+interface RegionStatuses {
   readonly merged: readonly MergeTombstone[];
   readonly live: readonly RegionDescriptor[];
 }
@@ -35,10 +35,10 @@ export class StaleReplicas {
   readonly #store: MergeStore;
   readonly #suspects = new Map<number, Suspect>();
   #cursor: Iterator<Region, undefined> | undefined;
-  /** Regions that have kept a younger one out of their range since the last tick. */
+  /** Regions that have blocked a newer, overlapping region since the last tick. */
   readonly #overlapping = new Set<number>();
   #nextStore = 0;
-  #isAsking = false;
+  #isQuerying = false;
 
   constructor(store: MergeStore) {
     this.#store = store;
@@ -55,18 +55,18 @@ export class StaleReplicas {
     const nowMs = options.env.clock.monotonicMs();
     for (const { regionId } of [...changed, ...this.#nextRoundRobin()]) this.#check(regionId, nowMs);
     for (const regionId of orphans.keys()) this.#check(regionId, nowMs);
-    if (this.#isAsking) return;
-    const due = new Set([...this.#overlapping].slice(0, MAX_FATES));
+    if (this.#isQuerying) return;
+    const due = new Set([...this.#overlapping].slice(0, MAX_STATUS_REGIONS));
     this.#overlapping.clear();
     for (const [regionId, suspect] of this.#suspects) {
-      if (suspect.dueMs > nowMs || due.size >= MAX_FATES || this.#check(regionId, nowMs) !== suspect) continue;
+      if (suspect.dueMs > nowMs || due.size >= MAX_STATUS_REGIONS || this.#check(regionId, nowMs) !== suspect) continue;
       suspect.dueMs = nowMs + suspect.pauseMs;
-      suspect.pauseMs = Math.min(2 * suspect.pauseMs, LONGEST_PAUSE_MS);
+      suspect.pauseMs = Math.min(2 * suspect.pauseMs, MAX_BACKOFF_MS);
       due.add(regionId);
     }
     if (due.size === 0) return;
-    this.#isAsking = true;
-    destroyer.inBackground(this.#inquire([...due]).finally(() => (this.#isAsking = false)));
+    this.#isQuerying = true;
+    destroyer.inBackground(this.#queryStores([...due]).finally(() => (this.#isQuerying = false)));
   }
 
   *#nextRoundRobin(): Generator<Region> {
@@ -100,13 +100,13 @@ export class StaleReplicas {
     orphans.delete(regionId);
   }
 
-  async #inquire(regionIds: readonly number[]): Promise<void> {
+  async #queryStores(regionIds: readonly number[]): Promise<void> {
     const { regions, destroyer } = this.#store;
-    const answers = await this.#ask(regionIds);
-    for (const tombstone of answers.flatMap(({ merged }) => merged))
+    const responses = await this.#query(regionIds);
+    for (const tombstone of responses.flatMap(({ merged }) => merged))
       if (regionIds.includes(tombstone.source.regionId) && !this.#isAwaited(tombstone)) await this.collect(tombstone);
     const moved = new Map<Region, RegionDescriptor>();
-    for (const now of answers.flatMap(({ live }) => live)) {
+    for (const now of responses.flatMap(({ live }) => live)) {
       const region = regions.get(now.regionId);
       if (region !== undefined && hasMovedAway(region, now)) moved.set(region, now);
     }
@@ -119,7 +119,7 @@ export class StaleReplicas {
     return target?.state === "live" && target.mergeState?.source.regionId === source.regionId;
   }
 
-  async #ask(regionIds: readonly number[]): Promise<Fates[]> {
+  async #query(regionIds: readonly number[]): Promise<RegionStatuses[]> {
     const { options, regions } = this.#store;
     const stores = new Set(
       regionIds.flatMap((regionId) => regions.get(regionId)?.descriptor.peers ?? []).map(({ storeId }) => storeId),
@@ -130,17 +130,17 @@ export class StaleReplicas {
     stores.delete(options.storeId);
     const calls = new StoreCalls(options);
     const request = { clusterId: options.clusterId, regionIds };
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       [...stores].map((id) =>
-        calls.ask(id, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT).then(fatesOf)),
+        calls.tryCall(id, (channel) => channel.unary(MergeMethods.Fates, request, CALL_TIMEOUT).then(statusesOf)),
       ),
     );
     calls.close();
-    return answers.flatMap((answer) => answer ?? []);
+    return responses.flatMap((response) => response ?? []);
   }
 }
 
-function fatesOf({ merged, live }: RegionFatesResponse): Fates {
+function statusesOf({ merged, live }: RegionFatesResponse): RegionStatuses {
   return {
     merged: merged.flatMap(({ source, into }) =>
       source === null ? [] : { source: descriptorFromProto(source), into },

@@ -8,9 +8,9 @@ describe("calls to other stores", () => {
     const { net } = createSimNet(new EventQueue(), createRandom(1)).processNet("s1");
     let address = "s2:7410";
     const calls = new StoreCalls({ env: { net } as Environment, resolveStore: () => address });
-    const channelInUse = () => calls.ask(2, async (channel: RpcChannel) => channel);
+    const channelInUse = () => calls.tryCall(2, async (channel: RpcChannel) => channel);
     const first = await channelInUse();
-    assert.equal(await calls.ask<string>(2, () => Promise.reject(new Error("timeout"))), undefined);
+    assert.equal(await calls.tryCall<string>(2, () => Promise.reject(new Error("timeout"))), undefined);
     assert.equal(await channelInUse(), first);
     address = "s2:7420";
     assert.equal((await channelInUse())?.address, address);

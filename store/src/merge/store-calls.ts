@@ -12,7 +12,7 @@ export class StoreCalls {
     this.#options = options;
   }
 
-  async ask<T>(storeId: number, call: (channel: RpcChannel) => Promise<T>): Promise<T | undefined> {
+  async tryCall<T>(storeId: number, call: (channel: RpcChannel) => Promise<T>): Promise<T | undefined> {
     const address = this.#options.resolveStore(storeId);
     if (address === undefined) return undefined;
     try {

@@ -3,13 +3,13 @@
  * shows at startup as a gap, along with the affected regions.
  */
 import { BATCH_MARKER_RANGE, sequenceOfKey, batchMarkerKey } from "../format/keys.js";
-import { sealedJson, unsealedJson } from "../format/region-record.js";
+import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
 
 /** A marker proves nothing any more after this many bytes of later batches: the engine's own log never holds as much. */
-const KEPT_BYTES = 128 << 20;
+const RETAINED_BYTES = 128 << 20;
 /** Above this many markers the engine is made to write its log into tables, where it loses no batch in silence. */
-const KEPT_MARKERS = 20_000;
+const MAX_MARKERS = 20_000;
 
 type Split = readonly [child: number, parent: number];
 
@@ -46,7 +46,7 @@ export class BatchMarkers {
   /** Bytes of the batches after `#countedFrom`. */
   #bytes = 0;
   #countedFrom: number;
-  #isForgetting = false;
+  #isPruning = false;
 
   /** `first`: the oldest found that counts; `newest`: the newest. */
   constructor(kv: KvEngine, first = 0, newest?: FoundMarker) {
@@ -72,7 +72,7 @@ export class BatchMarkers {
     const splits = this.#splits.length === 0 ? {} : { splits: this.#splits };
     const marker: Marker = { own: regions, previous: this.#previous, ...splits, bytes, first };
     this.#splits = [];
-    batch.put(batchMarkerKey(sequence), sealedJson(marker));
+    batch.put(batchMarkerKey(sequence), encodeJsonRecord(marker));
     this.#previous = regions;
     return () => this.#onDurable(sequence, first, bytes);
   }
@@ -84,18 +84,18 @@ export class BatchMarkers {
 
   #onDurable(sequence: number, first: number, bytes: number): void {
     if (sequence > this.#countedFrom) this.#bytes += bytes;
-    if (this.#isForgetting) return;
+    if (this.#isPruning) return;
     if (first > this.#clearedTo) {
       this.#forget(async () => {
         await this.#kv.clearRange(BATCH_MARKER_RANGE.start, batchMarkerKey(first));
         this.#clearedTo = first;
       });
-    } else if (sequence - first >= KEPT_MARKERS) {
+    } else if (sequence - first >= MAX_MARKERS) {
       this.#forget(async () => {
         await this.#kv.reclaim(BATCH_MARKER_RANGE.start, BATCH_MARKER_RANGE.end);
         this.#beginAt(sequence);
       });
-    } else if (this.#bytes >= KEPT_BYTES) {
+    } else if (this.#bytes >= RETAINED_BYTES) {
       this.#beginAt(this.#countedFrom);
     }
   }
@@ -107,9 +107,9 @@ export class BatchMarkers {
   }
 
   #forget(work: () => Promise<void>): void {
-    this.#isForgetting = true;
+    this.#isPruning = true;
     // An engine that fails or is closed says so at its next batch.
-    const end = (): void => void (this.#isForgetting = false);
+    const end = (): void => void (this.#isPruning = false);
     work().then(end, end);
   }
 }
@@ -153,7 +153,7 @@ async function* read(kv: KvEngine, range: KvRange, slice: number): AsyncGenerato
   for await (const rows of inSlices(kv.iterate(range), slice)) {
     for (const { key, value } of rows) {
       const sequence = sequenceOfKey(key);
-      yield { sequence, marker: unsealedJson(value, `marker ${sequence}`) as Marker };
+      yield { sequence, marker: decodeJsonRecord(value, `marker ${sequence}`) as Marker };
     }
   }
 }

@@ -18,13 +18,13 @@ describe("overlay: writes that gather", () => {
 
   function write(key: string, bytes = 1): void {
     overlay.put(key, Buffer.alloc(bytes));
-    overlay.endTurn();
+    overlay.scheduleFlush();
   }
 
   /** Leaves a batch that is being written, and "d2" behind it. */
   function writeBehindABatch(): void {
     kv.hold();
-    overlay.hurry();
+    overlay.requestFlush();
     write("d1");
     write("d2");
   }
@@ -48,7 +48,7 @@ describe("overlay: writes that gather", () => {
 
   it("include the records of a region that wrote no row", async () => {
     overlay.attributeTo(7);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     assert.deepEqual([await batchesAfter(0), await batchesAfter(BATCH_MS)], [0, 1]);
   });
 
@@ -56,7 +56,7 @@ describe("overlay: writes that gather", () => {
     "2 MiB": () => write("d2", 2 << 20),
     "640 keys": () => Array.from({ length: 639 }, (_, i) => write(`e${i}`)),
     "a flush": () => overlay.flush(),
-    "a call to hurry": () => overlay.hurry(),
+    "a call to hurry": () => overlay.requestFlush(),
     "a scan": () => overlay.iterate({ start: "d", end: "e" }).close(),
     "a pinned state": () => overlay.pin().close(),
   };
@@ -64,7 +64,7 @@ describe("overlay: writes that gather", () => {
     it(`go at once after ${reason}, and later ones gather again`, async () => {
       write("d1");
       await cause();
-      overlay.endTurn();
+      overlay.scheduleFlush();
       assert.deepEqual([await batchesAfter(0), overlay.bytes], [1, 0]);
       assertNoTimer();
       write("d3");
@@ -94,7 +94,7 @@ describe("overlay: writes that gather", () => {
     kv.release();
     await time.finish(flushed, 0);
     assert.ok(kv.get("d2"));
-    overlay.endTurn();
+    overlay.scheduleFlush();
     assertNoTimer();
   });
 });

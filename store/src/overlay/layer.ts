@@ -8,8 +8,8 @@ export interface Layer {
   has(key: string): boolean;
   /** Undefined for a key that it has: deleted. */
   get(key: string): Buffer | undefined;
-  /** Its keys in order; `place` is below `size`. */
-  keyAt(place: number): string;
+  /** Its keys in order; `index` is below `size`. */
+  keyAt(index: number): string;
   entries(): Iterable<readonly [string, Buffer | undefined]>;
 }
 
@@ -40,8 +40,8 @@ export class MapLayer implements Layer {
     return this.#writes.get(key);
   }
 
-  keyAt(place: number): string {
-    return (this.#sortedKeys ??= [...this.#writes.keys()].sort())[place] ?? "";
+  keyAt(index: number): string {
+    return (this.#sortedKeys ??= [...this.#writes.keys()].sort())[index] ?? "";
   }
 
   entries(): Iterable<readonly [string, Buffer | undefined]> {
@@ -63,7 +63,7 @@ export function joinLayers(layers: readonly Layer[]): Layer[] {
 }
 
 /** The position of the first key that is not below `bound`. */
-export function placeIn(layer: Layer, bound: string): number {
+export function lowerBound(layer: Layer, bound: string): number {
   let [low, high] = [0, layer.size];
   while (low < high) {
     const middle = (low + high) >>> 1;

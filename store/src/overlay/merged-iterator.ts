@@ -1,6 +1,6 @@
 /** Merges the in-memory write buffer's layers and the storage engine into one ordered, point-in-time iterator. */
 import type { KvEntry, KvIterator, KvRange } from "../kv/engine.js";
-import { placeIn, type Layer } from "./layer.js";
+import { lowerBound, type Layer } from "./layer.js";
 
 interface LayerCursor {
   readonly layer: Layer;
@@ -80,8 +80,8 @@ export function mergeIterator(layers: readonly Layer[], engine: KvIterator, rang
 }
 
 function openCursor(layer: Layer, range: KvRange): LayerCursor {
-  const first = placeIn(layer, range.start);
-  const end = range.end === "" ? layer.size : placeIn(layer, range.end);
+  const first = lowerBound(layer, range.start);
+  const end = range.end === "" ? layer.size : lowerBound(layer, range.end);
   if (end <= first) return { layer, at: 0, stop: 0 };
   return range.reverse === true ? { layer, at: end - 1, stop: first - 1 } : { layer, at: first, stop: end };
 }

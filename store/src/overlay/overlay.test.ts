@@ -25,7 +25,7 @@ describe("overlay", () => {
     kv.hold();
     overlay.put("d1", Buffer.from("new"));
     overlay.put("d2", undefined);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     assert.equal(overlay.get("d1")?.toString(), "new");
     assert.equal(overlay.get("d2"), undefined);
     assert.deepEqual(await rows(overlay, ALL), ["d1=new"]);
@@ -49,7 +49,7 @@ describe("overlay", () => {
     kv.hold();
     for (let i = 0; i < 20; i++) {
       overlay.put(`d${i}`, Buffer.from("x"));
-      overlay.endTurn();
+      overlay.scheduleFlush();
     }
     kv.release();
     await overlay.flush();
@@ -75,10 +75,10 @@ describe("overlay", () => {
     kv.hold();
     overlay.put("d1", Buffer.from("x"));
     overlay.markDirty(participant);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     applied = 2;
     overlay.markDirty(participant);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     assert.equal(durable, 0);
     kv.release();
     await overlay.flush();
@@ -111,7 +111,7 @@ describe("overlay", () => {
     const iterator = overlay.iterate(ALL);
     overlay.put("d1", Buffer.from("b"));
     overlay.put("d2", undefined);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     await overlay.flush();
     const seen = await iterator.next(10);
     assert.deepEqual(
@@ -140,10 +140,10 @@ describe("overlay", () => {
     kv.hold();
     const apply = (key: string) => overlay.whenWritable(() => overlay.put(key, Buffer.alloc(1_001)));
     assert.equal(apply("d1"), undefined);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     assert.equal(overlay.isFull, true);
     assert.equal(apply("d2"), undefined);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     const third = apply("d3");
     assert.notEqual(third, undefined);
     assert.equal(overlay.get("d3"), undefined);
@@ -167,7 +167,7 @@ describe("overlay", () => {
     kv.hold();
     const regions = Array.from({ length: 20 }, (_, region) => region);
     const applied = regions.map(apply);
-    overlay.endTurn();
+    overlay.scheduleFlush();
     kv.release();
     for (const each of applied) await each;
     assert.deepEqual(order, regions);
@@ -179,7 +179,7 @@ describe("overlay", () => {
     const overlay = await openOverlay(kv, { maxBytes: 1 });
     kv.hold();
     overlay.put("d1", Buffer.alloc(100));
-    overlay.endTurn();
+    overlay.scheduleFlush();
     const failed = overlay.whenWritable(() => {
       throw new Error("unreadable entry");
     });
@@ -234,7 +234,7 @@ describe("overlay", () => {
               model.delete(step.key);
               break;
             case "turn":
-              overlay.endTurn();
+              overlay.scheduleFlush();
               break;
             case "hold":
               kv.hold();

@@ -86,7 +86,7 @@ export class Overlay {
   #flushWaiters: { resolve: () => void; reject: (error: RheaError) => void }[] = [];
   #waitingApplies: (() => void)[] = [];
   #batches = 0;
-  #fullTurns = 0;
+  #fullCycles = 0;
   /** The next batch does not wait to grow. */
   #isDue = false;
   #timer: TimerHandle | undefined;
@@ -120,8 +120,8 @@ export class Overlay {
   }
 
   /** How many apply cycles ended with a full buffer. Sampling `isFull` would miss these short episodes. */
-  get fullTurns(): number {
-    return this.#fullTurns;
+  get fullCycles(): number {
+    return this.#fullCycles;
   }
 
   /** Reads a key as applied. */
@@ -134,7 +134,7 @@ export class Overlay {
     return this.#kv.get(key);
   }
 
-  /** Writes (undefined: deletes) a key. It becomes durable with the next batch; see {@link Overlay.endTurn}. */
+  /** Writes (undefined: deletes) a key. It becomes durable with the next batch; see {@link Overlay.scheduleFlush}. */
   put(key: string, value: Buffer | undefined): void {
     this.#current.put(key, value);
   }
@@ -143,7 +143,7 @@ export class Overlay {
   putAll(layer: Layer): void {
     this.#seal();
     this.#sealed = [...this.#sealed, layer];
-    this.hurry();
+    this.requestFlush();
   }
 
   /** Records that a participant's local records have to go with the next batch. */
@@ -204,14 +204,14 @@ export class Overlay {
     };
   }
 
-  /** Has the next batch begin at the next {@link Overlay.endTurn}, or as soon after as it can. */
-  hurry(): void {
+  /** Has the next batch begin at the next {@link Overlay.scheduleFlush}, or as soon after as it can. */
+  requestFlush(): void {
     this.#isDue = true;
   }
 
   /** Call it after each apply cycle. Starts a flush if one is due, and otherwise schedules one. */
-  endTurn(): void {
-    if (this.isFull) this.#fullTurns++;
+  scheduleFlush(): void {
+    if (this.isFull) this.#fullCycles++;
     const isLarge = this.#current.size >= BATCH.keys || this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
     if (this.#isDue || isLarge || this.#batchMs === 0) this.#startBatch();
     else if (this.#timer === undefined && this.#hasWork()) {
@@ -246,7 +246,7 @@ export class Overlay {
   /** All that the engine may lack, oldest first. None of them changes any more. */
   #sealedLayers(): readonly Layer[] {
     // Layers that stay would be joined and sorted again and again.
-    if (this.#current.size > 0) this.hurry();
+    if (this.#current.size > 0) this.requestFlush();
     this.#seal();
     return this.#sealed;
   }
@@ -295,7 +295,7 @@ export class Overlay {
         for (const done of durable) done();
         for (const { resolve } of flushes) resolve();
         this.#applyWaiting();
-        this.endTurn();
+        this.scheduleFlush();
       },
       (error: unknown) => this.#fail(error, flushes),
     );

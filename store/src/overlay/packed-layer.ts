@@ -1,5 +1,5 @@
 /** Very many short rows that come in key order, kept outside of the JavaScript heap. In a map each would take 250 bytes of it. */
-import { placeIn, type Layer } from "./layer.js";
+import { lowerBound, type Layer } from "./layer.js";
 
 type Row = readonly [key: string, value: Buffer];
 
@@ -30,7 +30,7 @@ export class PackedLayer implements Layer {
   bytes = 0;
   readonly #blocks: Block[] = [];
   /** The last rows, too few for a block. */
-  #loose: Row[] = [];
+  #unpacked: Row[] = [];
   #firstKey = "";
   #lastKey = "";
 
@@ -40,9 +40,9 @@ export class PackedLayer implements Layer {
     if (this.size++ === 0) this.#firstKey = key;
     this.#lastKey = key;
     this.bytes += key.length + value.length;
-    if (this.#loose.push([key, value]) === BLOCK_ROWS) {
-      this.#blocks.push(pack(this.#loose));
-      this.#loose = [];
+    if (this.#unpacked.push([key, value]) === BLOCK_ROWS) {
+      this.#blocks.push(pack(this.#unpacked));
+      this.#unpacked = [];
     }
     return true;
   }
@@ -53,23 +53,23 @@ export class PackedLayer implements Layer {
 
   get(key: string): Buffer | undefined {
     if (key < this.#firstKey || key > this.#lastKey) return undefined;
-    const place = placeIn(this, key);
-    return this.keyAt(place) === key ? this.#valueAt(place) : undefined;
+    const index = lowerBound(this, key);
+    return this.keyAt(index) === key ? this.#valueAt(index) : undefined;
   }
 
-  keyAt(place: number): string {
-    const [block, at] = [this.#blocks[Math.floor(place / BLOCK_ROWS)], place % BLOCK_ROWS];
-    if (block === undefined) return this.#loose[at]?.[0] ?? "";
+  keyAt(index: number): string {
+    const [block, at] = [this.#blocks[Math.floor(index / BLOCK_ROWS)], index % BLOCK_ROWS];
+    if (block === undefined) return this.#unpacked[at]?.[0] ?? "";
     return block.bytes.toString("latin1", block.starts[2 * at], block.starts[2 * at + 1]);
   }
 
   *entries(): Iterable<readonly [string, Buffer | undefined]> {
-    for (let place = 0; place < this.size; place++) yield [this.keyAt(place), this.#valueAt(place)];
+    for (let index = 0; index < this.size; index++) yield [this.keyAt(index), this.#valueAt(index)];
   }
 
-  #valueAt(place: number): Buffer | undefined {
-    const [block, at] = [this.#blocks[Math.floor(place / BLOCK_ROWS)], place % BLOCK_ROWS];
-    if (block === undefined) return this.#loose[at]?.[1];
+  #valueAt(index: number): Buffer | undefined {
+    const [block, at] = [this.#blocks[Math.floor(index / BLOCK_ROWS)], index % BLOCK_ROWS];
+    if (block === undefined) return this.#unpacked[at]?.[1];
     return block.bytes.subarray(block.starts[2 * at + 1], block.starts[2 * at + 2]);
   }
 }

@@ -15,7 +15,7 @@ describe("what PD wants of learners", () => {
     for (const pinned of [[{ startKey: Buffer.from([0, 255]), endKey: Buffer.from("z") }], []]) {
       (await open()).update({ storeId: 4, perRegion: pinned.length, pinned });
       await time.advance(1_000);
-      const { told } = await open();
+      const { settings: told } = await open();
       assert.deepEqual([told?.perRegion, told?.pinned.map((range) => ({ ...range }))], [pinned.length, pinned]);
     }
   });

@@ -5,7 +5,7 @@ import { CacheFile } from "./cache-file.js";
 
 export class LearnerCache {
   readonly #file: CacheFile;
-  #told: StoreLearners | undefined;
+  #settings: StoreLearners | undefined;
   /** What the file holds, in base64. Without learners, now or before, there is no file. */
   #saved: string | undefined;
 
@@ -13,22 +13,22 @@ export class LearnerCache {
     this.#file = new CacheFile(disk, directory, "learners.json", logger);
   }
 
-  get told(): StoreLearners | undefined {
-    return this.#told;
+  get settings(): StoreLearners | undefined {
+    return this.#settings;
   }
 
   /** Loads the persisted value. */
   load(): Promise<void> {
     return this.#file.load((saved) => {
-      this.#told = StoreLearners.decode(Buffer.from(saved as string, "base64"));
+      this.#settings = StoreLearners.decode(Buffer.from(saved as string, "base64"));
       this.#saved = saved as string;
     });
   }
 
-  update(told: StoreLearners): void {
-    this.#told = told;
-    if (this.#saved === undefined && told.perRegion === 0 && told.pinned.length === 0) return;
-    this.#saved = Buffer.from(StoreLearners.encode(told).finish()).toString("base64");
+  update(settings: StoreLearners): void {
+    this.#settings = settings;
+    if (this.#saved === undefined && settings.perRegion === 0 && settings.pinned.length === 0) return;
+    this.#saved = Buffer.from(StoreLearners.encode(settings).finish()).toString("base64");
     this.#file.save(this.#saved);
   }
 }

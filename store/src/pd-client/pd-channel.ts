@@ -49,9 +49,9 @@ export class PdChannel {
         return await this.#open().unary(method, request, { timeoutMs: CALL_TIMEOUT_MS });
       } catch (thrown) {
         const error = RheaError.from(thrown);
-        if (!this.moveOn(error, at) || this.#isClosed) throw error;
+        if (!this.failOver(error, at) || this.#isClosed) throw error;
         if (this.#options.clock.monotonicMs() >= until)
-          throw isWrongEndpoint(error) ? error : this.#gaveUp(timeoutMs, error);
+          throw isWrongEndpoint(error) ? error : this.#timeoutError(timeoutMs, error);
       }
       await this.pause(RETRY_MS);
     }
@@ -66,7 +66,7 @@ export class PdChannel {
    * Fails over to another member if the error means that this one cannot serve, or that the address now belongs to something else. Returns false for an
    * application error. `at` is the failover count when the call began.
    */
-  moveOn(error: RheaError, at = this.#at): boolean {
+  failOver(error: RheaError, at = this.#at): boolean {
     const isElsewhere = error.code === "PD_NOT_LEADER" || error.code === "NOT_LEADER";
     const isBroken =
       error.code === "UNAVAILABLE" ||
@@ -101,7 +101,7 @@ export class PdChannel {
     this.#channel?.close();
   }
 
-  #gaveUp(timeoutMs: number, cause: RheaError): RheaError {
+  #timeoutError(timeoutMs: number, cause: RheaError): RheaError {
     const what = `no PD leader answered at ${this.#options.addresses.join(", ")} within ${timeoutMs} ms (${cause.message})`;
     return new RheaError("UNAVAILABLE", `${what}: check the addresses, and that most PD members are running`, {
       cause,

@@ -83,8 +83,8 @@ export class PdClient {
   /** PD has not been told yet that the last peer is gone, which decommissioning waits for. */
   #mustReportEmpty = true;
   /** The last log frame reported. PD can only detect a disk rollback to before this frame. */
-  #toldFrame = 0;
-  #isHeard = false;
+  #reportedFrame = 0;
+  #isConnected = false;
   #hasJoined = false;
 
   constructor(options: PdClientOptions) {
@@ -138,16 +138,16 @@ export class PdClient {
     const { pd, engine, store, clusterId, env, dataDirectory, onRefused } = this.#options;
     while (this.#isOpen()) {
       try {
-        const isRecorded = await tryJoin(() =>
+        const pdHasMetadata = await tryJoin(() =>
           joinCluster({ pd, engine, store, clusterId, disk: env.disk, dataDirectory }),
         );
         // Closed while it registered: a stream opened now would never end.
         if (!this.#isOpen()) return;
-        if (isRecorded) {
+        if (pdHasMetadata) {
           this.#hasJoined = true;
           onJoined();
         }
-        await this.#serve(isRecorded);
+        await this.#serve(pdHasMetadata);
       } catch (thrown) {
         const error = RheaError.from(thrown);
         if (FINAL.has(error.code) && !isUnknownCall(error)) {
@@ -156,15 +156,15 @@ export class PdClient {
         }
         if (!this.#isClosed)
           this.#logger.log("warn", "heartbeats to PD are failing", { error: error.message, code: error.code });
-        pd.moveOn(error);
+        pd.failOver(error);
       }
       if (this.#isOpen()) await pd.pause(RECONNECT_MS);
     }
   }
 
-  /** Whether a PD that has its records takes the heartbeats. */
-  get isHeard(): boolean {
-    return this.#isHeard;
+  /** Whether a PD with intact metadata is accepting the heartbeats. */
+  get isConnected(): boolean {
+    return this.#isConnected;
   }
 
   #isOpen(): boolean {
@@ -172,7 +172,7 @@ export class PdClient {
   }
 
   /** Runs one stream until it ends; rejects with what ended it. A PD that has lost its metadata is also sent the stores known here. */
-  #serve(isRecorded: boolean): Promise<void> {
+  #serve(pdHasMetadata: boolean): Promise<void> {
     const { pd, store, addresses, learners, timestamps, engine } = this.#options;
     const stream = pd.heartbeats();
     this.#stream = stream;
@@ -185,39 +185,39 @@ export class PdClient {
             stream.close();
             return;
           }
-          this.#isHeard = isRecorded;
-          this.#take(message, isRecorded);
+          this.#isConnected = pdHasMetadata;
+          this.#onMessage(message, pdHasMetadata);
         },
         onClose: (error) => {
           this.#stream = undefined;
-          this.#isHeard = false;
+          this.#isConnected = false;
           this.#roundTimer?.cancel();
           reject(refusal ?? error ?? new RheaError("UNAVAILABLE", "PD ended the heartbeat stream"));
         },
       });
       this.#round = 0;
-      const memories = isRecorded
+      const cachedMetadata = pdHasMetadata
         ? {}
         : {
             knownStores: addresses.all(),
             featureLevel: engine.featureLevel,
             hasHistory: engine.hasHistory(),
-            learners: learners.told ?? null,
+            learners: learners.settings ?? null,
           };
-      this.#send({ store, timestampsEndMs: timestamps.endMs, ...this.#fullRound(), ...memories });
+      this.#send({ store, timestampsEndMs: timestamps.endMs, ...this.#fullRound(), ...cachedMetadata });
       void this.#sendStats();
       this.#nextRound();
     });
   }
 
-  #take(message: PdToStore, isRecorded: boolean): void {
+  #onMessage(message: PdToStore, pdHasMetadata: boolean): void {
     const { addresses, engine, pd } = this.#options;
-    if (isRecorded) addresses.update(message.stores);
+    if (pdHasMetadata) addresses.update(message.stores);
     else addresses.updateUnverified(message.stores);
     // It fails only if the key-value engine does, which stops the process.
     engine.raiseFeatureLevel(message.featureLevel).catch(() => undefined);
     // Lets the stale-disk check cover stores that this one has never contacted.
-    if (isRecorded)
+    if (pdHasMetadata)
       engine.host.meet(
         message.stores.map((store) => ({
           ...store,
@@ -225,14 +225,14 @@ export class PdClient {
         })),
       );
     if (message.members.length > 0) pd.learn(message.members.map(({ address }) => address));
-    if (message.config !== null) this.#takeConfig(message.config);
+    if (message.config !== null) this.#applyConfig(message.config);
     if (message.learners !== null) this.#options.learners.update(message.learners);
     this.#options.timestamps.update(message.timestampsEndMs);
-    if (isRecorded) engine.restoreGate.set(message.isRestoring);
+    if (pdHasMetadata) engine.restoreGate.set(message.isRestoring);
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;
-      // Whatever was said before does not count any more, also where that peer has ended already.
+      // Earlier reports are obsolete, even if that peer is already destroyed.
       this.#mustReportEmpty = true;
       this.regionChanged(region.regionId);
       engine.destroyPeer(region.regionId, peerId, descriptorFromProto(region)).catch((error: unknown) => {
@@ -244,7 +244,7 @@ export class PdClient {
     }
   }
 
-  #takeConfig(config: ClusterConfig): void {
+  #applyConfig(config: ClusterConfig): void {
     const { engine, onConfig } = this.#options;
     const isFirst = engine.sizeChecker.limit.bytes === Infinity;
     engine.sizeChecker.limit = { bytes: config.regionMaxBytes ?? Infinity, keys: config.regionMaxKeys ?? Infinity };
@@ -261,7 +261,7 @@ export class PdClient {
       else this.#sendChanges();
       const hotRanges = this.#options.engine.hotRanges.take();
       if (hotRanges.length > 0) this.#send({ hotRanges });
-      const isBusy = this.#wasBusy || this.#options.engine.durableFrame() > this.#toldFrame;
+      const isBusy = this.#wasBusy || this.#options.engine.durableFrame() > this.#reportedFrame;
       if (this.#round % (isBusy ? STATS_ROUNDS_BUSY : STATS_ROUNDS_IDLE) === 0) void this.#sendStats();
       this.#nextRound();
     });
@@ -292,7 +292,7 @@ export class PdClient {
       return;
     }
     this.#wasBusy = (stats.keysWritten ?? 0) > 0 || (stats.keysRead ?? 0) > 0;
-    this.#toldFrame = stats.logFrame ?? 0;
+    this.#reportedFrame = stats.logFrame ?? 0;
     this.#mustReportEmpty = (stats.peers?.count ?? 0) > 0;
     this.#send({ stats: { ...stats, drainingLeaders: this.#isDraining } });
   }

@@ -26,7 +26,7 @@ interface Reported {
   /** The last reported counters were nonzero. PD treats them as current until the next report. */
   hadTraffic: boolean;
   /** All peers were caught up, which stays true while the group is quiesced. */
-  isWhole: boolean;
+  isCaughtUp: boolean;
 }
 
 /** Remembers what was reported and makes the next reports. */
@@ -79,9 +79,9 @@ export class RegionReports {
     for (let left = Math.min(CHECKS_PER_ROUND, this.#reported.size / ROUNDS_PER_CHECK); left > 0; left--) {
       const next = this.#cursor.next().value ?? (this.#cursor = this.#reported.entries()).next().value;
       if (next === undefined) return;
-      const [regionId, { isWhole, hadTraffic }] = next;
+      const [regionId, { isCaughtUp, hadTraffic }] = next;
       const region = this.#engine.internal(regionId);
-      if (!isWhole || hadTraffic || region?.node?.isAllQuiet !== true || region.load.hasTraffic) yield regionId;
+      if (!isCaughtUp || hadTraffic || region?.node?.isAllQuiet !== true || region.load.hasTraffic) yield regionId;
     }
   }
 
@@ -109,15 +109,15 @@ export class RegionReports {
       return { peerId, storeId: found?.storeId ?? 0, role: found?.role ?? PeerRole.VOTER };
     };
     // A learner that has caught up may stay permanently.
-    const isOnItsWay = ({ peerId, role }: (typeof peers)[number]) =>
+    const isInTransition = ({ peerId, role }: (typeof peers)[number]) =>
       role === PeerRole.LEARNER ? !state.caughtUp.includes(peerId) : role !== PeerRole.VOTER;
     this.#reported.set(region.regionId, {
       fingerprint,
       sinceMs: nowMs,
       hadTraffic: counts.keysRead + counts.keysWritten > 0,
-      isWhole: state.caughtUp.length === peers.length - 1,
+      isCaughtUp: state.caughtUp.length === peers.length - 1,
     });
-    if (state.pending.length > 0 || state.down.length > 0 || peers.some(isOnItsWay))
+    if (state.pending.length > 0 || state.down.length > 0 || peers.some(isInTransition))
       this.#unsettled.add(region.regionId);
     else this.#unsettled.delete(region.regionId);
     return {
@@ -148,11 +148,11 @@ export class RegionReports {
 
 /** An estimate is never reported above `limit`, because PD would split by it. A limit that is not known yet may be any. */
 function sizeOf(load: RegionLoad, limit: Extent): RegionStatsInit {
-  const told = (size: number, most: number): number =>
-    load.sizeError !== undefined ? size : Math.min(Math.ceil(size), most === Infinity ? 0 : most);
+  const reportedSize = (size: number, max: number): number =>
+    load.sizeError !== undefined ? size : Math.min(Math.ceil(size), max === Infinity ? 0 : max);
   return {
-    approximateSize: told(load.approximateSize, limit.bytes),
-    approximateKeys: told(load.approximateKeys, limit.keys),
+    approximateSize: reportedSize(load.approximateSize, limit.bytes),
+    approximateKeys: reportedSize(load.approximateKeys, limit.keys),
   };
 }
 

@@ -32,7 +32,7 @@ function scriptedPd(
       return answers[name]?.(request as Record<string, unknown>);
     },
   } as unknown as PdCalls;
-  return { pd, calls, cutAt: (name: string | undefined) => (cut = name), first: () => first };
+  return { pd, calls, truncatedIndex: (name: string | undefined) => (cut = name), first: () => first };
 }
 
 describe("registration", () => {
@@ -82,8 +82,8 @@ describe("registration", () => {
 
   it("adopts the cluster's feature level before it creates the first region", async () => {
     const subject = await openStore();
-    const { pd, cutAt } = scriptedPd();
-    cutAt("Bootstrap");
+    const { pd, truncatedIndex } = scriptedPd();
+    truncatedIndex("Bootstrap");
     assert.equal(subject.engine.featureLevel, 1);
     await assert.rejects(join(pd, subject), /cut at Bootstrap/);
     assert.equal(subject.engine.featureLevel, FEATURE_LEVEL);
@@ -100,10 +100,10 @@ describe("registration", () => {
   it("asks for the first region once and makes it when it wins, also over a cut before PD's answer", async () => {
     const subject = await openStore();
     const script = scriptedPd();
-    script.cutAt("Bootstrap");
+    script.truncatedIndex("Bootstrap");
     await assert.rejects(join(script.pd, subject), /cut at Bootstrap/);
     assert.deepEqual(regionIds(subject), []);
-    script.cutAt(undefined);
+    script.truncatedIndex(undefined);
     await join(script.pd, subject);
     assert.deepEqual(regionIds(subject), [100]);
     assert.equal(script.first()?.regionId, 100);
@@ -128,7 +128,7 @@ describe("registration", () => {
   it("makes nothing when another store was first, and does not ask again", async () => {
     const subject = await openStore();
     const script = scriptedPd();
-    script.cutAt("Bootstrap");
+    script.truncatedIndex("Bootstrap");
     await assert.rejects(join(script.pd, subject));
     const other = scriptedPd({ first: elsewhere() });
     await join(other.pd, subject);

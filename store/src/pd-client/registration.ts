@@ -14,7 +14,7 @@ export type PdCalls = Pick<PdChannel, "call">;
 
 const PREPARING = "preparing.json";
 /** An empty file: this store, which has no region, has seen that its cluster has some. */
-const BEGUN = "cluster-has-begun";
+const BOOTSTRAP_MARKER = "cluster-has-begun";
 
 /**
  * Gets a store id for a store that has none and writes its identity. Without a cluster id it joins the cluster that answers. Throws DISK_LOST if PD knows a store of this name: then this disk
@@ -22,7 +22,7 @@ const BEGUN = "cluster-has-begun";
  */
 export async function registerStore(
   pd: PdCalls,
-  places: IdentityDirectories,
+  directories: IdentityDirectories,
   who: {
     readonly clusterId: number | undefined;
     readonly name: string;
@@ -31,8 +31,8 @@ export async function registerStore(
   },
   rng: Rng,
 ): Promise<void> {
-  const asking = { header: { clusterId: who.clusterId ?? 0 } };
-  const { clusterId } = await pd.call(PdMethods.ClusterInfo, asking, FIRST_CONTACT_MS);
+  const request = { header: { clusterId: who.clusterId ?? 0 } };
+  const { clusterId } = await pd.call(PdMethods.ClusterInfo, request, FIRST_CONTACT_MS);
   const header = { clusterId };
   const { stores } = await pd.call(PdMethods.GetStores, { header }, CALL_MS);
   const known = stores.find(
@@ -42,12 +42,17 @@ export async function registerStore(
   if (known !== undefined && known !== null) {
     throw new RheaError(
       "DISK_LOST",
-      `PD knows ${who.name} as store ${known.storeId}, but ${places.dataDirectory} has no identity: its disk was lost; ` +
+      `PD knows ${who.name} as store ${known.storeId}, but ${directories.dataDirectory} has no identity: its disk was lost; ` +
         "replace it under a new name",
     );
   }
   const { firstId } = await pd.call(PdMethods.AllocId, { header, count: 1 }, CALL_MS);
-  await createIdentity(places, { clusterId, name: who.name, storeId: firstId, uuid: rng.bytes(16).toString("hex") });
+  await createIdentity(directories, {
+    clusterId,
+    name: who.name,
+    storeId: firstId,
+    uuid: rng.bytes(16).toString("hex"),
+  });
 }
 
 /** Repeats `attempt` for as long as PD has lost its metadata: an administrator rebuilds it, and nothing is wrong with this store. */
@@ -92,16 +97,16 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
   const { featureLevel } = await pd.call(PdMethods.PutStore, request, CALL_MS);
   // Before the store gets a region, which would refuse newer commands until the first heartbeat.
   await engine.raiseFeatureLevel(featureLevel);
-  // Where a region has been the note says nothing any more, damaged or not.
-  const noted = engine.hasHistory() ? undefined : await readPreparing(options);
+  // Once the store has held a region, the bootstrap file is obsolete, even if damaged.
+  const prepared = engine.hasHistory() ? undefined : await readPreparing(options);
   const info = await pd.call(PdMethods.ClusterInfo, { header }, CALL_MS);
   if (info.restore) engine.restoreGate.set(true);
   // A PD that has lost the bootstrap record has also lost this store's incarnations, so it cannot verify the disk.
   if (info.bootstrapped || !engine.hasHistory()) engine.host.admit();
   if (!engine.hasHistory()) {
-    if (info.bootstrapped && noted === undefined) return writeBootstrapMarker(options);
+    if (info.bootstrapped && prepared === undefined) return writeBootstrapMarker(options);
     if (await hasBootstrapMarker(options)) return;
-    const { regionId, peerId } = noted ?? (await newIds(options));
+    const { regionId, peerId } = prepared ?? (await newIds(options));
     const everything = { regionId, startKey: new Uint8Array(0), endKey: new Uint8Array(0) };
     const peers = [{ peerId, storeId: engine.storeId, role: PeerRole.VOTER }];
     const region = { ...everything, epoch: { confVer: 1, version: 1 }, peers };
@@ -115,12 +120,12 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
 }
 
 async function hasBootstrapMarker({ disk, dataDirectory }: JoinOptions): Promise<boolean> {
-  return (await disk.stat(`${dataDirectory}/${BEGUN}`)) !== undefined;
+  return (await disk.stat(`${dataDirectory}/${BOOTSTRAP_MARKER}`)) !== undefined;
 }
 
 async function writeBootstrapMarker(options: JoinOptions): Promise<void> {
   if (!(await hasBootstrapMarker(options)))
-    await replaceFile(options.disk, options.dataDirectory, BEGUN, Buffer.alloc(0));
+    await replaceFile(options.disk, options.dataDirectory, BOOTSTRAP_MARKER, Buffer.alloc(0));
 }
 
 async function forgetPreparing({ disk, dataDirectory }: JoinOptions): Promise<void> {
@@ -139,8 +144,8 @@ async function readPreparing({ disk, dataDirectory }: JoinOptions): Promise<Prep
   const path = `${dataDirectory}/${PREPARING}`;
   if ((await disk.stat(path)) === undefined) return undefined;
   try {
-    const noted = JSON.parse((await readWholeFile(disk, path)).toString()) as Partial<Preparing> | null;
-    const { regionId, peerId } = noted ?? {};
+    const prepared = JSON.parse((await readWholeFile(disk, path)).toString()) as Partial<Preparing> | null;
+    const { regionId, peerId } = prepared ?? {};
     if (regionId !== undefined && peerId !== undefined) return { regionId, peerId };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;

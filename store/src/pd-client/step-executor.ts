@@ -5,7 +5,7 @@ import type { RegionHandle } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorFromProto } from "../format/descriptor.js";
 import { epochError, mergingError, notLeaderError } from "../region/epoch-errors.js";
-import { dividingKeys } from "../region/measure.js";
+import { chooseSplitKeys } from "../region/measure.js";
 
 /** Runs steps, each once at a time. */
 export class StepExecutor {
@@ -95,10 +95,10 @@ export class StepExecutor {
     const region = this.#engine.internal(step.regionId);
     if (step.splitKey.length > 0 || region === undefined) return children;
     const { sizeChecker } = this.#engine;
-    const survey = await sizeChecker.measure(region);
-    const keys = dividingKeys(
-      survey,
-      Math.min(children.length, childrenFor(survey, sizeChecker.limit)),
+    const sizeScan = await sizeChecker.measure(region);
+    const keys = chooseSplitKeys(
+      sizeScan,
+      Math.min(children.length, childrenFor(sizeScan, sizeChecker.limit)),
       sizeChecker.limit,
     );
     return children.slice(0, keys.length).map(({ childRegionId, childPeerIds }, i) => ({

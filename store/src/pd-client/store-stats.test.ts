@@ -24,7 +24,7 @@ describe("what a store says that it holds", () => {
     goOn();
     await env.time.advance(10_000);
     assert.deepEqual(await look(), { peers: 0, isEmpty: false });
-    await settled(env, engine.kept.drop(1));
+    await settled(env, engine.retained.drop(1));
     await env.time.settle();
     assert.deepEqual(await look(), { peers: 0, isEmpty: true });
   });
@@ -61,7 +61,7 @@ describe("what a store says that it holds", () => {
     };
     goOn();
     await env.time.advance(1_100);
-    assert.deepEqual([engine.region(REGION), engine.kept.list().length], [undefined, 0]);
+    assert.deepEqual([engine.region(REGION), engine.retained.list().length], [undefined, 0]);
     assert.deepEqual(await look(), { peers: 1, isEmpty: false });
     write();
     await env.time.settle();

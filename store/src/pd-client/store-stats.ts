@@ -21,7 +21,7 @@ export function createStoreMeasure(options: {
   const startTime = Math.floor(clock.wallMs());
   const sample = () => ({
     ...engine.totals(),
-    fullTurns: engine.overlayCounts.fullTurns,
+    fullCycles: engine.overlayCounts.fullCycles,
     atMs: Math.floor(clock.monotonicMs()),
   });
   const takeFollowerReads = countFollowerReads(engine);
@@ -34,7 +34,7 @@ export function createStoreMeasure(options: {
     last = now;
     const growth = (name: keyof typeof now): number => now[name] - before[name];
     const busyReasons = new Set(engine.busyReasons());
-    if (growth("fullTurns") > 0) busyReasons.add("engine_behind");
+    if (growth("fullCycles") > 0) busyReasons.add("engine_behind");
     const intervalEnd = Math.floor(clock.wallMs());
     return {
       storeId: engine.storeId,
@@ -52,7 +52,7 @@ export function createStoreMeasure(options: {
       isBusy: busyReasons.size > 0,
       busyReasons: [...busyReasons],
       usedSize: options.usedSize(),
-      keptSize: Math.ceil(engine.kept.bytes),
+      keptSize: Math.ceil(engine.retained.bytes),
       bytesWritten: growth("bytesWritten"),
       bytesRead: growth("bytesRead"),
       keysWritten: growth("keysWritten"),
@@ -66,7 +66,7 @@ export function createStoreMeasure(options: {
         .map(({ regionId, peerId, error }) => ({ regionId, peerId, code: error.code, message: error.message })),
       disputes: engine.comparisons.disputes(),
       logFrame: engine.durableFrame(),
-      isEmpty: engine.peerCount === 0 && engine.kept.list().length === 0,
+      isEmpty: engine.peerCount === 0 && engine.retained.list().length === 0,
       peers: { count: engine.peerCount },
       ...measurePressure(growth("atMs")),
     };
@@ -75,15 +75,15 @@ export function createStoreMeasure(options: {
 
 /** Only leaders report regions, and they do not know what the others serve. The result gives the reads since its last call, the most first. */
 function countFollowerReads(engine: StoreEngineCore): () => FollowerReadsInit[] {
-  const told = new WeakMap<Region, { readonly keysRead: number; readonly bytesRead: number }>();
+  const reported = new WeakMap<Region, { readonly keysRead: number; readonly bytesRead: number }>();
   return () => {
     const found: { regionId: number; keysRead: number; bytesRead: number }[] = [];
     for (const region of engine.internals()) {
       const { keysRead, bytesRead } = region.load.total;
-      const before = told.get(region);
+      const before = reported.get(region);
       const keys = keysRead - (before?.keysRead ?? 0);
       if (keys === 0) continue;
-      told.set(region, { keysRead, bytesRead });
+      reported.set(region, { keysRead, bytesRead });
       if (region.isLeader) continue;
       found.push({ regionId: region.regionId, keysRead: keys, bytesRead: bytesRead - (before?.bytesRead ?? 0) });
     }

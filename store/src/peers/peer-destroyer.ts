@@ -7,7 +7,7 @@ import type { RaftHost, RaftLog } from "@rhea/raft";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import { applyStateKey, mergedKey, regionKey, sessionRange } from "../format/keys.js";
 import type { MergeTombstone } from "../format/merge-record.js";
-import { sealedJson } from "../format/region-record.js";
+import { encodeJsonRecord } from "../format/region-record.js";
 import type { RetentionManager } from "../retention/retention-manager.js";
 import { waitUntilDestroyable } from "../retention/idle-peer.js";
 import type { Overlay } from "../overlay/overlay.js";
@@ -42,7 +42,7 @@ interface Store {
 
 export class PeerDestroyer {
   readonly #store: Store;
-  readonly #questioned = new Set<Region>();
+  readonly #checking = new Set<Region>();
 
   constructor(store: Store) {
     this.#store = store;
@@ -53,15 +53,15 @@ export class PeerDestroyer {
    * replica. So its quorum is queried now, without waiting for PD.
    */
   async destroyIfOutdated(region: Region): Promise<void> {
-    if (this.#questioned.has(region)) return;
-    this.#questioned.add(region);
+    if (this.#checking.has(region)) return;
+    this.#checking.add(region);
     const { version } = region.descriptor.epoch;
     await sleep(this.#store.options.env.scheduler, OVERLAP_GRACE_MS);
     if (!this.#store.isClosing() && region.state !== "destroyed" && region.descriptor.epoch.version === version) {
       const { membership } = await this.#store.retention.checkMembership(region);
       if (membership.kind === "removed") await this.#destroy(region, membership.by.epoch);
     }
-    this.#questioned.delete(region);
+    this.#checking.delete(region);
   }
 
   /** Destroys a peer that was reported as removed, once a quorum confirms it. An uninitialized peer needs no confirmation. */
@@ -88,7 +88,7 @@ export class PeerDestroyer {
 
   /** Destroys a peer whose region was merged away, and that no target here will take over. */
   async destroyMerged(region: Region, tombstone: MergeTombstone): Promise<void> {
-    this.#store.overlay.put(mergedKey(region.regionId), sealedJson(tombstone));
+    this.#store.overlay.put(mergedKey(region.regionId), encodeJsonRecord(tombstone));
     await this.#destroy(region, tombstone.source.epoch);
   }
 
@@ -137,7 +137,7 @@ export class PeerDestroyer {
     const epoch = await waitUntilDestroyable(region, {
       ...this.#store.options.env,
       isIdle: () => !this.#store.isClosing() && (region.hasLeft || this.isUninitialized(region)),
-      ask: () => this.#store.retention.checkMembership(region),
+      checkMembership: () => this.#store.retention.checkMembership(region),
       onUnknown: () => this.#store.ranges.delete(region),
     });
     if (epoch !== undefined) await this.#destroyAfterDrain(region, epoch);
@@ -151,12 +151,12 @@ export class PeerDestroyer {
   /** etcd's clients cannot repeat a write, and only the replica that has proposed it will know its outcome. A confirmed removal holds permanently. */
   async #destroyAfterDrain(region: Region, epoch: Epoch): Promise<void> {
     const { limitMs, pollMs } = DRAIN;
-    for (let ms = 0; ms < limitMs && region.context.keyspaces.owesAnswers(region); ms += pollMs)
+    for (let ms = 0; ms < limitMs && region.context.keyspaces.hasPinnedCalls(region); ms += pollMs)
       await sleep(this.#store.options.env.scheduler, pollMs);
     await this.#destroy(region, epoch);
   }
 
-  /** Tombstone first, then the records; what the range holds is kept for a while. */
+  /** Tombstone first, then the records; the range's data is retained for a while. */
   async #destroy(region: Region, epoch: Epoch, retainedEpoch?: Epoch): Promise<void> {
     if (region.state === "destroyed" || this.#store.isClosing()) return;
     const wasLive = region.state === "live";
@@ -200,9 +200,9 @@ export class PeerDestroyer {
     overlay.put(regionKey(regionId), undefined);
     overlay.put(applyStateKey(regionId), undefined);
     if (data === "own" && region.fault?.details.isOnlyCopy === true)
-      this.#store.retention.kept.keep(region.stored(), FORKED, true);
+      this.#store.retention.retained.retain(region.stored(), FORKED, true);
     else if (data === "own" && region.revision > 0)
-      this.#store.retention.kept.keep(region.stored(), region.isIncomplete ? REMOVED_HALFWAY : whole);
+      this.#store.retention.retained.retain(region.stored(), region.isIncomplete ? REMOVED_HALFWAY : whole);
     else if (data === "installed" || region.isIncomplete) this.#store.retention.clears.add(region.descriptor);
     // A snapshot from after a merge may have begun to install where the source was.
     const grown =

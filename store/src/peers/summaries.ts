@@ -48,7 +48,7 @@ export function listFaults(regions: Iterable<Region>, orphans: Iterable<RegionFa
 }
 
 /** Ids of the regions that await the stale-disk check or have a fault. */
-export function listUnsure(waiting: readonly { readonly groupId: number }[], regions: Iterable<Region>): number[] {
+export function listUnverified(waiting: readonly { readonly groupId: number }[], regions: Iterable<Region>): number[] {
   const faulty = [...regions].filter(({ fault }) => fault !== undefined);
   return [...waiting.map(({ groupId }) => groupId), ...faulty.map(({ regionId }) => regionId)];
 }

@@ -10,11 +10,11 @@ export type Cost = (meter: Meter, call: () => unknown, self: unknown, args: unkn
 const SHORT_TEXT = 16;
 
 const linear: Cost = (meter, call, self, args) => {
-  meter.pass(self);
-  for (const one of args) meter.pass(one);
+  meter.chargeScan(self);
+  for (const one of args) meter.chargeScan(one);
   const result = call();
-  meter.pass(result);
-  return meter.made(result);
+  meter.chargeScan(result);
+  return meter.chargeResult(result);
 };
 
 /** Like {@link linear}, with more steps that the arguments ask for. */
@@ -31,7 +31,7 @@ const search = sized((self, wanted) => lengthOf(self) * String(wanted).length * 
 const lookUp = sized((self, wanted) => (typeof wanted === "string" ? lengthOf(self) * wanted.length * PLAIN_CHAR : 0));
 /** It takes constant time, but for hashing its arguments or reading them as numbers. */
 const quick: Cost = (meter, call, _, args) => {
-  for (const one of args) meter.seen(one);
+  for (const one of args) meter.chargeOperand(one);
   return call();
 };
 /** It makes an item of each character of a string. */
@@ -52,12 +52,12 @@ const indexOf: Cost = (meter, call, self, args) => {
 /** It goes through no more than it returns. */
 const slice: Cost = (meter, call, self, args) => {
   const result = quick(meter, call, self, args);
-  meter.pass(result);
+  meter.chargeScan(result);
   return result;
 };
 /** The engine hashes all but strings without a secret, so numbers can be chosen that all collide. */
 const keyed: Cost = (meter, call, self, [key]) => {
-  if (typeof meter.seen(key) !== "string") meter.spend(lengthOf(self) * 2 * PLAIN_CHAR);
+  if (typeof meter.chargeOperand(key) !== "string") meter.spend(lengthOf(self) * 2 * PLAIN_CHAR);
   return call();
 };
 const fromEntries: Cost = (meter, call, _, args) => {
@@ -66,7 +66,7 @@ const fromEntries: Cost = (meter, call, _, args) => {
   const made = call() as Record<string, unknown>;
   for (const [key, value] of entries as Iterable<unknown[]>) {
     meter.spend(ITEM);
-    meter.set(made, meter.seen(String(key)), value);
+    meter.set(made, meter.chargeOperand(String(key)), value);
   }
   return made;
 };
@@ -80,38 +80,38 @@ const assign: Cost = (meter, _, __, [target, ...sources]) => {
 };
 
 const join: Cost = (meter, call, self, [separator]) => {
-  meter.passDeep(self);
+  meter.chargeDeepScan(self);
   meter.spend(lengthOf(self) * String(separator).length * CHAR);
-  return meter.seen(meter.made(call()));
+  return meter.chargeOperand(meter.chargeResult(call()));
 };
 
 const parse: Cost = (meter, call, _, [text, reviver]) => {
   if (typeof reviver === "function") meter.stop("JSON.parse takes no reviver here");
-  meter.pass(text);
+  meter.chargeScan(text);
   const result = call();
-  meter.passDeep(result);
+  meter.chargeDeepScan(result);
   return result;
 };
 
 const stringify: Cost = (meter, call, _, [value, replacer]) => {
   if (typeof replacer === "function" || Array.isArray(replacer)) meter.stop("JSON.stringify takes no replacer here");
-  meter.passDeep(value);
-  return meter.made(call());
+  meter.chargeDeepScan(value);
+  return meter.chargeResult(call());
 };
 
 /** An engine may choose how often it compares, which would show in the steps. */
 const sort: Cost = (meter, _, self, [given]) => {
   const compare = (given ?? byText) as (a: unknown, b: unknown) => unknown;
   const sorted = (items: unknown[]): unknown[] => {
-    meter.pass(items);
+    meter.chargeScan(items);
     if (items.length < 2) return items;
     const [left, right] = [sorted(items.slice(0, items.length >> 1)), sorted(items.slice(items.length >> 1))];
     let [l, r] = [0, 0];
     const isLeftNext = () =>
-      r === right.length || (l < left.length && !(Number(compare(meter.seen(right[r]), left[l])) < 0));
+      r === right.length || (l < left.length && !(Number(compare(meter.chargeOperand(right[r]), left[l])) < 0));
     return items.map(() => (isLeftNext() ? left[l++] : right[r++]));
   };
-  meter.pass(self);
+  meter.chargeScan(self);
   const list = self as unknown[];
   const items = sorted([...list].filter((item) => item !== undefined));
   for (let i = 0; i < list.length; i++) list[i] = items[i];

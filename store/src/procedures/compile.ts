@@ -40,7 +40,19 @@ const ABSENT_METHODS = new Set(
   toSpliced hasOwnProperty toPrecision call apply bind`.split(/\s+/),
 );
 /** Operators that do not go through a string; for `+`, its result is paid for. */
-const UNSEEING = new Set(["+", "+=", "=", "&&=", "||=", "??=", "instanceof", "typeof", "void", "delete", "!"]);
+const UNMETERED_OPERATORS = new Set([
+  "+",
+  "+=",
+  "=",
+  "&&=",
+  "||=",
+  "??=",
+  "instanceof",
+  "typeof",
+  "void",
+  "delete",
+  "!",
+]);
 const GROWING = new Set(["+", "*", "<<", ">>", "+=", "*=", "<<=", ">>="]);
 
 /** Throws INVALID_CONFIG, naming the file and, where there is one, the line. */
@@ -74,8 +86,8 @@ function compile({ file, text: given }: Source): Procedure {
   const { name, version, run } = exportsOf(program);
   if (name === undefined || version === undefined || run !== "function")
     refuse(file, 'it must have `export const name = "..."`, `export const version = 1` and `export function run`');
-  const flaw = nameProblem({ name, version });
-  if (flaw !== undefined) refuse(file, flaw);
+  const problem = nameProblem({ name, version });
+  if (problem !== undefined) refuse(file, problem);
   const bytes = Buffer.byteLength(code);
   if (bytes > MAX_CODE_BYTES)
     refuse(file, `it has ${bytes} bytes once compiled; at most ${MAX_CODE_BYTES} are allowed`);
@@ -168,9 +180,9 @@ function calleeProblem(callee: Node): string | undefined {
 
 function memberProblem({ object, property, computed }: Acorn.MemberExpression): string | undefined {
   if (computed || object.type !== "Identifier" || property.type !== "Identifier") return undefined;
-  const kept = Object.hasOwn(PROPERTIES, object.name) ? PROPERTIES[object.name] : undefined;
+  const allowed = Object.hasOwn(PROPERTIES, object.name) ? PROPERTIES[object.name] : undefined;
   // Constants such as Number.MAX_SAFE_INTEGER are all there.
-  if (kept === undefined || Object.hasOwn(kept, property.name) || /^[A-Z]/.test(property.name)) return undefined;
+  if (allowed === undefined || Object.hasOwn(allowed, property.name) || /^[A-Z]/.test(property.name)) return undefined;
   return `${object.name}.${property.name} is not available`;
 }
 
@@ -185,8 +197,8 @@ function childrenOf(node: Node): Node[] {
 
 /** The text of a node, with the calls of the hooks in it. */
 function emit(source: Source, node: Node, isWritten = false): string {
-  const flaw = findProblem(node);
-  if (flaw !== undefined) refuse(source.file, `${flaw} (see docs/guides/procedures.md)`, node.loc?.start.line);
+  const problem = findProblem(node);
+  if (problem !== undefined) refuse(source.file, `${problem} (see docs/guides/procedures.md)`, node.loc?.start.line);
   if (node.type === "ExportNamedDeclaration" && node.declaration) return emit(source, node.declaration);
   if (isWritten && node.type === "MemberExpression" && mayLengthen(node)) {
     const key = node.computed ? `(${emit(source, node.property)})` : '"length"';
@@ -235,8 +247,9 @@ function asOperand(
   code: string,
 ): string {
   if (parent.type === "UnaryExpression")
-    return parent.operator !== "+" && UNSEEING.has(parent.operator) ? code : asSeen(child, code);
-  if (UNSEEING.has(parent.operator) || (parent.type === "AssignmentExpression" && child === parent.left)) return code;
+    return parent.operator !== "+" && UNMETERED_OPERATORS.has(parent.operator) ? code : asSeen(child, code);
+  if (UNMETERED_OPERATORS.has(parent.operator) || (parent.type === "AssignmentExpression" && child === parent.left))
+    return code;
   return child === parent.right && /^(<<|>>)=?$/.test(parent.operator)
     ? ` ${HOOKS}.shift(${code})`
     : asSeen(child, code);

@@ -70,25 +70,25 @@ export class Meter {
   }
 
   /** Charges for going through a value once. */
-  pass(value: unknown): void {
+  chargeScan(value: unknown): void {
     this.spend(lengthOf(value) * (typeof value === "string" ? CHAR : ITEM));
   }
 
   /** Charges for all that is in a value. Built-in functions recurse, and where their stack ends differs between machines. */
-  passDeep(value: unknown, depth = 0): void {
+  chargeDeepScan(value: unknown, depth = 0): void {
     this.spend(1 + (typeof value === "string" ? value.length * CHAR : 0));
     if (!isObject(value)) return;
     if (depth >= MAX_DEPTH) this.stop(`a value is more than ${MAX_DEPTH} levels deep`);
-    if (Array.isArray(value)) for (const item of value) this.passDeep(item, depth + 1);
+    if (Array.isArray(value)) for (const item of value) this.chargeDeepScan(item, depth + 1);
     else
       for (const [key, item] of Object.entries(value)) {
-        this.pass(key);
-        this.passDeep(item, depth + 1);
+        this.chargeScan(key);
+        this.chargeDeepScan(item, depth + 1);
       }
   }
 
   /** Charges for a string that is compared, hashed or read as a number. */
-  seen<T>(value: T): T {
+  chargeOperand<T>(value: T): T {
     if (typeof value === "string") this.spend(value.length * (LONG_NUMBER.test(value) ? 1 : CHAR));
     return value;
   }
@@ -97,7 +97,7 @@ export class Meter {
   shift<T>(bits: T): T {
     if (typeof bits === "bigint" && (bits > BIGINT_BITS || bits < -BIGINT_BITS))
       this.stop(`a BigInt is shifted by more than ${BIGINT_BITS} bits`);
-    return this.seen(bits);
+    return this.chargeOperand(bits);
   }
 
   /** Sets a property. Invariant: each place of an array has been paid for, so that a scan over one is never longer than a call may be. */
@@ -116,7 +116,7 @@ export class Meter {
   }
 
   /** Examines the result of an operator, which can double a size in one step. */
-  made<T>(value: T): T {
+  chargeResult<T>(value: T): T {
     if (typeof value === "string") {
       if (value.length > MAX_CHARS) this.stop(`a string has more than ${MAX_CHARS} characters`);
       this.spend(value.length * JOINED_CHAR);

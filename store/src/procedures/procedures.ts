@@ -16,7 +16,7 @@ const RETRY_MS = 5;
 /** The result of the last query to a store. */
 interface StoreStatus {
   readonly atMs: number;
-  readonly isSilent: boolean;
+  readonly isUnreachable: boolean;
   /** Its last response, however old; undefined: it has never given one. */
   readonly procedures: readonly ProcedureDigest[] | undefined;
 }
@@ -31,7 +31,7 @@ export class Procedures {
   readonly #options: Options;
   readonly #own: readonly Procedure[];
   readonly #statuses = new Map<number, StoreStatus>();
-  readonly #asking = new Set<number>();
+  readonly #querying = new Set<number>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -42,8 +42,8 @@ export class Procedures {
 
   addService(server: RpcServer): void {
     const { clusterId, storeId } = this.#options;
-    server.unary(VerifyMethods.Procedures, async (asked) => {
-      if (asked.clusterId === clusterId && asked.storeId === storeId) return { procedures: this.#own };
+    server.unary(VerifyMethods.Procedures, async (request) => {
+      if (request.clusterId === clusterId && request.storeId === storeId) return { procedures: this.#own };
       throw new RheaError("CLUSTER_MISMATCH", `this is store ${storeId} of cluster ${clusterId}`);
     });
   }
@@ -60,27 +60,31 @@ export class Procedures {
   }
 
   /**
-   * Why a call may not enter the region's log: PROCEDURE_NOT_FOUND, or SERVER_BUSY while stores are asked. A store that is down counts as what it said last.
-   * If it has never said anything it holds nothing up, provided that most voters have the same code.
+   * Why a call may not enter the region's log: PROCEDURE_NOT_FOUND, or SERVER_BUSY while stores are asked. A store that is down counts with its last response.
+   * One that has never responded blocks nothing, provided that most voters have the same code.
    */
   refusal(called: ProcedureName, { regionId, peers }: RegionDescriptor): RheaError | undefined {
-    const lack = (storeId: number, what: string, advice: string): RheaError => {
+    const notFound = (storeId: number, what: string, advice: string): RheaError => {
       const message = `region ${regionId}: store ${storeId} has ${what} procedure ${called.name}@${called.version}: ${advice}`;
       return new RheaError("PROCEDURE_NOT_FOUND", message, { details: { regionId } });
     };
     const load = "check name and version, and load it on every store";
     const own = find(this.#own, called);
-    if (own === undefined) return lack(this.#options.storeId, "no", load);
-    let [lead, isWaiting] = [0, false];
+    if (own === undefined) return notFound(this.#options.storeId, "no", load);
+    let [voteMargin, isWaiting] = [0, false];
     for (const { storeId, role } of peers) {
       const state = storeId === this.#options.storeId ? "same" : this.#stateOf(storeId, own);
-      if (state === "absent") return lack(storeId, "no", load);
+      if (state === "absent") return notFound(storeId, "no", load);
       if (state === "differs")
-        return lack(storeId, `other code than store ${this.#options.storeId} for`, "give changed code a new version");
+        return notFound(
+          storeId,
+          `other code than store ${this.#options.storeId} for`,
+          "give changed code a new version",
+        );
       isWaiting ||= state === "asked";
-      if (role !== PeerRole.LEARNER) lead += state === "same" ? 1 : -1;
+      if (role !== PeerRole.LEARNER) voteMargin += state === "same" ? 1 : -1;
     }
-    if (!isWaiting && lead > 0) return undefined;
+    if (!isWaiting && voteMargin > 0) return undefined;
     const why = `region ${regionId}: its stores have not said yet whether they have procedure ${called.name}@${called.version}; retry`;
     return new RheaError("SERVER_BUSY", why, { details: { regionId, retryAfterMs: RETRY_MS } });
   }
@@ -88,29 +92,29 @@ export class Procedures {
   #stateOf(storeId: number, own: Procedure): "same" | "absent" | "differs" | "asked" | "unknown" {
     const status = this.#statuses.get(storeId);
     const ageMs = this.#options.env.clock.monotonicMs() - (status?.atMs ?? -Infinity);
-    if (ageMs > REFRESH_MS && !this.#asking.has(storeId)) void this.#ask(storeId);
+    if (ageMs > REFRESH_MS && !this.#querying.has(storeId)) void this.#query(storeId);
     if (status === undefined) return "asked";
     if (status.procedures === undefined) return "unknown";
     const digest = find(status.procedures, own)?.digest;
     // Waiting for a silent store again would hold up every rare call.
-    if (digest === own.digest) return ageMs <= FRESH_MS || status.isSilent ? "same" : "asked";
+    if (digest === own.digest) return ageMs <= FRESH_MS || status.isUnreachable ? "same" : "asked";
     if (ageMs > FRESH_MS) return "asked";
     return digest === undefined ? "absent" : "differs";
   }
 
-  async #ask(storeId: number): Promise<void> {
-    this.#asking.add(storeId);
-    const answer = await this.#answerOf(storeId).catch(() => undefined); // any failure is silence
-    this.#asking.delete(storeId);
-    const procedures = answer ?? this.#statuses.get(storeId)?.procedures;
+  async #query(storeId: number): Promise<void> {
+    this.#querying.add(storeId);
+    const response = await this.#fetchDigests(storeId).catch(() => undefined); // any failure is silence
+    this.#querying.delete(storeId);
+    const procedures = response ?? this.#statuses.get(storeId)?.procedures;
     this.#statuses.set(storeId, {
       atMs: this.#options.env.clock.monotonicMs(),
-      isSilent: answer === undefined,
+      isUnreachable: response === undefined,
       procedures,
     });
   }
 
-  async #answerOf(storeId: number): Promise<readonly ProcedureDigest[] | undefined> {
+  async #fetchDigests(storeId: number): Promise<readonly ProcedureDigest[] | undefined> {
     const { env, clusterId } = this.#options;
     const address = this.#options.resolveStore(storeId);
     if (address === undefined) return undefined;

@@ -44,7 +44,7 @@ const GLOBALS = [...Object.keys(PROPERTIES).filter((path) => /^\w+$/.test(path))
 const ITERATORS = "[[], '', new Map(), new Set()].map((one) => one[Symbol.iterator]().__proto__)";
 /** So many that a spread list of arguments fits on any stack. */
 const SPREAD_STEPS = 4;
-const KEPT_MODULES = 128;
+const MAX_CACHED_MODULES = 128;
 
 /** Gives errors their names, in a way that lets an error of one's own have another although the classes are frozen. */
 const NAME_ERRORS = `(classes) => {
@@ -98,8 +98,10 @@ export class Realm {
     const errors = Object.fromEntries(["Error", ...ENGINE_ERRORS].map((name) => [name, globals[name]]));
     (this.#evaluate(NAME_ERRORS) as (classes: object) => void)(errors);
     const iterators = this.#evaluate(ITERATORS);
-    const owners = Object.entries(PROPERTIES).map(([path, kept]) => [this.#evaluate(path) as object, kept] as const);
-    for (const [owner, kept] of owners) this.#trim(owner, kept);
+    const owners = Object.entries(PROPERTIES).map(
+      ([path, allowed]) => [this.#evaluate(path) as object, allowed] as const,
+    );
+    for (const [owner, allowed] of owners) this.#trim(owner, allowed);
     for (const [name, cost] of Object.entries(CONSTRUCTORS)) {
       globals[name] = new Proxy(globals[name] as Callable, {
         apply: (target, _, args: unknown[]) => cost(this.meter, () => target(...args), undefined, args),
@@ -140,7 +142,7 @@ export class Realm {
     const source = `"use strict"; (globals, ${HOOKS}) => { const { ${GLOBALS.join()} } = globals; return function () { ${code} }; }`;
     const make = (this.#evaluate(source) as (globals: unknown, hooks: Hooks) => Module)(this.#globals, this.#hooks);
     module = () => make();
-    if (this.#modules.size >= KEPT_MODULES) this.#modules.clear();
+    if (this.#modules.size >= MAX_CACHED_MODULES) this.#modules.clear();
     this.#modules.set(code, module);
     return module;
   }
@@ -152,10 +154,10 @@ export class Realm {
     },
     enter: () => this.meter.enter(),
     leave: () => this.meter.leave(),
-    made: (value) => this.meter.made(value),
-    seen: (value) => this.meter.seen(value),
+    made: (value) => this.meter.chargeResult(value),
+    seen: (value) => this.meter.chargeOperand(value),
     shift: (value) => this.meter.shift(value),
-    place: (target, key) => new Place(this.meter, target, this.meter.seen(String(key))),
+    place: (target, key) => new Place(this.meter, target, this.meter.chargeOperand(String(key))),
     spread: (value) => {
       this.meter.spend(lengthOf(value) * SPREAD_STEPS);
       return value;
@@ -167,17 +169,17 @@ export class Realm {
     return runInContext(source, this.#context);
   }
 
-  #trim(owner: object, kept: Readonly<Record<string, Cost | undefined>>): void {
+  #trim(owner: object, allowed: Readonly<Record<string, Cost | undefined>>): void {
     const { meter } = this;
     for (const name of Object.getOwnPropertyNames(owner)) {
-      const cost = Object.hasOwn(kept, name) ? kept[name] : void Reflect.deleteProperty(owner, name);
+      const cost = Object.hasOwn(allowed, name) ? allowed[name] : void Reflect.deleteProperty(owner, name);
       if (cost === undefined) continue;
       const native = Reflect.get(owner, name) as Callable;
-      const paid = function (this: unknown, ...args: unknown[]): unknown {
+      const metered = function (this: unknown, ...args: unknown[]): unknown {
         return cost(meter, () => Reflect.apply(native, this, args), this, args);
       };
-      Reflect.set(owner, name, Object.setPrototypeOf(paid, this.#functionPrototype));
-      paid.prototype = undefined;
+      Reflect.set(owner, name, Object.setPrototypeOf(metered, this.#functionPrototype));
+      metered.prototype = undefined;
     }
   }
 }

@@ -96,7 +96,7 @@ class Runner {
   #put(handle: unknown, text: unknown, options: unknown): void {
     const { encoding, ttlMs } = this.#optionsOf(options, ["encoding", "ttlMs"]);
     if (typeof text !== "string") this.#refuse(`put: ${typeof text} given, expected a string`);
-    this.#realm.meter.pass(text);
+    this.#realm.meter.chargeScan(text);
     const value = Buffer.from(text, encoding);
     if (value.toString(encoding) !== text) this.#refuse(`put: the string has characters that ${encoding} cannot hold`);
     this.#write(handle, value, ttlMs);
@@ -139,8 +139,8 @@ class Runner {
     return writes;
   }
 
-  #requireAtMost(what: string, bytes: number, most: number): void {
-    if (bytes > most) this.#refuse(`${what} ${bytes} bytes; at most ${most} are allowed`);
+  #requireAtMost(what: string, bytes: number, max: number): void {
+    if (bytes > max) this.#refuse(`${what} ${bytes} bytes; at most ${max} are allowed`);
   }
 
   #refuse(message: string): never {

@@ -55,12 +55,12 @@ export class Ballast {
   }
 
   /**
-   * Grows the file towards its target, never beyond the space left free, and by at most `mostBytes` if space is ample. Returns whether it is still too
+   * Grows the file towards its target, never beyond the space left free, and by at most `maxBytes` if space is ample. Returns whether it is still too
    * small.
    */
-  grow(mostBytes = Infinity): Promise<boolean> {
+  grow(maxBytes = Infinity): Promise<boolean> {
     // A failure is harmless: the next poll retries.
-    return (this.#growing ??= this.#grow(mostBytes)
+    return (this.#growing ??= this.#grow(maxBytes)
       .catch(() => false)
       .finally(() => (this.#growing = undefined)));
   }
@@ -72,7 +72,7 @@ export class Ballast {
     await this.#growing;
   }
 
-  async #grow(mostBytes: number): Promise<boolean> {
+  async #grow(maxBytes: number): Promise<boolean> {
     const { env, directory, reserveBytes } = this.#options;
     const { disk } = env;
     if (reserveBytes === 0) return false;
@@ -80,7 +80,7 @@ export class Ballast {
     const { freeBytes, totalBytes } = await disk.space(directory);
     const wanted = Math.floor(Math.min(MAX_BYTES, reserveBytes / 2, totalBytes * VOLUME_RATIO, (size + freeBytes) / 2));
     if (size >= wanted) return false;
-    const until = freeBytes > AMPLE_FREE_BYTES ? Math.min(wanted, size + mostBytes) : wanted;
+    const until = freeBytes > AMPLE_FREE_BYTES ? Math.min(wanted, size + maxBytes) : wanted;
     const piece = env.rng.bytes(PIECE_BYTES); // zeros would take no space on a volume that compresses
     const file = await disk.open(this.#path, { create: true });
     try {

@@ -41,7 +41,7 @@ export async function serveEtcd(
   const close = async (isOrderly: boolean): Promise<void> => {
     // First the port: a client whose stream ends must not open the next one here.
     const closed = port?.close(isOrderly ? GRACE_MS : 0);
-    const left = keyspaces.leave();
+    const left = keyspaces.drain();
     if (isOrderly && left !== undefined) {
       await new Promise<void>((resolve) => {
         const timer = scheduler.setTimer(GRACE_MS, resolve);

@@ -17,7 +17,7 @@ const ROUND_MS = 1_000;
 const CALL_MS = 1_000;
 
 /**
- * Asks every other store until all that are listed run and speak this build's level, then raises the engine's. One that is down or older
+ * Asks every other store until all that are listed run and support this build's level, then raises the engine's. One that is down or older
  * holds it back: a rolling upgrade writes nothing new before its last store is up. Returns how to stop.
  */
 export function startFeatureLevelPoll(options: FeatureLevelPollOptions): () => void {
@@ -25,7 +25,7 @@ export function startFeatureLevelPoll(options: FeatureLevelPollOptions): () => v
   let isClosed = false;
   const round = async (): Promise<void> => {
     const others = stores.filter(({ storeId }) => storeId !== engine.storeId);
-    const levels = await Promise.all(others.map((store) => askLevel(options, store)));
+    const levels = await Promise.all(others.map((store) => fetchLevel(options, store)));
     if (isClosed) return;
     if (levels.every((level) => level >= FEATURE_LEVEL)) await engine.raiseFeatureLevel(FEATURE_LEVEL);
     else scheduler.setTimer(ROUND_MS, next);
@@ -41,8 +41,8 @@ export function startFeatureLevelPoll(options: FeatureLevelPollOptions): () => v
   };
 }
 
-/** The level that a store says it speaks; 0 if it does not answer. */
-async function askLevel(
+/** The level that a store reports; 0 if it does not answer. */
+async function fetchLevel(
   { net, clusterId }: FeatureLevelPollOptions,
   { storeId, address }: FakePd["stores"][number],
 ): Promise<number> {

@@ -27,7 +27,7 @@ describe("a store that was refused as an older image", () => {
     });
     const asking = reinitialize({
       env: { ...env, net: { connect } as unknown as Net },
-      places,
+      directories: places,
       identity,
       isPinned: false,
       store: { storeId: 5, name: "a" },

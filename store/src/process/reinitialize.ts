@@ -18,7 +18,7 @@ const WAITS: ReadonlySet<string> = new Set(["PD_RECORDS_LOST", "CLUSTER_MISMATCH
 export async function reinitialize(options: {
   readonly env: StoreEnvironment;
   readonly pd: readonly string[];
-  readonly places: IdentityDirectories;
+  readonly directories: IdentityDirectories;
   readonly identity: Identity;
   /** Some retained data must stay until an operator drops it. */
   readonly isPinned: boolean;
@@ -27,7 +27,7 @@ export async function reinitialize(options: {
   readonly isStopped: () => boolean;
   readonly onPhase: (phase: string) => void;
 }): Promise<boolean> {
-  const { env, places, identity, isPinned, store, refusal, isStopped, onPhase } = options;
+  const { env, directories, identity, isPinned, store, refusal, isStopped, onPhase } = options;
   const pd = new PdChannel({ ...env, addresses: options.pd });
   const logger = rateLimitedLogger(env.logger, env.clock);
   const { storeId = 0, name } = store;
@@ -42,17 +42,19 @@ export async function reinitialize(options: {
   };
   try {
     while (!isStopped()) {
-      const why = await ask(pd, identity.clusterId, store, refusal);
+      const why = await requestConsent(pd, identity.clusterId, store, refusal);
       if (why !== "") {
         await wait(why);
         continue;
       }
       if (isStopped()) break;
-      await setAside(places, identity, isPinned);
+      await setAside(directories, identity, isPinned);
       logger.log("warn", "set the stale disk's data aside: starting over", {
         storeId,
         name,
-        ...(isPinned ? { pinned: `delete it by hand in ${places.dataDirectory} when it is no longer needed` } : {}),
+        ...(isPinned
+          ? { pinned: `delete it by hand in ${directories.dataDirectory} when it is no longer needed` }
+          : {}),
       });
       return true;
     }
@@ -63,7 +65,7 @@ export async function reinitialize(options: {
 }
 
 /** Returns what PD is waiting for, or "" once it consents. */
-async function ask(pd: PdChannel, clusterId: number, store: StoreInit, refusal: RheaError): Promise<string> {
+async function requestConsent(pd: PdChannel, clusterId: number, store: StoreInit, refusal: RheaError): Promise<string> {
   try {
     return (await pd.call(PdMethods.BeginAnew, { header: { clusterId }, store }, CALL_MS)).waitsFor;
   } catch (thrown) {

@@ -60,14 +60,22 @@ describe("data that an older disk has brought", () => {
     await fill();
     await setAside(places(), identity, true);
     const now = { keepMs: 0, reserveBytes: 2 ** 60 };
-    (await deleteStaleDataLater({ places: places(), scheduler: nodeScheduler, logger: silentLogger, ...now })).close();
+    (
+      await deleteStaleDataLater({ directories: places(), scheduler: nodeScheduler, logger: silentLogger, ...now })
+    ).close();
     assert.deepEqual(names("data"), ["begins-anew.json", "older-5-pinned"]);
   });
 
   it("are deleted after the delay, and at once where the disk is short of space", async () => {
     const deletion = (keepMs: number, reserveBytes: number) =>
-      deleteStaleDataLater({ places: places(), scheduler: nodeScheduler, logger: silentLogger, keepMs, reserveBytes });
-    for (const [keepMs, reserveBytes, isKept] of [
+      deleteStaleDataLater({
+        directories: places(),
+        scheduler: nodeScheduler,
+        logger: silentLogger,
+        keepMs,
+        reserveBytes,
+      });
+    for (const [keepMs, reserveBytes, isCached] of [
       [3_600_000, 0, true],
       [3_600_000, 2 ** 60, false],
       [0, 0, false],
@@ -75,8 +83,8 @@ describe("data that an older disk has brought", () => {
       await fill();
       await setAside(places(), identity, false);
       (await deletion(keepMs, reserveBytes)).close();
-      assert.equal(names("data").includes("older-5"), isKept);
-      assert.equal(names("log").includes("older-5"), isKept);
+      assert.equal(names("data").includes("older-5"), isCached);
+      assert.equal(names("log").includes("older-5"), isCached);
     }
   });
 });

@@ -9,7 +9,7 @@ const PROGRESS_FILE = "begins-anew.json";
 const OLDER = "older-";
 const POLL_MS = 10_000;
 
-/** End of the name where something among the data is to be kept until a person drops it. */
+/** Directory suffix for data that must be retained until an operator deletes it. */
 const PINNED = "-pinned";
 /** What a file system puts into its own root: it belongs to nobody's data. */
 const FOREIGN = "lost+found";
@@ -17,7 +17,7 @@ const FOREIGN = "lost+found";
 interface Progress {
   /** The store that the data are of. */
   readonly storeId: number;
-  /** Something among them is to be kept until a person drops it. */
+  /** Some of the data must be retained until an operator deletes it. */
   readonly isPinned: boolean;
   /** Everything is moved: what the directories have beside it is the new store's. */
   readonly isAside: boolean;
@@ -27,16 +27,16 @@ interface Progress {
  * Moves everything in a store's directories aside: its next start finds them empty. Nothing may be open there. Throws DISK_LOST where the directories are not
  * those of `identity` any more: another process has taken them.
  */
-export async function setAside(places: IdentityDirectories, identity: Identity, isPinned: boolean): Promise<void> {
-  const mismatch = await verifyIdentity(places, identity);
+export async function setAside(directories: IdentityDirectories, identity: Identity, isPinned: boolean): Promise<void> {
+  const mismatch = await verifyIdentity(directories, identity);
   if (mismatch !== undefined) throw mismatch;
-  await writeProgress(places, { storeId: identity.storeId, isPinned, isAside: false });
-  await finishSettingAside(places);
+  await writeProgress(directories, { storeId: identity.storeId, isPinned, isAside: false });
+  await finishSettingAside(directories);
 }
 
 /** For each start, before anything is opened. Gives the id of the store that the one in these directories replaces, while it has no identity of its own. */
-export async function finishSettingAside(places: IdentityDirectories): Promise<number | undefined> {
-  const { disk, dataDirectory, logDirectory } = places;
+export async function finishSettingAside(directories: IdentityDirectories): Promise<number | undefined> {
+  const { disk, dataDirectory, logDirectory } = directories;
   const path = `${dataDirectory}/${PROGRESS_FILE}`;
   if ((await disk.stat(path)) === undefined) return undefined;
   const { storeId, isPinned, isAside } = parse(path, (await readWholeFile(disk, path)).toString());
@@ -51,7 +51,7 @@ export async function finishSettingAside(places: IdentityDirectories): Promise<n
     await disk.syncDir(target);
     await disk.syncDir(directory);
   }
-  await writeProgress(places, { storeId, isPinned, isAside: true });
+  await writeProgress(directories, { storeId, isPinned, isAside: true });
   return storeId;
 }
 
@@ -62,17 +62,17 @@ export async function removeProgressFile({ disk, dataDirectory }: IdentityDirect
 }
 
 /**
- * Deletes what was set aside once this process has run for `keepMs`, or as soon as the disk is short of space. Ends what it is at when closed.
+ * Deletes what was set aside once this process has run for `keepMs`, or as soon as the disk is short of space. Closing cancels the timer.
  */
 export async function deleteStaleDataLater(options: {
-  readonly places: IdentityDirectories;
+  readonly directories: IdentityDirectories;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   readonly keepMs: number;
   readonly reserveBytes: number;
 }): Promise<{ close(): void }> {
-  const { places, scheduler, logger, keepMs, reserveBytes } = options;
-  const { disk, dataDirectory, logDirectory } = places;
+  const { directories, scheduler, logger, keepMs, reserveBytes } = options;
+  const { disk, dataDirectory, logDirectory } = directories;
   const found: string[] = [];
   for (const directory of [logDirectory, dataDirectory]) {
     const names = (await disk.list(directory)).filter((name) => name.startsWith(OLDER) && !name.endsWith(PINNED));

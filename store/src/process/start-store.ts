@@ -57,7 +57,7 @@ export interface StoreDependencies {
   readonly statusAddress: string;
   /** The level that the cluster wants logged, "" for the process's own. */
   readonly onLogLevel?: (level: string) => void;
-  /** Called with what the start is at, for the status pages. */
+  /** Called with the startup phase, for the status pages. */
   readonly onPhase?: (phase: string) => void;
   /** The process must stop with this error's exit code, at once. */
   readonly onFatal: (error: RheaError) => void;
@@ -77,10 +77,10 @@ export interface RunningStore {
   readonly engine: StoreEngineCore;
   readonly recovery: RecoveryService;
   readonly dataDirectory: string;
-  /** Bytes of its files, as found lately. */
+  /** Bytes of its files, as of the last scan. */
   readonly usedSize: () => number;
   /** Where its identity is. */
-  readonly places: IdentityDirectories;
+  readonly directories: IdentityDirectories;
   readonly users: Pick<UserCache, "tenants">;
   /** Whether PD (or the fake) has accepted the store. */
   readonly hasJoined: () => boolean;
@@ -99,29 +99,29 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
   const { env, fakePd, onPhase } = dependencies;
   const { disk, net, scheduler, logger } = env;
   const dataDirectory = `${config.dataDir}/data`;
-  const places: IdentityDirectories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
+  const directories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
   if (fakePd === undefined && config.pd.length === 0)
     throw new RheaError("INVALID_CONFIG", "neither pd (addresses of PD's members) nor fakePd (a file) is configured");
-  const replaces = await prepareDirectories(config, places);
+  const replaces = await prepareDirectories(config, directories);
   onPhase?.("opening its data");
   const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
   const pd = fakePd === undefined ? new PdChannel({ ...env, addresses: config.pd }) : undefined;
   return withClosers(async (closers) => {
     closers.keep(kv);
     closers.add(() => pd?.close());
-    const claimed = await claim(config, dependencies, places, kv, pd, replaces);
+    const claimed = await claim(config, dependencies, directories, kv, pd, replaces);
     const { identity } = claimed;
     const { clusterId, storeId } = identity;
-    const watch = closers.keep(watchIdentity(identityVerifier(places, identity), scheduler, dependencies.onFatal));
+    const watch = closers.keep(watchIdentity(identityVerifier(directories, identity), scheduler, dependencies.onFatal));
     const caches = await loadCaches(dependencies, dataDirectory);
     closers.add(() => caches.addresses.flush());
     let client: PdClient | undefined = undefined;
     onPhase?.("recovering its log");
-    const marker = dependencies.onRestart && (await readMarker(places));
+    const marker = dependencies.onRestart && (await readMarker(directories));
     const engine = await openEngine({
       ...engineOptions(config, dependencies, claimed, caches),
       kv,
-      isPdAway: () => client?.isHeard === false,
+      isPdAway: () => client?.isConnected === false,
       onRegionChanged: (regionId) => client?.regionChanged(regionId),
       placeKeyspace: pd && ((name) => placeKeyspace(pd, identity.clusterId, name)),
       onFatal: (error) => watch.fail(error),
@@ -133,7 +133,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
-    const parts = { storeId, identity, engine, recovery, ...files, places, hasJoined, users: caches.users };
+    const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, users: caches.users };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts);
     caches.addresses.update([fullStore(store)]);
@@ -144,7 +144,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     if (claimed.isNew) await joined;
     const stopLevelPoll = fakePd && startFeatureLevelPoll({ net, scheduler, engine, clusterId, stores: fakePd.stores });
     const retention = { keepMs: config["kept.ms"], reserveBytes: config["disk.reserveBytes"] };
-    closers.keep(await deleteStaleDataLater({ places, scheduler, logger, ...retention }));
+    closers.keep(await deleteStaleDataLater({ directories, scheduler, logger, ...retention }));
     const stop = async (graceMs: number): Promise<void> => {
       await etcd.close(graceMs > 0);
       client?.close();
@@ -168,7 +168,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
 
 /** The identity under which this incarnation owns the directories. */
 interface Claimed {
-  readonly places: IdentityDirectories;
+  readonly directories: IdentityDirectories;
   readonly identity: ClaimedIdentity;
   readonly bootNonce: Uint8Array;
   /** The identity was made at this start. */
@@ -184,10 +184,11 @@ interface Caches {
 }
 
 /** Returns the id of the store whose data were set aside here, if any. */
-async function prepareDirectories(config: StoreConfig, places: IdentityDirectories): Promise<number | undefined> {
-  const { disk, dataDirectory } = places;
-  for (const directory of [places.dataDirectory, places.logDirectory]) await prepareDirectory(disk, directory);
-  const replaces = await finishSettingAside(places);
+async function prepareDirectories(config: StoreConfig, directories: IdentityDirectories): Promise<number | undefined> {
+  const { disk, dataDirectory } = directories;
+  for (const directory of [directories.dataDirectory, directories.logDirectory])
+    await prepareDirectory(disk, directory);
+  const replaces = await finishSettingAside(directories);
   for (const directory of [`${dataDirectory}/snapshots`, `${dataDirectory}/kept`])
     await prepareDirectory(disk, directory);
   const other = config.engine === "memory" ? "leveldb" : "memory";
@@ -203,18 +204,18 @@ async function prepareDirectories(config: StoreConfig, places: IdentityDirectori
 async function claim(
   config: StoreConfig,
   dependencies: StoreDependencies,
-  places: IdentityDirectories,
+  directories: IdentityDirectories,
   kv: KvEngine,
   pd: PdChannel | undefined,
   replaces: number | undefined,
 ): Promise<Claimed> {
-  if (config.clusterId !== undefined) await moveIdentity(places, config.clusterId, config.copyOf.map(Number));
-  const isNew = (await readIdentity(places)) === undefined;
+  if (config.clusterId !== undefined) await moveIdentity(directories, config.clusterId, config.copyOf.map(Number));
+  const isNew = (await readIdentity(directories)) === undefined;
   if (isNew) dependencies.onPhase?.("asking PD for a store id");
-  if (isNew) await makeIdentity(config, dependencies, places, kv, pd, replaces);
-  if (replaces !== undefined) await removeProgressFile(places);
+  if (isNew) await makeIdentity(config, dependencies, directories, kv, pd, replaces);
+  if (replaces !== undefined) await removeProgressFile(directories);
   const random = dependencies.env.rng.bytes(16);
-  const identity = await claimIdentity(places, random);
+  const identity = await claimIdentity(directories, random);
   const bootNonce = bootNonceAfter(identity.earlierBoots, random);
   const { clusterId } = identity;
   if (config.clusterId !== undefined && clusterId !== config.clusterId) {
@@ -229,8 +230,8 @@ async function claim(
       `${config.dataDir} belongs to store "${identity.name}", not "${config.name}"`,
     );
   }
-  await claimEngine(places.disk, `${places.dataDirectory}/${config.engine}`, identity.uuid, isNew);
-  return { places, identity, bootNonce, isNew };
+  await claimEngine(directories.disk, `${directories.dataDirectory}/${config.engine}`, identity.uuid, isNew);
+  return { directories, identity, bootNonce, isNew };
 }
 
 async function loadCaches(
@@ -252,11 +253,11 @@ async function loadCaches(
 function engineOptions(
   config: StoreConfig,
   dependencies: StoreDependencies,
-  { places, identity, bootNonce }: Claimed,
+  { directories, identity, bootNonce }: Claimed,
   { addresses, users }: Caches,
 ): Omit<StoreEngineOptions, "kv" | "onFatal"> {
   const { env, fakePd, onPhase } = dependencies;
-  const { dataDirectory } = places;
+  const { dataDirectory } = directories;
   return {
     ...dependencies.engine,
     env,
@@ -269,9 +270,9 @@ function engineOptions(
     newestLogIncarnation: identity.previousIncarnation,
     bootNonce,
     admission: fakePd === undefined ? "pd" : "members",
-    noteFoundFrame: (frame) => noteFoundFrame(places, identity, frame),
-    noteTakingPart: (isPartly) => noteTakingPart(places, identity, isPartly),
-    logDirectory: places.logDirectory,
+    noteFoundFrame: (frame) => noteFoundFrame(directories, identity, frame),
+    noteTakingPart: (isPartly) => noteTakingPart(directories, identity, isPartly),
+    logDirectory: directories.logDirectory,
     snapshotDirectory: `${dataDirectory}/snapshots`,
     initialRegions: initialRegions(fakePd, identity.storeId),
     retainedDirectory: `${dataDirectory}/kept`,
@@ -371,9 +372,9 @@ function createPdClient(
     Pick<RunningStore, "dataDirectory" | "usedSize">,
 ): PdClient {
   const measure = createStoreMeasure({ ...env, ...options, activeMs });
-  const onConfig = (told: ClusterConfig): void => {
-    onLogLevel?.(told.logLevel ?? "");
-    if (told.users !== null) users.update(told.users.list);
+  const onConfig = (clusterConfig: ClusterConfig): void => {
+    onLogLevel?.(clusterConfig.logLevel ?? "");
+    if (clusterConfig.users !== null) users.update(clusterConfig.users.list);
   };
   return new PdClient({ ...options, env, addresses, learners, timestamps, measure, onConfig, onRefused: onFatal });
 }
@@ -398,7 +399,7 @@ async function prepareDirectory(disk: Disk, directory: string): Promise<void> {
 async function makeIdentity(
   config: StoreConfig,
   { env, fakePd, onPhase }: StoreDependencies,
-  places: IdentityDirectories,
+  directories: IdentityDirectories,
   kv: KvEngine,
   pd: PdChannel | undefined,
   replaces: number | undefined,
@@ -417,7 +418,7 @@ async function makeIdentity(
     const logger = rateLimitedLogger(env.logger, env.clock);
     await whenPdHasRecords(
       pd,
-      () => registerStore(pd, places, who, env.rng),
+      () => registerStore(pd, directories, who, env.rng),
       (why) => {
         onPhase?.(`waiting for a store id: ${why}`);
         logger.log("warn", "waiting for a store id", { why });
@@ -429,7 +430,7 @@ async function makeIdentity(
   if (own === undefined) throw new RheaError("INVALID_CONFIG", `fakePd lists no store named "${config.name}"`);
   const uuid = env.rng.bytes(16).toString("hex");
   const clusterId = config.clusterId ?? fakePd?.clusterId ?? 1;
-  await createIdentity(places, { clusterId, storeId: own.storeId, name: config.name, uuid });
+  await createIdentity(directories, { clusterId, storeId: own.storeId, name: config.name, uuid });
 }
 
 function initialRegions(fakePd: FakePd | undefined, storeId: number): InitialRegion[] {

@@ -52,13 +52,13 @@ async function waitAsRejected(
   refusal: RheaError,
   isStopped: () => boolean,
 ): Promise<void> {
-  const { engine, recovery, registered, identity, places } = store;
-  const isPinned = engine.kept.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
+  const { engine, recovery, registered, identity, directories } = store;
+  const isPinned = engine.retained.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
   recovery.onRejected();
   await store.abandon();
   const port = await openRecoveryPort(config, env, store, "has a stale disk");
   try {
-    const who = { pd: config.pd, places, identity, isPinned, store: registered, refusal };
+    const who = { pd: config.pd, directories, identity, isPinned, store: registered, refusal };
     await reinitialize({ env, ...who, isStopped: () => isStopped() || recovery.isRestarting, onPhase });
   } catch (error) {
     // A recovery that began meanwhile overrides the refusal.

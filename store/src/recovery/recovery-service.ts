@@ -35,7 +35,7 @@ interface Dependencies {
   readonly env: StoreEnvironment;
   readonly engine: StoreEngineCore;
   readonly identity: Identity;
-  readonly places: IdentityDirectories;
+  readonly directories: IdentityDirectories;
   readonly addresses: AddressCache;
   readonly learners: LearnerCache;
   /** Set in recovery mode. */
@@ -120,7 +120,7 @@ export class RecoveryService {
       mayBeStale,
       awaitsAdmission: engine.host.waitingGroups().length > 0,
       featureLevel: engine.featureLevel,
-      learners: learners.told ?? null,
+      learners: learners.settings ?? null,
     };
   }
 
@@ -131,13 +131,17 @@ export class RecoveryService {
   }
 
   async #enter({ marker }: EnterRecoveryRequest): Promise<void> {
-    const { places, identity } = this.#dependencies;
+    const { directories, identity } = this.#dependencies;
     const earlier = this.#marker;
     if (marker?.survivors.includes(identity.storeId) !== true)
       throw new RheaError("INVALID_ARGUMENT", `store ${identity.storeId} is not among the survivors`);
     const resetsAll = marker.resetsAll || earlier?.resetsAll === true || (await this.#mayBeStale());
     if (earlier?.resetsAll === resetsAll && earlier.survivors.join() === marker.survivors.join()) return;
-    await writeMarker(places, { survivors: marker.survivors, resetsAll, isCommitted: earlier?.isCommitted === true });
+    await writeMarker(directories, {
+      survivors: marker.survivors,
+      resetsAll,
+      isCommitted: earlier?.isCommitted === true,
+    });
     this.#restart();
   }
 
@@ -146,8 +150,8 @@ export class RecoveryService {
     if (this.#marker === undefined) return;
     if (this.#marker.isCommitted)
       throw new RheaError("OPERATION_REFUSED", "the recovery is committed, so it cannot be aborted");
-    const { places, env } = this.#dependencies;
-    await removeMarker(places);
+    const { directories, env } = this.#dependencies;
+    await removeMarker(directories);
     env.logger.log("warn", "the recovery was aborted: leaving recovery mode");
     this.#restart();
   }
@@ -155,7 +159,7 @@ export class RecoveryService {
   async #commit(): Promise<void> {
     if (this.#marker === undefined) throw new RheaError("OPERATION_REFUSED", "it is not in recovery mode");
     const marker = { ...this.#marker, isCommitted: true };
-    await writeMarker(this.#dependencies.places, marker);
+    await writeMarker(this.#dependencies.directories, marker);
     this.#marker = marker;
   }
 
@@ -166,7 +170,7 @@ export class RecoveryService {
 
   async #leave({ survivors, lost }: LeaveRecoveryRequest): Promise<void> {
     if (!this.isActive) return;
-    const { places, identity, addresses, env } = this.#dependencies;
+    const { directories, identity, addresses, env } = this.#dependencies;
     if (!survivors.some(({ storeId }) => storeId === identity.storeId))
       throw new RheaError("INVALID_ARGUMENT", `store ${identity.storeId} is not among the survivors`);
     const tombstones = lost.map((storeId) =>
@@ -176,15 +180,16 @@ export class RecoveryService {
     await addresses.flush();
     await (await this.#openIncarnations()).resetAfterRecovery(lost);
     // Advances the incarnation at the next start, so that an image from before the recovery is stale.
-    await noteTakingPart(places, identity, false);
-    await removeMarker(places);
+    await noteTakingPart(directories, identity, false);
+    await removeMarker(directories);
     env.logger.log("warn", "leaving recovery mode", { lost: lost.join() });
     this.#restart();
   }
 
   #openIncarnations(): Promise<LifeBook> {
-    const { places, onFatal } = this.#dependencies;
-    return LifeBook.open({ disk: places.disk, directory: places.logDirectory, onFailed: onFatal });
+    const { directories, onFatal } = this.#dependencies;
+    // `LifeBook` is the raft library's registry of incarnations.
+    return LifeBook.open({ disk: directories.disk, directory: directories.logDirectory, onFailed: onFatal });
   }
 
   #restart(): void {

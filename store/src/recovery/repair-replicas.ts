@@ -53,7 +53,7 @@ async function finish(region: Region, wanted: RegionDescriptor, counters: Repair
   region.setDescriptor({ ...descriptor, start, end, epoch });
   for (const range of subtractRanges(descriptor, [wanted])) {
     const record = { ...stored.record, descriptor: { ...descriptor, ...range } };
-    region.context.keep({ ...stored, record }, "a forced recovery found a newer region for this range");
+    region.context.retain({ ...stored, record }, "a forced recovery found a newer region for this range");
   }
   await region.context.overlay.flush();
   const { sequenceMargin, keyspaceMargin } = counters;

@@ -20,7 +20,7 @@ export function describeReplicas(engine: StoreEngineCore): ReplicaReportInit[] {
 
 function report(region: Region, log: GroupLog | undefined): ReplicaReportInit {
   const { peerId, revision, mergeState, isFrozen, appliedIndex } = region;
-  const known = { region: descriptorToProto(region.descriptor), peerId, revision, regionTimeMs: region.time.stamp };
+  const known = { region: descriptorToProto(region.descriptor), peerId, revision, regionTimeMs: region.time.timestamp };
   if (region.fault !== undefined || log === undefined) return { ...known, isBroken: true };
   const isSplitting = !region.isRecordDurable;
   return {

@@ -22,11 +22,11 @@ import { APPLIED, type Change, type Decision } from "./commands/decision.js";
 import {
   ROWS_EXPIRE,
   decide,
-  isOfKeyspace,
+  isKeyspaceCommand,
   requireDecidable,
   ruleOf,
-  standsAlone,
-  type AloneKind,
+  needsOwnEntry,
+  type StandaloneKind,
 } from "./commands/table.js";
 import { deleteRange } from "./delete-range.js";
 import { EntryView } from "./entry-view.js";
@@ -47,7 +47,7 @@ const KEY_CHECK_LEVEL = 2;
 const REPEATED_BYTES = 2 << 20;
 
 /** One command of an entry. `pending` is set if the command was proposed on this store. */
-interface Application {
+interface EntryCommand {
   /** The entry's level, not the store's: replicas learn of a new level at different times and would diverge. */
   readonly featureLevel: number;
   /** From the entry, for the same reason. */
@@ -56,14 +56,14 @@ interface Application {
   readonly user: number;
   readonly pending: PendingCommand | undefined;
   /** A key that the region does not own: the command is refused, and leaves nothing behind. */
-  readonly stray: Uint8Array | undefined;
+  readonly outOfRangeKey: Uint8Array | undefined;
 }
 
 /** A decoded entry. The proposer takes it from memory, and other replicas decode the log. */
 interface ReadEntry {
   readonly epoch: Epoch;
-  readonly stamp: number;
-  readonly applications: readonly Application[];
+  readonly timestamp: number;
+  readonly applications: readonly EntryCommand[];
 }
 
 /**
@@ -115,36 +115,36 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   }
   const { context } = entry;
   const proposed = context instanceof ProposedEntry ? context : undefined;
-  const { epoch, stamp, applications } = readEntry(region, entry, proposed);
+  const { epoch, timestamp, applications: entryCommands } = readEntry(region, entry, proposed);
   if (proposed !== undefined) region.proposals.settle(proposed);
-  const first = applications[0];
+  const first = entryCommands[0];
   // A frozen merge source must not change, not even its clock: its replicas are at different applied indexes when the merge commits.
-  if (!region.isFrozen) region.time.advance(stamp, proposed !== undefined);
+  if (!region.isFrozen) region.time.advance(timestamp, proposed !== undefined);
   else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK) {
     proposed?.fail(frozenError(region));
     region.advance(entry.index, entry.term);
     return;
   }
-  if (first !== undefined && isOfKeyspace(first.command) && epoch.version === region.descriptor.epoch.version) {
-    region.context.onApplied(applications.length);
-    return region.context.keyspaces.apply(region, entry, applications);
+  if (first !== undefined && isKeyspaceCommand(first.command) && epoch.version === region.descriptor.epoch.version) {
+    region.context.onApplied(entryCommands.length);
+    return region.context.keyspaces.apply(region, entry, entryCommands);
   }
   if (
     first !== undefined &&
-    (standsAlone(first.command) || (applications.length === 1 && takesLong(entry, first.command)))
+    (needsOwnEntry(first.command) || (entryCommands.length === 1 && takesLong(entry, first.command)))
   )
-    return applyAlone(region, entry, epoch, first);
+    return applyStandalone(region, entry, epoch, first);
   const done = (): void => {
-    region.context.onApplied(applications.length);
+    region.context.onApplied(entryCommands.length);
     region.advance(entry.index, entry.term);
   };
   if (epoch.version === region.descriptor.epoch.version) {
-    return withView(region, entry, applications, (view) => {
-      applyUserCommands(region, entry, applications, view, proposed);
+    return withView(region, entry, entryCommands, (view) => {
+      applyUserCommands(region, entry, entryCommands, view, proposed);
       done();
     });
   }
-  for (const { command, pending } of applications) {
+  for (const { command, pending } of entryCommands) {
     pending?.sink.error(pending.id, epochError(region, epoch, touchedKeys(command)));
   }
   done();
@@ -154,15 +154,17 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
 function withView(
   region: Region,
   entry: CommittedEntry,
-  applications: readonly Application[],
+  entryCommands: readonly EntryCommand[],
   then: (view: EntryView) => void | Promise<void>,
 ): void | Promise<void> {
-  for (const { command } of applications) requireDecidable(command);
+  for (const { command } of entryCommands) requireDecidable(command);
   const { overlay, env } = region.context;
-  const [first] = applications;
-  const commands = applications.map(({ command, stray }) => (stray === undefined ? command : undefined));
+  const [first] = entryCommands;
+  const commands = entryCommands.map(({ command, outOfRangeKey }) =>
+    outOfRangeKey === undefined ? command : undefined,
+  );
   const before = region.changes.beginEntry();
-  const view = new EntryView(before ?? overlay, first?.featureLevel ?? 1, region.time.stamp);
+  const view = new EntryView(before ?? overlay, first?.featureLevel ?? 1, region.time.timestamp);
   const onPause = (ms: number): void => first?.pending?.sink.onSlowWork?.(ms);
   const readReplaced = (): Promise<void> | undefined => before?.readAhead(env, commands, onPause);
   const reading = view.readAhead(env, commands, entry.data.length, onPause)?.then(readReplaced) ?? readReplaced();
@@ -172,54 +174,56 @@ function withView(
 
 function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntry | undefined): ReadEntry {
   const { context, descriptor } = region;
-  const toApplication = (
-    { featureLevel, procedures }: Pick<Application, "featureLevel" | "procedures">,
+  const toEntryCommand = (
+    { featureLevel, procedures }: Pick<EntryCommand, "featureLevel" | "procedures">,
     command: Command,
     user: number,
     pending?: PendingCommand,
-  ): Application => ({
+  ): EntryCommand => ({
     user,
     featureLevel,
     procedures,
     command,
     pending,
-    stray: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),
+    outOfRangeKey: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),
   });
   if (proposed !== undefined) {
-    const { stamp, epoch, pending } = proposed;
+    const { timestamp, epoch, pending } = proposed;
     return {
-      stamp,
+      timestamp,
       epoch,
-      applications: pending.map((one) => toApplication(proposed, one.command, one.user ?? 0, one)),
+      applications: pending.map((one) => toEntryCommand(proposed, one.command, one.user ?? 0, one)),
     };
   }
   const payload = decodeEntry(entry.data, entry.index);
-  const { stamp, version, confVer, featureLevel, commands, user } = payload;
+  const { stamp: timestamp, version, confVer, featureLevel, commands, user } = payload;
   if (featureLevel > context.featureLevel) context.onFeatureLevel(featureLevel);
-  const applications = commands.map((bytes) => toApplication(payload, decodeLoggedCommand(bytes, featureLevel), user));
-  return { stamp, epoch: { version, confVer }, applications };
+  const entryCommands = commands.map((bytes) =>
+    toEntryCommand(payload, decodeLoggedCommand(bytes, featureLevel), user),
+  );
+  return { timestamp, epoch: { version, confVer }, applications: entryCommands };
 }
 
 function applyUserCommands(
   region: Region,
   entry: CommittedEntry,
-  applications: readonly Application[],
+  entryCommands: readonly EntryCommand[],
   view: EntryView,
   proposed: ProposedEntry | undefined,
 ): void {
   let busy: RheaError | undefined;
   const repeated = { bytes: 0 };
   let position = 0;
-  for (const application of applications) {
-    const { command, pending, stray } = application;
-    if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
+  for (const entryCommand of entryCommands) {
+    const { command, pending, outOfRangeKey } = entryCommand;
+    if (outOfRangeKey !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(outOfRangeKey)));
     else if (deferOrReject(region, entry, command, pending)) pending?.sink.onValuesRead?.(view.bytesFor(command));
-    else if (position === 0 && !view.admits(command, 0)) rejectForRetry(region, application, view);
+    else if (position === 0 && !view.admits(command, 0)) rejectForRetry(region, entryCommand, view);
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
-    else if (answeredFromSession(region, application, repeated)) pending?.sink.onValuesRead?.(view.bytesFor(command));
-    else applyUserCommand(region, application, view);
+    else if (respondFromSession(region, entryCommand, repeated)) pending?.sink.onValuesRead?.(view.bytesFor(command));
+    else applyUserCommand(region, entryCommand, view);
     position++;
-    if (proposed !== undefined) proposed.answered++;
+    if (proposed !== undefined) proposed.respondedCount++;
   }
 }
 
@@ -229,15 +233,15 @@ function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
 }
 
 /** Rejects a command that read too many expired values, and deletes them so that its retry makes progress. */
-function rejectForRetry(region: Region, { command, pending }: Application, view: EntryView): void {
+function rejectForRetry(region: Region, { command, pending }: EntryCommand, view: EntryView): void {
   const keys = view.expiredKeys(command);
   for (const key of keys) view.forget(key);
   writeRevision(region, keys.map(deletion));
   pending?.sink.error(pending.id, tooMuchRead(region));
 }
 
-function applyUserCommand(region: Region, application: Application, view: EntryView): void {
-  const { result, changes, copiedBytes = 0 } = decideAndCount(region, view, application);
+function applyUserCommand(region: Region, entryCommand: EntryCommand, view: EntryView): void {
+  const { result, changes, copiedBytes = 0 } = decideAndCount(region, view, entryCommand);
   view.noteReturned((result.value?.length ?? 0) + copiedBytes);
   for (const { key } of changes) view.forget(key);
   if (changes.length > 0)
@@ -245,31 +249,31 @@ function applyUserCommand(region: Region, application: Application, view: EntryV
       region,
       changes.map((change) => rowOf(region, change)),
     );
-  finish(region, application, result);
+  finish(region, entryCommand, result);
 }
 
-function decideAndCount(region: Region, view: EntryView, application: Application): Decision {
-  const { command, pending, featureLevel, procedures } = application;
+function decideAndCount(region: Region, view: EntryView, entryCommand: EntryCommand): Decision {
+  const { command, pending, featureLevel, procedures } = entryCommand;
   const before = view.viewedBytes;
   const decision = decide(view.get, command, {
-    stamp: region.time.stamp,
+    timestamp: region.time.timestamp,
     revision: region.revision + 1,
     procedures,
     sequenceFloor: region.sequenceFloor,
   });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
   // Builds at earlier feature levels logged a TTL but ignored it.
-  return featureLevel < ROWS_EXPIRE ? decision : withExpiry(decision, command, view, region.time.stamp);
+  return featureLevel < ROWS_EXPIRE ? decision : withExpiry(decision, command, view, region.time.timestamp);
 }
 
-function withExpiry(decision: Decision, command: Command, view: EntryView, stamp: number): Decision {
+function withExpiry(decision: Decision, command: Command, view: EntryView, timestamp: number): Decision {
   const { ttlMs } = command;
   const { ttl } = ruleOf(command);
   if (ttl === undefined || (ttlMs === 0 && ttl === "clears")) return decision;
   const changes = decision.changes.map(({ key, value }) => ({
     key,
     value,
-    expiresAt: ttlMs === 0 ? view.expiryOf(key) : stamp + ttlMs,
+    expiresAt: ttlMs === 0 ? view.expiryOf(key) : timestamp + ttlMs,
   }));
   return { ...decision, changes };
 }
@@ -289,16 +293,16 @@ function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
 async function applyInSteps(
   region: Region,
   entry: CommittedEntry,
-  application: Application,
+  entryCommand: EntryCommand,
   view: EntryView,
 ): Promise<void> {
   const { env } = region.context;
-  if (!view.admits(application.command, 0)) {
-    rejectForRetry(region, application, view);
+  if (!view.admits(entryCommand.command, 0)) {
+    rejectForRetry(region, entryCommand, view);
     region.advance(entry.index, entry.term);
     return;
   }
-  const { result, changes } = decideAndCount(region, view, application);
+  const { result, changes } = decideAndCount(region, view, entryCommand);
   const rows: Row[] = [];
   for (const change of changes) {
     if (rows.length % ENTRY_KEYS === 0) await yieldBeforeLongStep(env.scheduler);
@@ -310,56 +314,56 @@ async function applyInSteps(
     return;
   }
   if (rows.length > 0) writeRevision(region, rows);
-  finish(region, application, result);
+  finish(region, entryCommand, result);
   region.advance(entry.index, entry.term);
 }
 
 /** Responds to a retry with the cached result. `repeated` counts the bytes returned this way; it is leader-local and affects no state. */
-function answeredFromSession(
+function respondFromSession(
   region: Region,
-  { command, user, pending }: Application,
+  { command, user, pending }: EntryCommand,
   repeated = { bytes: 0 },
 ): boolean {
   if (command.clientId.length === 0) return false;
   const known = region.sessions.lookup(command, user);
   if (known.kind === "new") return false;
   if (pending === undefined) return true;
-  const answer =
+  const response =
     repeated.bytes > REPEATED_BYTES ? tooMuchRead(region, true) : responseToDuplicate(region, command, user, known);
-  if (answer instanceof RheaError) pending.sink.error(pending.id, answer);
+  if (response instanceof RheaError) pending.sink.error(pending.id, response);
   else {
-    repeated.bytes += answer.length;
-    pending.sink.onValuesRead?.(answer.length);
-    pending.sink.command(pending.id, answer);
+    repeated.bytes += response.length;
+    pending.sink.onValuesRead?.(response.length);
+    pending.sink.command(pending.id, response);
   }
   return true;
 }
 
 /** Encodes a command's result, caches it in the client's session, and responds. */
-function finish(region: Region, application: Application, result: CommandResultInit): void {
-  const { command, pending } = application;
+function finish(region: Region, entryCommand: EntryCommand, result: CommandResultInit): void {
+  const { command, pending } = entryCommand;
   const { revision, sessions } = region;
   const { overdrawnBytes } = sessions;
   const bytes = result === APPLIED ? encodeApplied(revision) : encodeResult({ ...result, revision });
-  if (command.clientId.length > 0 && !sessions.record(command, bytes, application, region.time.stamp))
+  if (command.clientId.length > 0 && !sessions.record(command, bytes, entryCommand, region.time.timestamp))
     region.context.largeResults.put(command, bytes);
   if (sessions.overdrawnBytes > overdrawnBytes)
-    region.context.rewrites.spend(application.user, sessions.overdrawnBytes - overdrawnBytes);
+    region.context.rewrites.spend(entryCommand.user, sessions.overdrawnBytes - overdrawnBytes);
   pending?.sink.command(pending.id, bytes);
 }
 
-async function applyAlone(
+async function applyStandalone(
   region: Region,
   entry: CommittedEntry,
   epoch: Epoch,
-  application: Application,
+  entryCommand: EntryCommand,
 ): Promise<void> {
-  const { command, pending, stray } = application;
+  const { command, pending, outOfRangeKey } = entryCommand;
   region.context.onApplied(1);
   const isCurrent = isCheckedFor(command, epoch, region.descriptor.epoch);
-  if (!isCurrent || stray !== undefined) {
+  if (!isCurrent || outOfRangeKey !== undefined) {
     const refusal = isCurrent
-      ? keyError(region, toLatin1(stray ?? command.key))
+      ? keyError(region, toLatin1(outOfRangeKey ?? command.key))
       : epochError(region, epoch, touchedKeys(command));
     pending?.sink.error(pending.id, refusal);
     region.advance(entry.index, entry.term);
@@ -370,65 +374,70 @@ async function applyAlone(
     region.advance(entry.index, entry.term);
     return;
   }
-  if (deferOrReject(region, entry, command, pending) || answeredFromSession(region, application)) {
+  if (deferOrReject(region, entry, command, pending) || respondFromSession(region, entryCommand)) {
     region.advance(entry.index, entry.term);
     return;
   }
-  if (standsAlone(command)) return ALONE[command.kind](region, entry, application);
-  return withView(region, entry, [application], (view) => applyInSteps(region, entry, application, view));
+  if (needsOwnEntry(command)) return STANDALONE_HANDLERS[command.kind](region, entry, entryCommand);
+  return withView(region, entry, [entryCommand], (view) => applyInSteps(region, entry, entryCommand, view));
 }
 
-type ApplyAlone = (region: Region, entry: CommittedEntry, application: Application) => void | Promise<void>;
+type StandaloneHandler = (region: Region, entry: CommittedEntry, entryCommand: EntryCommand) => void | Promise<void>;
 
 /** Handlers for commands that have an entry to themselves. Each advances the applied index. */
-const ALONE: Record<AloneKind, ApplyAlone> = {
+const STANDALONE_HANDLERS: Record<StandaloneKind, StandaloneHandler> = {
   ...APPLY_MERGE,
   [CommandKind.CMD_SPLIT]: (region, entry, { command, pending }) => applySplit(region, entry, command, pending),
   [CommandKind.CMD_VERIFY]: (region, entry, { command, pending }) => applyVerify(region, entry, command, pending),
   [CommandKind.CMD_QUARANTINE]: (region, entry, { command, pending }) =>
     applyQuarantine(region, entry, command, pending),
-  [CommandKind.CMD_EXPIRE_SESSIONS]: (region, entry, application) => {
-    const { step, issuedAt } = application.command;
-    region.sessions.expire(region.descriptor, step, region.time.stamp, issuedAt === 0 ? Infinity : issuedAt);
-    finish(region, application, APPLIED);
+  [CommandKind.CMD_EXPIRE_SESSIONS]: (region, entry, entryCommand) => {
+    const { step, issuedAt } = entryCommand.command;
+    region.sessions.expire(region.descriptor, step, region.time.timestamp, issuedAt === 0 ? Infinity : issuedAt);
+    finish(region, entryCommand, APPLIED);
     region.advance(entry.index, entry.term);
   },
-  [CommandKind.CMD_KEEP_CHANGES]: (region, entry, application) => {
-    region.changes.keep(KeepChanges.decode(application.command.value ?? EMPTY_BYTES));
-    finish(region, application, APPLIED);
+  [CommandKind.CMD_KEEP_CHANGES]: (region, entry, entryCommand) => {
+    region.changes.renewLease(KeepChanges.decode(entryCommand.command.value ?? EMPTY_BYTES));
+    finish(region, entryCommand, APPLIED);
     region.advance(entry.index, entry.term);
   },
-  [CommandKind.CMD_SWEEP]: async (region, entry, application) => {
-    const step = Sweep.decode(application.command.value ?? EMPTY_BYTES);
+  [CommandKind.CMD_SWEEP]: async (region, entry, entryCommand) => {
+    const step = Sweep.decode(entryCommand.command.value ?? EMPTY_BYTES);
     const { env, overlay } = region.context;
     const state = region.changes.beginEntry() ?? overlay;
-    const { keys, isCutShort } = await findExpired(env, state, step.rows, region.time.stamp);
+    const { keys, isTruncated } = await findExpired(env, state, step.rows, region.time.timestamp);
     if (region.state === "destroyed") {
       abandon([entry], 0, gone(region));
       return;
     }
     const unlocked = unlockedRows(region, keys);
     if (unlocked.length > 0) writeRevision(region, unlocked.map(deletion));
-    if (isCutShort || unlocked.length < keys.length) region.expiries.note(region.time.stamp);
+    if (isTruncated || unlocked.length < keys.length) region.expiries.note(region.time.timestamp);
     region.expiries.follow(step, entry.index);
-    finish(region, application, APPLIED);
+    finish(region, entryCommand, APPLIED);
     region.advance(entry.index, entry.term);
   },
-  [CommandKind.CMD_DELETE_RANGE]: async (region, entry, application) => {
-    const { command, user, pending } = application;
+  [CommandKind.CMD_DELETE_RANGE]: async (region, entry, entryCommand) => {
+    const { command, user, pending } = entryCommand;
     const takeEffect = await deleteRange(region, command, user, (ms) => pending?.sink.onSlowWork?.(ms));
-    applyPrepared(region, entry, application, takeEffect);
+    applyPrepared(region, entry, entryCommand, takeEffect);
   },
-  [CommandKind.CMD_RAISE]: async (region, entry, application) =>
-    applyPrepared(region, entry, application, await prepareRaise(region, application.command)),
+  [CommandKind.CMD_RAISE]: async (region, entry, entryCommand) =>
+    applyPrepared(region, entry, entryCommand, await prepareRaise(region, entryCommand.command)),
 };
 
-function applyPrepared(region: Region, entry: CommittedEntry, application: Application, takeEffect: () => void): void {
+function applyPrepared(
+  region: Region,
+  entry: CommittedEntry,
+  entryCommand: EntryCommand,
+  takeEffect: () => void,
+): void {
   if (region.state === "destroyed") {
     abandon([entry], 0, gone(region));
     return;
   }
   takeEffect();
-  finish(region, application, APPLIED);
+  finish(region, entryCommand, APPLIED);
   region.advance(entry.index, entry.term);
 }

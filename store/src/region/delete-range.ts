@@ -23,9 +23,9 @@ export async function deleteRange(
   const range = namespaceRange(DATA, toLatin1(key), toLatin1(endKey));
   const scan = <T>(work: () => Promise<T>): Promise<T> =>
     rangeDeletions.enqueue(user, async () => {
-      const beganMs = env.clock.monotonicMs();
+      const startMs = env.clock.monotonicMs();
       const result = await work();
-      const tookMs = env.clock.monotonicMs() - beganMs;
+      const tookMs = env.clock.monotonicMs() - startMs;
       if (tookMs >= SLOW_MS) onSlowWork(tookMs);
       return result;
     });

@@ -37,8 +37,8 @@ export function responseToDuplicate(
 }
 
 /** Rejects a command dated far in the future before it is proposed. Evicting its session would raise the user's watermark past all valid commands. */
-export function refusalOfFuture(region: RegionView, command: Command, user: number): RheaError | undefined {
-  if (command.issuedAt <= region.time.stamp + MAX_AHEAD_MS) return undefined;
+export function checkIssuedAt(region: RegionView, command: Command, user: number): RheaError | undefined {
+  if (command.issuedAt <= region.time.timestamp + MAX_AHEAD_MS) return undefined;
   const issueAt = timeToIssueAt(region, user);
   const aheadMs = command.issuedAt - Math.max(region.context.env.clock.wallMs(), region.time.now());
   if (aheadMs <= MAX_AHEAD_MS || command.issuedAt <= issueAt) return undefined;

@@ -11,14 +11,14 @@ import { ruleOf } from "./commands/table.js";
 const BOUNDS_READS = 3;
 const MAX_BYTES = 2 << 20;
 
-const viewedKeys = (command: Command): readonly string[] => ruleOf(command).views(command);
+const readKeysOf = (command: Command): readonly string[] => ruleOf(command).views(command);
 
 export class EntryView {
   /** The lengths of all values that `get` has given, or found expired. */
   viewedBytes = 0;
   readonly #state: Pick<KvEngine, "get">;
   readonly #maxBytes: number;
-  readonly #stamp: number;
+  readonly #timestamp: number;
   /** Values that were read and not written since, by engine key. */
   readonly #known = new Map<string, Buffer | undefined>();
   /** Expiry time and length of the cached values that have a TTL. */
@@ -28,9 +28,9 @@ export class EntryView {
   #returnedBytes = 0;
   #isFirstRefused = false;
 
-  /** `stamp`: region time at the entry. */
-  constructor(state: Pick<KvEngine, "get">, featureLevel: number, stamp: number) {
-    this.#stamp = stamp;
+  /** `timestamp`: region time at the entry. */
+  constructor(state: Pick<KvEngine, "get">, featureLevel: number, timestamp: number) {
+    this.#timestamp = timestamp;
     this.#state = state;
     this.#maxBytes = featureLevel < BOUNDS_READS ? Infinity : MAX_BYTES;
   }
@@ -45,11 +45,11 @@ export class EntryView {
     entryBytes: number,
     onPause: (workedMs: number) => void,
   ): Promise<void> | undefined {
-    if (commands.every((command) => command === undefined || viewedKeys(command).length === 0)) return undefined;
+    if (commands.every((command) => command === undefined || readKeysOf(command).length === 0)) return undefined;
     const [first, ...others] = commands;
     const ofOthers = new Set<string>();
-    for (const command of others) if (command !== undefined) for (const key of viewedKeys(command)) ofOthers.add(key);
-    const viewed = first === undefined ? [] : viewedKeys(first);
+    for (const command of others) if (command !== undefined) for (const key of readKeysOf(command)) ofOthers.add(key);
+    const viewed = first === undefined ? [] : readKeysOf(first);
     const ofFirst = viewed.length > 1 ? viewed.toSorted() : [];
     const enoughBytes = (first && ruleOf(first).viewedBytes) ?? entryBytes;
     let [firstBytes, expiredBytes, bytes] = [0, 0, 0];
@@ -75,7 +75,7 @@ export class EntryView {
     const hasCapacity = this.#returnedBytes <= this.#maxBytes;
     if (position === 0) return !this.#isFirstRefused;
     if (hasCapacity && this.#unread.size === 0) return true;
-    return viewedKeys(command).every((key) => hasCapacity && !this.#unread.has(key));
+    return readKeysOf(command).every((key) => hasCapacity && !this.#unread.has(key));
   }
 
   readonly get: View = (key) => {
@@ -92,7 +92,7 @@ export class EntryView {
 
   /** What was read ahead for a command, which costs time even if it turns out to be a duplicate. */
   bytesFor(command: Command): number {
-    return viewedKeys(command).reduce((sum, key) => sum + (this.#known.get(key)?.length ?? 0), 0);
+    return readKeysOf(command).reduce((sum, key) => sum + (this.#known.get(key)?.length ?? 0), 0);
   }
 
   /** Records that a command's result has a value of this many bytes, or that it has copied as many. */
@@ -102,7 +102,7 @@ export class EntryView {
 
   /** The keys of a command whose rows were read, and had expired. */
   expiredKeys(command: Command): string[] {
-    return viewedKeys(command).filter((key) => this.#known.get(key) === undefined && this.#expiring?.has(key));
+    return readKeysOf(command).filter((key) => this.#known.get(key) === undefined && this.#expiring?.has(key));
   }
 
   /** Records that a command has written the key. */
@@ -122,6 +122,6 @@ export class EntryView {
     const value = decodeEnvelope(key, envelope);
     const expiresAt = expiryOf(envelope);
     if (expiresAt !== Infinity) (this.#expiring ??= new Map()).set(key, { expiresAt, bytes: value.length });
-    return expiresAt > this.#stamp ? value : undefined;
+    return expiresAt > this.#timestamp ? value : undefined;
   }
 }

@@ -9,11 +9,11 @@ import type { RegionView } from "./view.js";
 const MAX_HOLDERS = 16;
 
 /** EPOCH_NOT_MATCH with the region and, for what it lost by a split, its neighbours on this store. `keys`: Latin-1. */
-export function epochError(region: RegionView, asked: Epoch, keys: readonly string[]): RheaError {
+export function epochError(region: RegionView, requested: Epoch, keys: readonly string[]): RheaError {
   const { confVer, version } = region.descriptor.epoch;
   return new RheaError(
     "EPOCH_NOT_MATCH",
-    `region ${region.regionId}: epoch (${asked.confVer},${asked.version}) does not match (${confVer},${version}): refresh the route and retry`,
+    `region ${region.regionId}: epoch (${requested.confVer},${requested.version}) does not match (${confVer},${version}): refresh the route and retry`,
     { details: { regionId: region.regionId, currentRegions: currentRegions(region, keys) } },
   );
 }
@@ -33,7 +33,7 @@ export function notServedError({ regionId, context }: RegionView): RheaError {
   return new RheaError("REGION_NOT_FOUND", message, { details: { regionId } });
 }
 
-/** What the source of a merge answers. Clients try its other replicas, of which one may know the merged region already. */
+/** The error that a frozen merge source returns. Clients try its other replicas, of which one may know the merged region already. */
 export function frozenError({ regionId }: RegionView): RheaError {
   return new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId} is being merged into its neighbour; retry`, {
     details: { regionId },

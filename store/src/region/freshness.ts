@@ -40,7 +40,7 @@ export class Freshness {
   }
 
   /** The round's index has been confirmed, and is applied here. */
-  onServed(beganMs: number | undefined): void {
-    if (beganMs !== undefined) this.#asOfMs = Math.max(this.#asOfMs, beganMs);
+  onServed(startMs: number | undefined): void {
+    if (startMs !== undefined) this.#asOfMs = Math.max(this.#asOfMs, startMs);
   }
 }

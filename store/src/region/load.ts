@@ -73,8 +73,8 @@ export class RegionLoad {
 
   /** Whether a split or a merge may be waiting for the scan: the size is a guess, the region may have been emptied or be empty no longer, or `limit` may be passed. */
   isUrgent(limit: Extent): boolean {
-    const mayHavePassed = (found: number, added: number, most: number): boolean =>
-      found <= most && added > Math.max(most - found, most * GROWTH_RATIO);
+    const mayHavePassed = (found: number, added: number, max: number): boolean =>
+      found <= max && added > Math.max(max - found, max * GROWTH_RATIO);
     return (
       this.#isGuess ||
       this.#deletes > this.#keys / 2 ||
@@ -132,7 +132,7 @@ export class RegionLoad {
   }
 
   /** Sets an exact size. An etcd keyspace counts its own rows and needs no scan. */
-  know(size: Measurement): void {
+  setExactSize(size: Measurement): void {
     this.beginScan()(size);
   }
 

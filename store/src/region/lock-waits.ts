@@ -7,7 +7,7 @@ import type { ParkedRead, ReplySink } from "./reply-sink.js";
 /** A woken waiter may be gone. If the lock is still free after this delay, twice as many are woken. */
 const GRACE_MS = 50;
 const FREE = { exists: false } as const;
-const ASK_AGAIN = { exists: true } as const;
+const RETRY = { exists: true } as const;
 
 /** What the waits need of their region. */
 interface Owner {
@@ -18,7 +18,7 @@ interface Owner {
 interface Waiter {
   /** When its caller began to wait, over all its reads; monotonic ms. */
   readonly sinceMs: number;
-  readonly answer: ParkedRead["answer"];
+  readonly respond: ParkedRead["respond"];
   readonly timer: TimerHandle;
 }
 
@@ -46,7 +46,7 @@ export class LockWaits {
   /** Parks read `id` on the lock at an engine key, which is held until region time `freeAt`. Throws SERVER_BUSY. */
   add(key: string, freeAt: number, { waitMs, waitedMs }: LockWait, id: number, sink: ReplySink): void {
     if (sink.park === undefined) {
-      sink.read(id, ASK_AGAIN);
+      sink.read(id, RETRY);
       return;
     }
     const { clock, scheduler } = this.#region.context.env;
@@ -56,16 +56,16 @@ export class LockWaits {
       queue.waiters.splice(queue.waiters.indexOf(waiter), 1);
       if (queue.waiters.length === 0) this.#end(queue);
     };
-    const { answer } = sink.park(id, LIMITS.keyBytes, leave);
+    const { respond } = sink.park(id, LIMITS.keyBytes, leave);
     const timer = scheduler.setTimer(Math.min(waitMs, LOCK_LIMITS.waitMs), () => {
       leave();
-      answer(ASK_AGAIN);
+      respond(RETRY);
     });
-    const waiter: Waiter = { sinceMs: clock.monotonicMs() - waitedMs, answer, timer };
+    const waiter: Waiter = { sinceMs: clock.monotonicMs() - waitedMs, respond, timer };
     queue.waiters.splice(queue.waiters.findLastIndex(({ sinceMs }) => sinceMs <= waiter.sinceMs) + 1, 0, waiter);
     if (queue.waiters.length > 1) return;
     (this.#queues ??= new Map()).set(key, queue);
-    this.#review(queue);
+    this.#recheck(queue);
   }
 
   /** Called for every row that the region writes or deletes. */
@@ -73,31 +73,31 @@ export class LockWaits {
     const queue = this.#queues?.get(key);
     if (queue === undefined) return;
     queue.freeAt = envelope === undefined ? 0 : expiryOf(envelope);
-    this.#review(queue);
+    this.#recheck(queue);
   }
 
   /** Tells all waiters to retry, after a change of leader or range. */
-  dismiss(): void {
-    for (const queue of [...(this.#queues?.values() ?? [])]) this.#answer(queue, Infinity, ASK_AGAIN);
+  wakeAll(): void {
+    for (const queue of [...(this.#queues?.values() ?? [])]) this.#respond(queue, Infinity, RETRY);
   }
 
-  #review(queue: WaitQueue): void {
+  #recheck(queue: WaitQueue): void {
     queue.timer?.cancel();
     const leftMs = queue.freeAt - this.#region.time.now();
     queue.timer = this.#region.context.env.scheduler.setTimer(leftMs > 0 ? leftMs : GRACE_MS, () =>
-      this.#review(queue),
+      this.#recheck(queue),
     );
     const { burst } = queue;
     queue.burst = leftMs > 0 ? 1 : 2 * burst;
-    if (leftMs <= 0) this.#answer(queue, burst, FREE);
+    if (leftMs <= 0) this.#respond(queue, burst, FREE);
   }
 
-  #answer(queue: WaitQueue, count: number, result: typeof FREE | typeof ASK_AGAIN): void {
+  #respond(queue: WaitQueue, count: number, result: typeof FREE | typeof RETRY): void {
     const first = queue.waiters.splice(0, count);
     if (queue.waiters.length === 0) this.#end(queue);
-    for (const { timer, answer } of first) {
+    for (const { timer, respond } of first) {
       timer.cancel();
-      answer(result);
+      respond(result);
     }
   }
 

@@ -16,7 +16,7 @@ interface Run {
   keys: number;
 }
 
-export interface Survey extends Measurement {
+export interface SizeScan extends Measurement {
   /** All rows; in key order within each namespace. */
   readonly runs: readonly Readonly<Run>[];
 }
@@ -25,7 +25,7 @@ export interface Survey extends Measurement {
 export async function measureRegion(
   { context, descriptor }: Pick<RegionView, "context" | "descriptor">,
   maybeYield: () => Promise<void>,
-): Promise<Survey> {
+): Promise<SizeScan> {
   const found = { bytes: 0, keys: 0, rowBytes: 0, runs: [] as Run[] };
   const iterators = USER_NAMESPACES.map((namespace) =>
     context.overlay.iterate(namespaceRange(namespace, descriptor.start, descriptor.end)),
@@ -58,11 +58,11 @@ export async function measureRegion(
  * Up to `count` ascending keys that divide the rows into even parts, none of them empty: by bytes or by keys, whichever fills more of `limit`.
  * Fewer where single rows outweigh a part; none where all rows have one key.
  */
-export function dividingKeys(survey: Survey, count: number, limit: Extent): string[] {
-  const by = survey.keys / limit.keys > survey.bytes / limit.bytes ? "keys" : "bytes";
+export function chooseSplitKeys(sizeScan: SizeScan, count: number, limit: Extent): string[] {
+  const by = sizeScan.keys / limit.keys > sizeScan.bytes / limit.bytes ? "keys" : "bytes";
   const cuts: { key: string; below: number }[] = [];
   let below = 0;
-  for (const run of survey.runs.toSorted((a, b) => (a.key < b.key ? -1 : 1))) {
+  for (const run of sizeScan.runs.toSorted((a, b) => (a.key < b.key ? -1 : 1))) {
     if (run.key !== cuts.at(-1)?.key) cuts.push({ key: run.key, below });
     below += run[by];
   }
@@ -70,5 +70,5 @@ export function dividingKeys(survey: Survey, count: number, limit: Extent): stri
   if (cuts.length === 0) return [];
   const nearest = (wanted: number): string =>
     cuts.reduce((best, cut) => (Math.abs(cut.below - wanted) < Math.abs(best.below - wanted) ? cut : best)).key;
-  return [...new Set(Array.from({ length: count }, (_, i) => nearest((survey[by] * (i + 1)) / (count + 1))))];
+  return [...new Set(Array.from({ length: count }, (_, i) => nearest((sizeScan[by] * (i + 1)) / (count + 1))))];
 }

@@ -29,11 +29,11 @@ export interface PinnedState extends ReplicatedState {
 }
 
 /** Where replicated rows lie: a namespace of user keys, or the region's sessions. */
-export type RowPlace = (typeof USER_NAMESPACES)[number] | "sessions";
+export type RowSection = (typeof USER_NAMESPACES)[number] | "sessions";
 
 /** Some rows of one place, in key order. */
 export interface RowSlice {
-  readonly place: RowPlace;
+  readonly section: RowSection;
   readonly rows: readonly KvEntry[];
 }
 
@@ -66,8 +66,8 @@ export async function* slicesOf(
   snapshot: KvSnapshot,
   { descriptor: { start, end }, sessions }: Pick<ReplicatedState, "descriptor" | "sessions">,
 ): AsyncGenerator<RowSlice> {
-  const places = USER_NAMESPACES.map((place) => ({ place, range: namespaceRange(place, start, end) }));
-  for (const { place, range } of [...places, { place: "sessions" as const, range: sessions }]) {
-    for await (const rows of inSlices(snapshot.iterate(range), SLICE_ROWS)) yield { place, rows };
+  const sections = USER_NAMESPACES.map((section) => ({ place: section, range: namespaceRange(section, start, end) }));
+  for (const { place: section, range } of [...sections, { place: "sessions" as const, range: sessions }]) {
+    for await (const rows of inSlices(snapshot.iterate(range), SLICE_ROWS)) yield { section, rows };
   }
 }

@@ -5,9 +5,9 @@ import type { BatchTask, Batcher } from "./batcher.js";
 import type { Epoch, KeyRange } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
-import { checkCommand, isOfKeyspace, levelOf, needsSpace, standsAlone } from "./commands/table.js";
+import { checkCommand, isKeyspaceCommand, levelOf, needsSpace, needsOwnEntry } from "./commands/table.js";
 import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
-import { refusalOfFuture } from "./duplicates.js";
+import { checkIssuedAt } from "./duplicates.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 import { commandAccess } from "./transactions/conflicts.js";
@@ -75,9 +75,9 @@ export class ProposalQueue implements BatchTask {
     }
     const { user = 0 } = pending;
     this.#backlogs ??= new Map();
-    this.#backlogs.set(user, (this.#backlogs.get(user) ?? 0) + weigh(pending));
+    this.#backlogs.set(user, (this.#backlogs.get(user) ?? 0) + weightOf(pending));
     this.#unappliedBytes += pending.bytes.length;
-    if (isOfKeyspace(pending.command)) this.#keyspaceBatcher ??= this.#region.context.writeBatcher.forKeyspace();
+    if (isKeyspaceCommand(pending.command)) this.#keyspaceBatcher ??= this.#region.context.writeBatcher.forKeyspace();
     this.#pending.push(pending);
     if (this.#pending.length === 1) this.#batcher.schedule(this);
   }
@@ -139,7 +139,7 @@ export class ProposalQueue implements BatchTask {
     for (const pending of commands) {
       const { user = 0 } = pending;
       this.#unappliedBytes = Math.max(0, this.#unappliedBytes - pending.bytes.length);
-      this.#backlogs?.set(user, Math.max(0, (this.#backlogs.get(user) ?? 0) - weigh(pending)));
+      this.#backlogs?.set(user, Math.max(0, (this.#backlogs.get(user) ?? 0) - weightOf(pending)));
     }
   }
 
@@ -151,7 +151,7 @@ export class ProposalQueue implements BatchTask {
     context.procedures = region.context.procedures.calledBy(pending);
     try {
       const data = encodeEntry({
-        stamp: context.stamp,
+        stamp: context.timestamp,
         ...context.epoch,
         featureLevel,
         commands: pending.map(({ bytes }) => bytes),
@@ -161,7 +161,7 @@ export class ProposalQueue implements BatchTask {
       // A split's child needs its peers on the other stores at once.
       // Follower reads may be waiting for a resolve.
       const lazyCommit = !pending.some(
-        ({ command }) => standsAlone(command) || command.txn?.kind === TxnStepKind.TXN_RESOLVE,
+        ({ command }) => needsOwnEntry(command) || command.txn?.kind === TxnStepKind.TXN_RESOLVE,
       );
       const node = region.requireNode();
       // The timestamp is good for this term only.
@@ -169,8 +169,8 @@ export class ProposalQueue implements BatchTask {
     } catch (error) {
       this.settle(context);
       const refusal = RheaError.from(error);
-      const answer = refusal.code === "NOT_LEADER" ? notLeaderError(region) : refusal;
-      for (const { id, sink } of pending) sink.error(id, answer);
+      const response = refusal.code === "NOT_LEADER" ? notLeaderError(region) : refusal;
+      for (const { id, sink } of pending) sink.error(id, response);
     }
   }
 
@@ -207,10 +207,10 @@ export class ProposalQueue implements BatchTask {
     if (epoch !== undefined && !isCheckedFor(command, epoch, present)) {
       return epochError(region, epoch, touchedKeys(command));
     }
-    const stray = keyOutOfRange(command, range);
-    if (stray !== undefined) return keyError(region, toLatin1(stray));
-    const lack = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
-    if (lack) return lack;
+    const outOfRangeKey = keyOutOfRange(command, range);
+    if (outOfRangeKey !== undefined) return keyError(region, toLatin1(outOfRangeKey));
+    const procedureError = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
+    if (procedureError) return procedureError;
     if (region.context.overlay.isFull) return busy(region, "the key-value engine is behind", BUSY_RETRY_MS);
     if (needsSpace(command) && region.context.isShortOfSpace(region.regionId)) {
       return new RheaError(
@@ -221,7 +221,7 @@ export class ProposalQueue implements BatchTask {
         },
       );
     }
-    return this.#refusalOfUser(pending) ?? refusalOfFuture(region, command, pending.user ?? 0);
+    return this.#refusalOfUser(pending) ?? checkIssuedAt(region, command, pending.user ?? 0);
   }
 
   #refusalOfUser(pending: PendingCommand): RheaError | undefined {
@@ -232,7 +232,7 @@ export class ProposalQueue implements BatchTask {
     const backlog = this.#backlogs?.get(user) ?? 0;
     // Other writes cannot use up the part that is left for lock renewals.
     const smallFactor = command.kind === CommandKind.CMD_KEEP_LEASE ? 3 : 2;
-    if (backlog >= (weigh(pending) === 1 ? smallFactor : 1) * BACKLOG)
+    if (backlog >= (weightOf(pending) === 1 ? smallFactor : 1) * BACKLOG)
       return busy(region, `writes of this user that count as ${backlog} keys are not applied yet`, 0);
     if (!region.context.rewrites.isUsedUp(user) || !region.sessions.wouldOverdraw(command)) return undefined;
     return busy(region, "this client leaves too many results unacknowledged", BUSY_RETRY_MS);
@@ -246,7 +246,7 @@ function busy({ regionId, context }: RegionView, why: string, retryAfterMs: numb
   });
 }
 
-function weigh({ command, bytes }: PendingCommand): number {
+function weightOf({ command, bytes }: PendingCommand): number {
   return command.kind === CommandKind.CMD_DELETE_RANGE ? RANGE_WEIGHT : Math.max(keysOf(command), bytes.length >> 10);
 }
 
@@ -261,8 +261,8 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   let bytes = 0;
   let sender = 0;
   for (const pending of all.toSorted((a, b) => (a.user ?? 0) - (b.user ?? 0))) {
-    const ownKeys = standsAlone(pending.command) ? Infinity : keysOf(pending.command);
-    const ownSender = isOfKeyspace(pending.command) ? -1 : (pending.user ?? 0);
+    const ownKeys = needsOwnEntry(pending.command) ? Infinity : keysOf(pending.command);
+    const ownSender = isKeyspaceCommand(pending.command) ? -1 : (pending.user ?? 0);
     if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes || ownSender !== sender) {
       entries.push([]);
       keys = bytes = 0;
@@ -275,9 +275,10 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   return entries;
 }
 
-/** Whether a command validated for epoch `asked` is valid in `present`. A split lists peers by position, so it also needs the same confVer. */
-export function isCheckedFor(command: Command, asked: Epoch, present: Epoch): boolean {
+/** Whether a command validated for epoch `requested` is valid in `present`. A split lists peers by position, so it also needs the same confVer. */
+export function isCheckedFor(command: Command, requested: Epoch, present: Epoch): boolean {
   return (
-    asked.version === present.version && (command.kind !== CommandKind.CMD_SPLIT || asked.confVer === present.confVer)
+    requested.version === present.version &&
+    (command.kind !== CommandKind.CMD_SPLIT || requested.confVer === present.confVer)
   );
 }

@@ -60,18 +60,18 @@ export class ReadQueue implements BatchTask {
     if (all.length === 0) return;
     this.#pending = [];
     const batch = this.#region.context.readBatcher.beginRound(all.length);
-    const beganMs = this.#freshness.beginRound();
+    const startMs = this.#freshness.beginRound();
     const failBatch = (error: unknown): void => {
       batch.endRound();
-      const answer = peerError(this.#region, RheaError.from(error));
-      for (const { id, sink } of all) sink.error(id, answer);
+      const response = peerError(this.#region, RheaError.from(error));
+      for (const { id, sink } of all) sink.error(id, response);
     };
     try {
       this.#region
         .requireNode()
         .readIndex()
         .then(() => {
-          this.#freshness.onServed(beganMs);
+          this.#freshness.onServed(startMs);
           for (const pending of all) serve(this.#region, pending);
           batch.endRound();
         }, failBatch);
@@ -112,28 +112,28 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
     const { stale, maxStalenessMs } = pending.read;
     const expiryFilter = new ExpiryFilter(region.time, stale || maxStalenessMs > 0, pending.requestedAt);
     const result = executeRead(region, pending, expiryFilter);
-    if (result instanceof Promise) return answerLater(region, pending, expiryFilter, result);
-    if (result !== undefined) answerOrWait(region, pending, expiryFilter, result);
+    if (result instanceof Promise) return respondLater(region, pending, expiryFilter, result);
+    if (result !== undefined) respondOrWait(region, pending, expiryFilter, result);
   } catch (error) {
     fail(region, pending, error);
   }
   return undefined;
 }
 
-function answerLater(
+function respondLater(
   region: RegionView,
   pending: PendingRead,
   expiryFilter: ExpiryFilter,
   result: Promise<ReadResultInit>,
 ) {
   return result.then(
-    (page) => answerOrWait(region, pending, expiryFilter, page),
+    (page) => respondOrWait(region, pending, expiryFilter, page),
     (error: unknown) => fail(region, pending, error),
   );
 }
 
 /** If the result contains a key whose TTL has elapsed locally, advances region time through the log and repeats the read. */
-function answerOrWait(
+function respondOrWait(
   region: RegionView,
   pending: PendingRead,
   expiryFilter: ExpiryFilter,
@@ -142,7 +142,7 @@ function answerOrWait(
   if (expiryFilter.expiredBytes > 0) pending.sink.onValuesRead?.(expiryFilter.expiredBytes);
   if (!expiryFilter.isBehind) pending.sink.read(pending.id, withRoutingHints(region, pending, result));
   else
-    region.pushTime().then(
+    region.advanceClock().then(
       () => serve(region, { ...pending, requestedAt: expiryFilter.requestedAt }),
       (error: unknown) => pending.sink.error(pending.id, peerError(region, RheaError.from(error))),
     );
@@ -152,10 +152,10 @@ function answerOrWait(
 function withRoutingHints(region: RegionView, { read, epoch }: PendingRead, result: ReadResultInit): ReadResultInit {
   const membersChanged = epoch !== undefined && epoch.confVer < region.descriptor.epoch.confVer;
   // A replica that has not asked its leader may name one that is long gone.
-  const hasAsked = !region.isLeader && !read.stale && read.maxStalenessMs === 0;
-  if (!hasAsked && !membersChanged) return result;
+  const usedReadIndex = !region.isLeader && !read.stale && read.maxStalenessMs === 0;
+  if (!usedReadIndex && !membersChanged) return result;
   // In place: a spread copy, and encoding one, would cost as much as all the rest of a get.
-  return Object.assign(result, { membersChanged, leaderStoreId: hasAsked ? (region.leader?.storeId ?? 0) : 0 });
+  return Object.assign(result, { membersChanged, leaderStoreId: usedReadIndex ? (region.leader?.storeId ?? 0) : 0 });
 }
 
 function waitsForIntents(region: RegionView, pending: PendingRead): boolean {
@@ -163,9 +163,9 @@ function waitsForIntents(region: RegionView, pending: PendingRead): boolean {
 }
 
 function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): void {
-  const answer = RheaError.from(error);
-  if (answer.code === "CORRUPTION") region.reportFault(answer);
-  sink.error(id, answer);
+  const response = RheaError.from(error);
+  if (response.code === "CORRUPTION") region.reportFault(response);
+  sink.error(id, response);
 }
 
 /** Undefined: the read waits for a lock, a change or an intent. */
@@ -305,7 +305,7 @@ async function scan(
 ): Promise<ReadResultInit> {
   checkRange(read.key, read.endKey);
   const { limits, env } = region.context;
-  const beganMs = env.clock.monotonicMs();
+  const startMs = env.clock.monotonicMs();
   const isOfSequences = read.kind === ReadKind.READ_SCAN_SEQUENCES;
   const page = await scanPage(region, {
     namespace: isOfSequences ? SEQUENCES : DATA,
@@ -318,14 +318,14 @@ async function scan(
     expiryFilter,
   });
   sink.onValuesRead?.(page.workBytes);
-  const tookMs = env.clock.monotonicMs() - beganMs;
+  const tookMs = env.clock.monotonicMs() - startMs;
   if (tookMs >= SLOW_PAGE_MS) sink.onSlowWork?.(tookMs);
   if (isOfSequences && !read.keysOnly)
     for (const row of page.rows) row.value = Buffer.from(String(decodeSequence(row.value)));
   return { entries: page.rows, more: page.more, lastKey: page.lastKey };
 }
 
-/** What a page holds at most, and of which range (Latin-1; cut to the region's). */
+/** What a page holds at most, and of which range (Latin-1; clamped to the region's). */
 export interface PageRequest extends KeyRange {
   /** Default: users' values. */
   readonly namespace?: typeof DATA | typeof SEQUENCES;
@@ -348,7 +348,7 @@ interface Page {
 /** Reads a page as applied here at the moment of the call; yields while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
 export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
   const { namespace = DATA, expiryFilter = new ExpiryFilter(region.time) } = request;
-  const { start, end } = cutToRegion(region, request);
+  const { start, end } = clampToRegion(region, request);
   const iterator = region.context.overlay.iterate({
     ...namespaceRange(namespace, start, end),
     reverse: request.isReverse,
@@ -398,7 +398,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
   }
 }
 
-function cutToRegion(region: RegionView, range: KeyRange): KeyRange {
+function clampToRegion(region: RegionView, range: KeyRange): KeyRange {
   const { descriptor } = region;
   const start = range.start > descriptor.start ? range.start : descriptor.start;
   const end = range.end === "" || (descriptor.end !== "" && descriptor.end < range.end) ? descriptor.end : range.end;

@@ -17,7 +17,7 @@ export function createRegionMachine(region: Region): StateMachine {
     onApply: (entries) => context.overlay.whenWritable(() => applyEntries(region, entries)),
     onConfChange: (change) => validateConfChange(region, change),
     onConfigurationCommitted: (confState, peers, index) => takeConfiguration(region, confState, peers, index),
-    onDropped: (proposed, error) => answerDropped(region, proposed, error),
+    onDropped: (proposed, error) => failDropped(region, proposed, error),
     onLeaderStart: (term) => {
       region.leaderId = region.peerId;
       region.membersSinceMs = context.env.clock.monotonicMs();
@@ -93,9 +93,9 @@ function roleOf(confState: ConfState, peerId: number): PeerRole {
   return wasVoter ? PeerRole.DEMOTING_VOTER : PeerRole.LEARNER;
 }
 
-function answerDropped(region: Region, proposed: unknown, error: RheaError): void {
+function failDropped(region: Region, proposed: unknown, error: RheaError): void {
   if (!(proposed instanceof ProposedEntry)) return;
   region.proposals.settle(proposed);
-  const answer = peerError(region, error);
-  for (const { id, sink } of proposed.pending) sink.error(id, answer);
+  const response = peerError(region, error);
+  for (const { id, sink } of proposed.pending) sink.error(id, response);
 }

@@ -15,7 +15,7 @@ async function writeAtElection(subject: Subject, inheritedStamp: number): Promis
   const write = subject.region.execute(PUT);
   subject.raft.elect(REGION, [stamped(subject, inheritedStamp)]);
   await settled(subject.env, write);
-  return subject.internal.time.stamp;
+  return subject.internal.time.timestamp;
 }
 
 describe("region time never runs ahead of real time", () => {
@@ -28,24 +28,24 @@ describe("region time never runs ahead of real time", () => {
     subject.env.time.wallOffsetMs += HOUR_MS;
     subject.raft.isCutOff = false;
     await Promise.all([first, put(subject, "k", "v")]);
-    assert.equal(subject.internal.time.stamp, beganAt + 10);
+    assert.equal(subject.internal.time.timestamp, beganAt + 10);
   });
 
   it("when a restarted leader has stamped no higher than before, and this peer counted on", async () => {
     const subject = await open();
     await put(subject, "k", "v");
-    const { stamp } = subject.internal.time;
+    const { timestamp: stamp } = subject.internal.time;
     await subject.env.time.advance(5_000);
     subject.raft.elect(REGION, [stamped(subject, stamp)]);
     await subject.env.time.advance(10);
     await put(subject, "k", "v");
-    assert.equal(subject.internal.time.stamp, stamp + 10);
+    assert.equal(subject.internal.time.timestamp, stamp + 10);
   });
 
   it("when a new leader that counted on has not applied a restarted one's timestamp yet", async () => {
     const subject = await open();
     await put(subject, "k", "v");
-    const { stamp } = subject.internal.time;
+    const { timestamp: stamp } = subject.internal.time;
     await subject.env.time.advance(5_000);
     assert.equal(await writeAtElection(subject, stamp + 1), stamp + 1);
   });
@@ -59,12 +59,12 @@ describe("region time never runs ahead of real time", () => {
   it("and goes on from the last timestamp after a restart", async () => {
     const before = await open();
     await put(before, "k", "v");
-    const { stamp } = before.internal.time;
+    const { timestamp: stamp } = before.internal.time;
     before.env.time.wallOffsetMs += HOUR_MS;
     const subject = await restart(before);
     await subject.env.time.advance(10);
     await put(subject, "k", "v");
-    assert.equal(subject.internal.time.stamp, stamp + 10);
+    assert.equal(subject.internal.time.timestamp, stamp + 10);
   });
 });
 

@@ -10,19 +10,19 @@ import type { Clock } from "@rhea/common";
 /** One region's time on one replica. Timestamps are Unix-like milliseconds. */
 export class RegionTime {
   readonly #clock: Clock;
-  #stamp: number;
+  #timestamp: number;
   /** What is added to the monotonic clock to get region time. */
   #offsetMs: number;
 
-  constructor(clock: Clock, stamp: number) {
+  constructor(clock: Clock, timestamp: number) {
     this.#clock = clock;
-    this.#stamp = stamp;
-    this.#offsetMs = (stamp === 0 ? clock.wallMs() : stamp) - clock.monotonicMs();
+    this.#timestamp = timestamp;
+    this.#offsetMs = (timestamp === 0 ? clock.wallMs() : timestamp) - clock.monotonicMs();
   }
 
   /** The newest applied timestamp; replicated. Never goes back. */
-  get stamp(): number {
-    return this.#stamp;
+  get timestamp(): number {
+    return this.#timestamp;
   }
 
   /** The timestamp for an entry proposed now. */
@@ -31,11 +31,11 @@ export class RegionTime {
   }
 
   /** Takes the timestamp of an applied entry. `isOwn`: it was proposed here, so its replication delay is counted already. */
-  advance(stamp: number, isOwn: boolean): void {
-    this.#stamp = Math.max(this.#stamp, stamp);
-    if (this.#stamp === 0) return;
+  advance(timestamp: number, isOwn: boolean): void {
+    this.#timestamp = Math.max(this.#timestamp, timestamp);
+    if (this.#timestamp === 0) return;
     // Also if the timestamp has not risen: its leader may have restarted, and the leases that it gave count from its time, not from ours.
-    const offsetMs = this.#stamp - this.#clock.monotonicMs();
+    const offsetMs = this.#timestamp - this.#clock.monotonicMs();
     this.#offsetMs = isOwn ? Math.max(this.#offsetMs, offsetMs) : offsetMs;
   }
 }

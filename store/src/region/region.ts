@@ -78,7 +78,7 @@ export interface RegionKeyspaces {
   /** No lease of its keyspace ends before this region time. Infinity: there is none. */
   earliestLeaseEnd(region: Region): number;
   /** Whether it has calls that no other replica could finish. */
-  owesAnswers(region: Region): boolean;
+  hasPinnedCalls(region: Region): boolean;
 }
 
 /** The store as its regions see it. The store engine provides it, and is called back through it. */
@@ -100,9 +100,9 @@ export interface RegionContext extends StoreView {
   /** Registers and starts a child whose records are durable. */
   startChild(child: Region, campaign: boolean): void;
   /** Retains data that no local region owns any more. Persisted with the next batch. `reason` is a clause for `rheactl kept`. */
-  keep(stored: StoredRegion, reason: string): void;
+  retain(stored: StoredRegion, reason: string): void;
   /** Resolves when the range has no data of former regions. Call it before writing there. */
-  vacate(range: KeyRange): Promise<void>;
+  evacuateRange(range: KeyRange): Promise<void>;
   /** This peer is no member any more: destroys it once the members can do without its vote. */
   destroyRemoved(region: Region): void;
   onLeadership(region: Region, isLeader: boolean, term: number): void;
@@ -152,7 +152,7 @@ export class Region implements RegionView, OverlayParticipant {
   leaderId = 0;
   /** When this peer began to lead or its members changed last, monotonic ms. */
   membersSinceMs: number;
-  readonly #timePush: SharedProposal;
+  readonly #clockAdvance: SharedProposal;
   #descriptor: RegionDescriptor;
   #mergeState: MergeState | undefined;
   #isListed: boolean;
@@ -189,7 +189,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
     this.changedKeys = new ChangedKeys(context.trackingBudget);
-    this.#timePush = new SharedProposal(this.proposals);
+    this.#clockAdvance = new SharedProposal(this.proposals);
     this.renewals = { plain: new SharedProposal(this.proposals), withPrevious: new SharedProposal(this.proposals) };
     this.changes = new RegionChanges(this, record.recording);
     this.expiries = new ExpiryHint(applied.earliestExpiry);
@@ -266,8 +266,8 @@ export class Region implements RegionView, OverlayParticipant {
   }
 
   /** Advances region time with a no-op entry, or joins one in flight, whose timestamp may be older. */
-  pushTime(): Promise<void> {
-    return this.#timePush.run({ kind: CommandKind.CMD_NOOP });
+  advanceClock(): Promise<void> {
+    return this.#clockAdvance.run({ kind: CommandKind.CMD_NOOP });
   }
 
   /** Counts an entry as applied. Throws InvariantError if it is not the next one. */
@@ -309,13 +309,13 @@ export class Region implements RegionView, OverlayParticipant {
     this.#isRecordDirty = true;
     this.#isRecordDurable = false;
     this.context.overlay.markDirty(this);
-    this.context.overlay.hurry();
+    this.context.overlay.requestFlush();
   }
 
   /** Takes the state of an installed snapshot, which is durable already. */
   replaceState(stored: StoredRegion): void {
     const { record, applied } = stored;
-    this.watchWaits.dismiss();
+    this.watchWaits.wakeAll();
     this.changes = new RegionChanges(this, record.recording);
     this.#descriptor = record.descriptor;
     this.#mergeState = record.bond;
@@ -347,7 +347,7 @@ export class Region implements RegionView, OverlayParticipant {
       index: this.#appliedIndex,
       term: this.#appliedTerm,
       revision: this.revision,
-      stamp: this.time.stamp,
+      stamp: this.time.timestamp,
       approximateSize: this.load.approximateSize,
       approximateKeys: this.load.approximateKeys,
       sizeDoubt: this.context.featureLevel < SIZE_ERROR_LEVEL ? undefined : this.load.sizeError,
@@ -411,7 +411,7 @@ export class Region implements RegionView, OverlayParticipant {
     try {
       // Applying anything now throws the fault, and the host ends a group whose state machine throws: others elect a leader.
       const { epoch } = this.#descriptor;
-      this.requireNode().apply({ data: encodeEntry({ stamp: this.time.stamp, ...epoch, commands: [] }) });
+      this.requireNode().apply({ data: encodeEntry({ stamp: this.time.timestamp, ...epoch, commands: [] }) });
     } catch {
       // No longer the leader: nothing to give up.
     }
@@ -421,8 +421,8 @@ export class Region implements RegionView, OverlayParticipant {
   failPending(error: RheaError): void {
     this.proposals.failAll(error);
     this.reads.failAll(error);
-    this.lockWaits.dismiss();
-    this.watchWaits.dismiss();
+    this.lockWaits.wakeAll();
+    this.watchWaits.wakeAll();
   }
 }
 

@@ -26,7 +26,7 @@ export interface ReplySink {
 /** A parked read. Call exactly one of its functions, once. */
 export interface ParkedRead {
   /** For a response that is short and shows no data. */
-  readonly answer: (result: ReadResultInit) => void;
+  readonly respond: (result: ReadResultInit) => void;
   /** Resumes it as `read` and returns its sink. Undefined if the client is gone, or has lost permission and was sent an error. */
   readonly resume: (read: Read) => ReplySink | undefined;
 }
@@ -82,7 +82,7 @@ export interface PendingCommand {
 
 /** In-memory context of a locally proposed entry, so that the leader decodes nothing twice. */
 export class ProposedEntry {
-  readonly stamp: number;
+  readonly timestamp: number;
   /** The region epoch that the commands were validated against. */
   readonly epoch: Epoch;
   /** The feature level under which the entry is applied. */
@@ -90,13 +90,13 @@ export class ProposedEntry {
   readonly pending: readonly PendingCommand[];
   readonly batch: Batch;
   /** How many commands, from the first, have been responded to. */
-  answered = 0;
+  respondedCount = 0;
   /** The code that the entry carries. */
   procedures: readonly ProcedureCode[] = [];
 
-  constructor(stamp: number, epoch: Epoch, featureLevel: number, pending: readonly PendingCommand[], batch: Batch) {
+  constructor(timestamp: number, epoch: Epoch, featureLevel: number, pending: readonly PendingCommand[], batch: Batch) {
     this.batch = batch;
-    this.stamp = stamp;
+    this.timestamp = timestamp;
     this.epoch = epoch;
     this.featureLevel = featureLevel;
     this.pending = pending;
@@ -104,8 +104,8 @@ export class ProposedEntry {
 
   /** Fails the commands that have no response yet. */
   fail(error: RheaError): void {
-    const open = this.pending.slice(this.answered);
-    this.answered = this.pending.length;
+    const open = this.pending.slice(this.respondedCount);
+    this.respondedCount = this.pending.length;
     for (const { id, sink } of open) sink.error(id, error);
   }
 }

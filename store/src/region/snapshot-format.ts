@@ -1,5 +1,5 @@
 /**
- * A region's snapshot: `manifest` (sealed JSON) and `data` (frames of the journal's form: engine keys with their values, then sessions
+ * A region's snapshot: `manifest` (checksummed JSON) and `data` (frames of the journal's form: engine keys with their values, then sessions
  * under `S` + client id, then the changelog's chunks under `W`). See docs/internals/formats.md.
  */
 import { RheaError } from "@rhea/common";
@@ -7,7 +7,7 @@ import type { ConfState } from "@rhea/raft";
 import type { SentChanges } from "../changelog/snapshot-changes.js";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeState } from "../format/merge-state.js";
-import { sealedJson, unsealedJson, type ApplyState } from "../format/region-record.js";
+import { encodeJsonRecord, decodeJsonRecord, type ApplyState } from "../format/region-record.js";
 
 /** File names in a snapshot transfer. */
 export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
@@ -34,12 +34,12 @@ export interface SnapshotManifest {
 }
 
 export function encodeManifest(manifest: SnapshotManifest): Buffer {
-  return sealedJson({ ...manifest, descriptor: descriptorToBase64(manifest.descriptor) });
+  return encodeJsonRecord({ ...manifest, descriptor: descriptorToBase64(manifest.descriptor) });
 }
 
 /** Decodes a manifest. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeManifest(bytes: Buffer): SnapshotManifest {
-  const json = unsealedJson(bytes, "snapshot manifest") as Omit<SnapshotManifest, "descriptor"> & {
+  const json = decodeJsonRecord(bytes, "snapshot manifest") as Omit<SnapshotManifest, "descriptor"> & {
     descriptor: string;
   };
   return { ...json, descriptor: descriptorFromBase64(json.descriptor) };

@@ -88,7 +88,7 @@ async function install(
       recording: changes?.recording,
       bond: manifest.bond,
     };
-    keepWhatSplitOff(region, manifest.descriptor);
+    retainSplitOffRanges(region, manifest.descriptor);
     overlay.put(regionKey(regionId), encodeRegionRecord(record));
     overlay.put(applyStateKey(regionId), encodeApplyState(applied));
     overlay.attributeTo(regionId);
@@ -101,12 +101,12 @@ async function install(
 }
 
 /** A replica that missed a split still has the child's keys, possibly the last copy, so they are retained. */
-function keepWhatSplitOff(region: Region, now: RegionDescriptor): void {
+function retainSplitOffRanges(region: Region, now: RegionDescriptor): void {
   if (region.revision === 0) return; // a new peer: what it claimed it never held
   const stored = region.stored();
   for (const { start, end } of subtractRanges(region.descriptor, [now])) {
     const record = { ...stored.record, descriptor: { ...region.descriptor, start, end } };
-    region.context.keep({ ...stored, record }, "it split off while this replica lagged behind");
+    region.context.retain({ ...stored, record }, "it split off while this replica lagged behind");
   }
 }
 
@@ -156,7 +156,7 @@ async function ingest(
 ): Promise<{ sessions: RegionSessions; intents: IntentIndex }> {
   const { context, regionId } = region;
   const { overlay } = context;
-  await context.vacate(manifest.descriptor);
+  await context.evacuateRange(manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
   region.unfinished = "snapshot";
   context.keyspaces.forget(region);

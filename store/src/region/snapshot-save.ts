@@ -3,7 +3,7 @@ import { RheaError, crc32, type Disk, type DiskFile } from "@rhea/common";
 import type { SavedSnapshot } from "@rhea/raft";
 import { changesToSend } from "../changelog/snapshot-changes.js";
 import type { StoreEnvironment } from "../base/api.js";
-import { leastFreeBytes } from "../base/disk-space.js";
+import { minFreeBytes } from "../base/disk-space.js";
 import { createYielder } from "../base/time-slices.js";
 import { raftPeersOf } from "../format/descriptor.js";
 import { clientIdOfKey } from "../format/keys.js";
@@ -40,7 +40,7 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
   const state = { ...(await pinState(region)), isHalfDeleted: unfinished === "deletion" };
   const { descriptor, confState, applied, snapshot } = state;
   try {
-    const spend = context.diskReservations.watch(directory, leastFreeBytes(context.limits.reserveBytes));
+    const spend = context.diskReservations.watch(directory, minFreeBytes(context.limits.reserveBytes));
     await writeSnapshot(context.env, snapshot, state, directory, spend);
     return {
       index: applied.index,
@@ -93,8 +93,8 @@ async function* rowsOf(
   state: ReplicatedState,
   chunks: AsyncIterable<Buffer> | undefined,
 ): AsyncGenerator<readonly KvEntry[]> {
-  for await (const { place, rows } of slicesOf(snapshot, state))
-    yield place === "sessions"
+  for await (const { section, rows } of slicesOf(snapshot, state))
+    yield section === "sessions"
       ? rows.map(({ key, value }) => ({ key: SESSION_PREFIX + clientIdOfKey(key), value }))
       : rows;
   if (chunks !== undefined) for await (const value of chunks) yield [{ key: CHANGES_KEY, value }];

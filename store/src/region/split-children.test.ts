@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
 import { BATCH_MARKER_RANGE } from "../format/keys.js";
-import { unsealedJson } from "../format/region-record.js";
+import { decodeJsonRecord } from "../format/region-record.js";
 import {
   REGION,
   bytes,
@@ -48,7 +48,7 @@ describe("a split with several children", () => {
       [2, 2, 2, 2],
     );
     const [newest = assert.fail()] = await kv.iterate({ ...BATCH_MARKER_RANGE, reverse: true }).next(1);
-    const { splits } = unsealedJson(newest.value, "marker") as { splits: unknown };
+    const { splits } = decodeJsonRecord(newest.value, "marker") as { splits: unknown };
     assert.deepEqual(
       splits,
       THREE.map(([, child]) => [child, REGION]),
@@ -92,7 +92,7 @@ describe("a split with several children", () => {
     await split(subject, THREE);
     assert.deepEqual(rangesOf(subject), RANGES.toSpliced(2, 1));
     assert.deepEqual(
-      subject.engine.kept.list().map(({ descriptor: { start, end } }) => `${start}..${end}`),
+      subject.engine.retained.list().map(({ descriptor: { start, end } }) => `${start}..${end}`),
       ["m..t"],
     );
   });

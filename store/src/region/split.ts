@@ -3,7 +3,7 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandResult, MAX_SPLIT_CHILDREN, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
-import { whyIndivisible } from "./keyspace/indivisible.js";
+import { whyUnsplittable } from "./keyspace/unsplittable.js";
 import { Region, type StoredRegion } from "./region.js";
 import type { PendingCommand } from "./reply-sink.js";
 
@@ -28,7 +28,7 @@ export async function applySplit(
     return;
   }
   const { context, load } = parent;
-  parent.watchWaits.dismiss();
+  parent.watchWaits.wakeAll();
   parent.setDescriptor(parts.parent);
   load.divide(parts.children.length + 1);
   const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
@@ -37,7 +37,7 @@ export async function applySplit(
   parent.advance(entry.index, entry.term);
   await context.overlay.flush();
   for (const child of children) context.startChild(child, parent.isLeader);
-  parent.lockWaits.dismiss();
+  parent.lockWaits.wakeAll();
   const regions = [parts.parent, ...parts.children].map(descriptorToProto);
   pending?.sink.command(
     pending.id,
@@ -65,7 +65,7 @@ function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undef
   };
   if (own === undefined || !context.mayCreateChild({ descriptor, peerId: own.peerId })) {
     // A peer of the child was here and is gone, or waits for its own snapshot: what is left of the range belongs to nobody.
-    context.keep(stored, `it split off from region ${parent.regionId} when its own peer here had ended`);
+    context.retain(stored, `it split off from region ${parent.regionId} when its own peer here had ended`);
     return undefined;
   }
   const child = new Region(context, stored);
@@ -88,7 +88,7 @@ function planSplit(
     });
   const { split } = command;
   if (split === null) return refuse("the command has no parameters");
-  const whole = whyIndivisible(descriptor, parent.context.overlay);
+  const whole = whyUnsplittable(descriptor, parent.context.overlay);
   if (whole !== undefined) return refuse(whole);
   const wanted = [split, ...split.furtherChildren];
   if (wanted.length > MAX_SPLIT_CHILDREN) return refuse(`${wanted.length} children, ${MAX_SPLIT_CHILDREN} are allowed`);

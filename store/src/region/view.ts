@@ -65,7 +65,7 @@ export interface RegionView extends RangeHolder {
   readonly watchWaits: WatchWaits;
   readonly renewals: { readonly plain: SharedProposal; readonly withPrevious: SharedProposal };
   readonly sessions: RegionSessions;
-  pushTime(): Promise<void>;
+  advanceClock(): Promise<void>;
   requireNode(): RaftNode;
   reportFault(error: RheaError): void;
 }

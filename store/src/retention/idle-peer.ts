@@ -11,7 +11,7 @@ import type { SuspectPeer } from "./removal-check.js";
 const REMOVED_DELAY_MS = 1_000;
 /** Delay before an uninitialized peer's first check. */
 const UNINITIALIZED_DELAY_MS = 10_000;
-const LONGEST_PAUSE_MS = 60_000;
+const MAX_BACKOFF_MS = 60_000;
 /** A removed peer is destroyed anyway this long after a member last listed it. */
 const REMOVED_TIMEOUT_MS = 3_600_000;
 
@@ -25,9 +25,9 @@ export interface MembershipReport {
 export interface IdleWait {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Whether the peer takes no part still, and the store is open. */
+  /** Whether the peer is still inactive, and the store is open. */
   isIdle(): boolean;
-  ask(): Promise<MembershipReport>;
+  checkMembership(): Promise<MembershipReport>;
   /** Called if no quorum knows an uninitialized peer. It keeps waiting, but should release its range. */
   onUnknown(): void;
 }
@@ -38,11 +38,11 @@ export async function waitUntilDestroyable(peer: SuspectPeer, wait: IdleWait): P
   for (
     let pauseMs = peer.hasLeft ? REMOVED_DELAY_MS : UNINITIALIZED_DELAY_MS;
     ;
-    pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)
+    pauseMs = Math.min(2 * pauseMs, MAX_BACKOFF_MS)
   ) {
     await sleep(wait.scheduler, pauseMs);
     if (!wait.isIdle()) return undefined;
-    const { membership, isListed } = await wait.ask();
+    const { membership, isListed } = await wait.checkMembership();
     if (membership.kind === "removed") return membership.by.epoch;
     if (isListed) sinceMs = wait.clock.monotonicMs();
     if (membership.kind === "member" || !wait.isIdle()) continue;

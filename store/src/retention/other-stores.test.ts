@@ -15,7 +15,7 @@ describe("the other stores of a cluster", () => {
       storeId: 1,
       resolveStore: (storeId) => `store-${storeId === 2 ? 3 : storeId}:1`,
     });
-    const holdings = await others.holdings(region, [2, 3, 4]);
+    const holdings = await others.queryRegions(region, [2, 3, 4]);
     assert.deepEqual([...holdings.keys()], [3]);
   });
 });

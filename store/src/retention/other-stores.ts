@@ -3,7 +3,7 @@ import { fromLatin1, type RpcChannel } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { descriptorFromProto, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
-import type { Holdings } from "./proof.js";
+import type { RegionsByStore } from "./proof.js";
 import { identifyStore } from "./identify-store.js";
 
 const RESPONSE_TIMEOUT_MS = 2_000;
@@ -27,8 +27,8 @@ interface Connection {
 export class OtherStores {
   readonly #options: OtherStoresOptions;
   readonly #channels = new Map<string, Connection>();
-  #asked = 0;
-  #askedBefore = 0;
+  #queryCount = 0;
+  #lastQueryCount = 0;
   #open = 0;
   #isClosed = false;
 
@@ -40,39 +40,39 @@ export class OtherStores {
    * What `stores`, and the stores that their responses name, hold of a range. `onRegion` is called for every region in a response, including those that
    * prove nothing.
    */
-  async holdings(
+  async queryRegions(
     range: KeyRange,
     stores: readonly number[],
     onRegion: (region: RegionDescriptor) => void = () => undefined,
-  ): Promise<Holdings> {
-    const holdings = new Map<number, readonly RegionDescriptor[]>();
-    const asked = new Set([this.#options.storeId]);
+  ): Promise<RegionsByStore> {
+    const queryRegions = new Map<number, readonly RegionDescriptor[]>();
+    const queried = new Set([this.#options.storeId]);
     let next = new Set(stores);
     for (let round = 0; round < MAX_ROUNDS && next.size > 0 && !this.#isClosed; round++) {
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         [...next].flatMap((storeId) => {
-          if (asked.has(storeId)) return [];
-          asked.add(storeId);
-          return [this.#ask(storeId, range, onRegion).then((regions) => ({ storeId, regions }))];
+          if (queried.has(storeId)) return [];
+          queried.add(storeId);
+          return [this.#query(storeId, range, onRegion).then((regions) => ({ storeId, regions }))];
         }),
       );
       next = new Set();
-      for (const { storeId, regions } of answers) {
+      for (const { storeId, regions } of responses) {
         if (regions === undefined) continue;
-        holdings.set(storeId, regions);
+        queryRegions.set(storeId, regions);
         for (const { peers } of regions) for (const peer of peers) next.add(peer.storeId);
       }
     }
-    return holdings;
+    return queryRegions;
   }
 
   /** Closes connections over which nothing was asked since the call before. */
   closeIdle(): void {
-    if (this.#asked === this.#askedBefore && this.#open === 0) this.#disconnect();
-    this.#askedBefore = this.#asked;
+    if (this.#queryCount === this.#lastQueryCount && this.#open === 0) this.#disconnect();
+    this.#lastQueryCount = this.#queryCount;
   }
 
-  /** Asks nobody any more; answers that are in progress may still come. */
+  /** Starts no more queries; those in flight may still complete. */
   close(): void {
     this.#isClosed = true;
     this.#disconnect();
@@ -83,7 +83,7 @@ export class OtherStores {
     this.#channels.clear();
   }
 
-  async #ask(
+  async #query(
     storeId: number,
     range: KeyRange,
     onRegion: (region: RegionDescriptor) => void,
@@ -91,19 +91,19 @@ export class OtherStores {
     const { clusterId } = this.#options;
     const address = this.#options.resolveStore(storeId);
     if (address === undefined) return undefined;
-    this.#asked++;
+    this.#queryCount++;
     this.#open++;
     try {
       const request = { startKey: fromLatin1(range.start), endKey: fromLatin1(range.end), clusterId };
       const connection = this.#connect(address);
-      const answer = await connection.channel.unary(KvMethods.Routes, request, { timeoutMs: RESPONSE_TIMEOUT_MS });
+      const response = await connection.channel.unary(KvMethods.Routes, request, { timeoutMs: RESPONSE_TIMEOUT_MS });
       // A store that reuses a dead store's address would otherwise count twice.
       if ((await connection.storeId) !== storeId) return undefined;
       // 0: an older store does not say.
-      if (answer.clusterId !== 0 && answer.clusterId !== clusterId) return undefined;
+      if (response.clusterId !== 0 && response.clusterId !== clusterId) return undefined;
       // A truncated list does not show what the store lacks.
-      if (answer.more) return undefined;
-      const { routes, unsureRegions } = answer;
+      if (response.more) return undefined;
+      const { routes, unsureRegions } = response;
       const regions = routes.flatMap(({ region }) => (region === null ? [] : [descriptorFromProto(region)]));
       for (const region of regions) onRegion(region);
       return regions.filter(({ regionId }) => !unsureRegions.includes(regionId));

@@ -8,7 +8,7 @@ import { PendingClears } from "./pending-clears.js";
 
 async function start(kv: FakeKv, owned: readonly KeyRange[] = []) {
   const overlay = await openOverlay(kv);
-  const ranges = { owned: () => owned, kept: () => [] };
+  const ranges = { owned: () => owned, retained: () => [] };
   const clears = new PendingClears({ kv, overlay, ...ranges, logger: silentLogger, onFailed: assert.ifError });
   clears.start();
   return { overlay, clears };
@@ -20,7 +20,7 @@ describe("pending clears", () => {
     const { overlay, clears } = await start(kv);
     const records = (): Promise<readonly unknown[]> => kv.iterate(PENDING_CLEAR_RANGE).next(10);
     clears.add({ start: "a", end: "m" });
-    overlay.endTurn();
+    overlay.scheduleFlush();
     const clearRange = kv.clearRange.bind(kv);
     // Another region's batch is on its way when the range is empty.
     kv.clearRange = async (start, end) => {
@@ -28,7 +28,7 @@ describe("pending clears", () => {
       if (!start.startsWith("d")) return;
       kv.hold();
       overlay.put("dy", Buffer.from("3"));
-      overlay.endTurn();
+      overlay.scheduleFlush();
     };
     const state = { isFree: false };
     const finished = clears.finish({ start: "b", end: "c" }).then(() => (state.isFree = true));

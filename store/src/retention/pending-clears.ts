@@ -11,7 +11,7 @@ import {
   pendingClearKey,
   sequenceOfKey,
 } from "../format/keys.js";
-import { sealedJson, unsealedJson } from "../format/region-record.js";
+import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 
@@ -26,7 +26,7 @@ export interface PendingClearsOptions {
   /** Ranges of regions that hold data here and share a key with `range`: these are never cleared, whoever asks. */
   readonly owned: (range: KeyRange) => readonly KeyRange[];
   /** The same for retained data that is still in the engine. */
-  readonly kept: (range: KeyRange) => readonly KeyRange[];
+  readonly retained: (range: KeyRange) => readonly KeyRange[];
   readonly logger: Logger;
   readonly onFailed: (error: RheaError) => void;
 }
@@ -35,7 +35,7 @@ export class PendingClears {
   readonly #options: PendingClearsOptions;
   #clears: Clear[] = [];
   /** Ranges that were cleared but not compacted yet. */
-  #unclaimed: KeyRange[] = [];
+  #uncompacted: KeyRange[] = [];
   #sequence = 0;
   #running: Promise<void> | undefined;
   #isStarted = false;
@@ -53,7 +53,7 @@ export class PendingClears {
   async load(): Promise<void> {
     for await (const rows of inSlices(this.#options.kv.iterate(PENDING_CLEAR_RANGE), 100)) {
       for (const { key, value } of rows) {
-        const range = unsealedJson(value, "pending clear") as KeyRange;
+        const range = decodeJsonRecord(value, "pending clear") as KeyRange;
         this.#sequence = Math.max(this.#sequence, sequenceOfKey(key));
         this.#clears.push({ sequence: sequenceOfKey(key), start: range.start, end: range.end, done: deferred() });
       }
@@ -70,12 +70,12 @@ export class PendingClears {
   add(range: KeyRange): void {
     const { start, end } = range;
     const sequence = ++this.#sequence;
-    this.#options.overlay.put(pendingClearKey(sequence), sealedJson({ start, end }));
+    this.#options.overlay.put(pendingClearKey(sequence), encodeJsonRecord({ start, end }));
     this.#clears.push({ sequence, start, end, done: deferred() });
     this.#run();
   }
 
-  /** Works the list off, if that is not in progress. */
+  /** Starts processing the queue, unless that is in progress. */
   #run(): void {
     if (!this.#isStarted || this.#running !== undefined || this.#isClosed || this.#clears.length === 0) return;
     this.#running = this.#work().catch((error: unknown) => this.#options.onFailed(RheaError.from(error)));
@@ -91,7 +91,11 @@ export class PendingClears {
 
   /** Has the engine give the space of all that was cleared back to the disk; called when the disk fills. */
   async reclaim(): Promise<void> {
-    for (let range = this.#unclaimed.shift(); range !== undefined && !this.#isClosed; range = this.#unclaimed.shift()) {
+    for (
+      let range = this.#uncompacted.shift();
+      range !== undefined && !this.#isClosed;
+      range = this.#uncompacted.shift()
+    ) {
       for (const namespace of USER_NAMESPACES) {
         const { start, end } = namespaceRange(namespace, range.start, range.end);
         await this.#options.kv.reclaim(start, end);
@@ -115,22 +119,22 @@ export class PendingClears {
       // A waiter is about to write to the range, so the record must be durably gone first.
       await overlay.flush();
       this.#clears.shift();
-      this.#unclaimed.push({ start: clear.start, end: clear.end });
+      this.#uncompacted.push({ start: clear.start, end: clear.end });
       clear.done.resolve();
     }
     this.#running = undefined;
   }
 
-  /** What of the range is nobody's. Live regions own nothing of it, unless something went wrong before. */
+  /** The unowned parts of the range. Live regions own nothing of it, unless something went wrong before. */
   #ownerless({ start, end }: KeyRange): KeyRange[] {
-    const { owned: ownedOf, kept } = this.#options;
+    const { owned: ownedOf, retained } = this.#options;
     const owned = ownedOf({ start, end });
     if (owned.length > 0) {
       this.#options.logger.log("error", "a range that was to be cleared overlaps live regions: keeping their part", {
         regions: owned.length,
       });
     }
-    return subtractRanges({ start, end }, [...owned, ...kept({ start, end })]);
+    return subtractRanges({ start, end }, [...owned, ...retained({ start, end })]);
   }
 
   async #clear(part: KeyRange): Promise<void> {

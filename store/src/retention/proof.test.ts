@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { PeerRole } from "@rhea/proto";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import { heldMembership, isHeldBySuccessors, removalOf, type Holdings } from "./proof.js";
+import { heldMembership, isHeldBySuccessors, removalOf, type RegionsByStore } from "./proof.js";
 
 /** Region 10 (or another) with a voter on each store; the peer's id is ten times its store's. */
 function region(
@@ -14,14 +14,14 @@ function region(
   return { regionId: 10, start: "", end: "", epoch: { confVer, version }, peers, ...fields };
 }
 
-const say = (answers: Readonly<Record<number, RegionDescriptor[]>>): Holdings =>
+const say = (answers: Readonly<Record<number, RegionDescriptor[]>>): RegionsByStore =>
   new Map(Object.entries(answers).map(([storeId, regions]) => [Number(storeId), regions]));
 const self = { regionId: 10, peerId: 10, confVer: 3 };
 
 describe("a removal", () => {
   const after = region(4, [2, 3, 4]);
   const before = region(3, [1, 2, 3]);
-  const cases: [string, Holdings, string][] = [
+  const cases: [string, RegionsByStore, string][] = [
     ["is proven by a majority of the later members", say({ 2: [after], 3: [after] }), "removed"],
     ["is not proven by one of them, whoever is silent", say({ 2: [after] }), "unknown"],
     [

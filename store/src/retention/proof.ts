@@ -6,7 +6,7 @@ import { PeerRole } from "@rhea/proto";
 import { FORCED_CONF_VERSIONS, type KeyRange, type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
 
 /** Regions that stores hold live, by store. */
-export type Holdings = ReadonlyMap<number, readonly RegionDescriptor[]>;
+export type RegionsByStore = ReadonlyMap<number, readonly RegionDescriptor[]>;
 
 /**
  * The newest membership of a region that a majority of its own voters holds; undefined where the responses prove none. `withRange`: all of them hold
@@ -14,15 +14,15 @@ export type Holdings = ReadonlyMap<number, readonly RegionDescriptor[]>;
  */
 export function heldMembership(
   regionId: number,
-  holdings: Holdings,
+  regionsByStore: RegionsByStore,
   { withRange = false }: { readonly withRange?: boolean } = {},
 ): RegionDescriptor | undefined {
-  const said = new Map<number, RegionDescriptor>();
-  for (const [storeId, regions] of holdings) {
+  const reported = new Map<number, RegionDescriptor>();
+  for (const [storeId, regions] of regionsByStore) {
     const region = regions.find((held) => held.regionId === regionId);
-    if (region?.peers.some((peer) => peer.storeId === storeId) === true) said.set(storeId, region);
+    if (region?.peers.some((peer) => peer.storeId === storeId) === true) reported.set(storeId, region);
   }
-  const newestFirst = [...said.values()].sort(
+  const newestFirst = [...reported.values()].sort(
     (a, b) => b.epoch.confVer - a.epoch.confVer || b.epoch.version - a.epoch.version,
   );
   return newestFirst.find((candidate) => {
@@ -30,7 +30,7 @@ export function heldMembership(
     const isHolder = (held: RegionDescriptor): boolean =>
       held.epoch.confVer >= confVer &&
       (!withRange || (held.epoch.version <= version && subtractRanges(candidate, [held]).length === 0));
-    const holders = new Set([...said].flatMap(([storeId, region]) => (isHolder(region) ? [storeId] : [])));
+    const holders = new Set([...reported].flatMap(([storeId, region]) => (isHolder(region) ? [storeId] : [])));
     return voterSets(candidate).every(
       (stores) => stores.filter((storeId) => holders.has(storeId)).length > stores.length / 2,
     );
@@ -51,9 +51,9 @@ export type Membership =
 /** Whether a quorum says that a peer is no member of its region any more. `confVer`: of a membership that had it, or an older one. */
 export function removalOf(
   peer: { readonly regionId: number; readonly peerId: number; readonly confVer: number },
-  holdings: Holdings,
+  regionsByStore: RegionsByStore,
 ): Membership {
-  const by = heldMembership(peer.regionId, holdings);
+  const by = heldMembership(peer.regionId, regionsByStore);
   if (by === undefined) return { kind: "unknown" };
   if (by.peers.some(({ peerId }) => peerId === peer.peerId)) return { kind: "member", by };
   return by.epoch.confVer > peer.confVer ? { kind: "removed", by } : { kind: "unknown" };
@@ -63,10 +63,10 @@ export function removalOf(
  * Whether all keys of a former region lie in regions that came after it and that quorums hold: the region itself, or what split off from it or took it over,
  * which has a higher version. Members that were reset by force since prove nothing: they may lack what the former ones had acknowledged.
  */
-export function isHeldBySuccessors(former: RegionDescriptor, holdings: Holdings): boolean {
-  const ids = new Set([...holdings.values()].flatMap((regions) => regions.map(({ regionId }) => regionId)));
+export function isHeldBySuccessors(former: RegionDescriptor, regionsByStore: RegionsByStore): boolean {
+  const ids = new Set([...regionsByStore.values()].flatMap((regions) => regions.map(({ regionId }) => regionId)));
   const successors: KeyRange[] = [...ids].flatMap((regionId) => {
-    const held = heldMembership(regionId, holdings, { withRange: true });
+    const held = heldMembership(regionId, regionsByStore, { withRange: true });
     const isLater =
       held !== undefined &&
       held.epoch.confVer < former.epoch.confVer + FORCED_CONF_VERSIONS &&

@@ -8,8 +8,8 @@ import type { OtherStores } from "./other-stores.js";
 import { removalOf } from "./proof.js";
 
 /** Members apply the removal within a heartbeat of each other: the first requests come quickly. */
-const FIRST_PAUSE_MS = 50;
-const LONGEST_PAUSE_MS = 30_000;
+const INITIAL_BACKOFF_MS = 50;
+const MAX_BACKOFF_MS = 30_000;
 /** The report is dismissed after a quorum contradicts it this many times in a row, which takes about half a minute. */
 const MAX_CONTRADICTIONS = 10;
 
@@ -29,7 +29,10 @@ export class RemovalChecks {
   readonly #scheduler: Scheduler;
   readonly #logger: Logger;
   /** The running checks by region, with the stores that the reports named. */
-  readonly #running = new Map<number, { readonly ask: Set<number>; readonly membership: Promise<Epoch | undefined> }>();
+  readonly #running = new Map<
+    number,
+    { readonly storeIds: Set<number>; readonly membership: Promise<Epoch | undefined> }
+  >();
   #isClosed = false;
 
   constructor(stores: OtherStores, scheduler: Scheduler, logger: Logger) {
@@ -40,18 +43,18 @@ export class RemovalChecks {
 
   /**
    * Resolves to the epoch at which a quorum confirms the removal, or to undefined when it contradicts or the peer ends otherwise. As long as nobody
-   * knows, it retries with backoff. `stores`: where members are said to be.
+   * knows, it retries with backoff. `stores`: the reported locations of its members.
    */
   confirm(peer: SuspectPeer, stores: readonly number[]): Promise<Epoch | undefined> {
     const { regionId } = peer;
     const running = this.#running.get(regionId);
     if (running !== undefined) {
-      for (const storeId of stores) running.ask.add(storeId);
+      for (const storeId of stores) running.storeIds.add(storeId);
       return running.membership;
     }
-    const ask = new Set(stores);
-    const membership = this.#inquire(peer, ask).finally(() => this.#running.delete(regionId));
-    this.#running.set(regionId, { ask, membership });
+    const storeIds = new Set(stores);
+    const membership = this.#queryStores(peer, storeIds).finally(() => this.#running.delete(regionId));
+    this.#running.set(regionId, { storeIds, membership });
     return membership;
   }
 
@@ -60,18 +63,18 @@ export class RemovalChecks {
     this.#isClosed = true;
   }
 
-  async #inquire(peer: SuspectPeer, ask: Set<number>): Promise<Epoch | undefined> {
+  async #queryStores(peer: SuspectPeer, storeIds: Set<number>): Promise<Epoch | undefined> {
     const { regionId, peerId } = peer;
     let contradictions = 0;
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(pauseMs * 2, LONGEST_PAUSE_MS)) {
+    for (let pauseMs = INITIAL_BACKOFF_MS; ; pauseMs = Math.min(pauseMs * 2, MAX_BACKOFF_MS)) {
       const { descriptor } = peer;
       const { confVer } = descriptor.epoch;
-      const holdings = await this.#stores.holdings(descriptor, [
-        ...ask,
+      const regionsByStore = await this.#stores.queryRegions(descriptor, [
+        ...storeIds,
         ...descriptor.peers.map(({ storeId }) => storeId),
       ]);
       if (this.#isOver(peer)) return undefined;
-      const membership = removalOf({ regionId, peerId, confVer }, holdings);
+      const membership = removalOf({ regionId, peerId, confVer }, regionsByStore);
       if (membership.kind === "removed") return membership.by.epoch;
       contradictions = membership.kind === "member" ? contradictions + 1 : 0;
       if (contradictions === MAX_CONTRADICTIONS) {
@@ -88,7 +91,7 @@ export class RemovalChecks {
           regionId,
           peerId,
           confVer,
-          answers: holdings.size,
+          answers: regionsByStore.size,
         });
       }
       await sleep(this.#scheduler, pauseMs);

@@ -67,7 +67,7 @@ describe("retained data", () => {
     const onFailed = (error: Error): void => assert.ifError(error);
     const overlay = await openOverlay(kv);
     const keptIn = (range: KeyRange): KeyRange[] => subject.kept.inEngine(range);
-    const clears = new PendingClears({ kv, overlay, owned: () => [], kept: keptIn, logger: env.logger, onFailed });
+    const clears = new PendingClears({ kv, overlay, owned: () => [], retained: keptIn, logger: env.logger, onFailed });
     const subject: Subject = {
       env,
       kv,
@@ -100,7 +100,7 @@ describe("retained data", () => {
   /** A store that has just begun to keep the region's rows. */
   async function keeping(): Promise<Subject> {
     const subject = await open(createFakeKv(ROWS));
-    subject.kept.keep(region, "it was removed");
+    subject.kept.retain(region, "it was removed");
     return subject;
   }
 
@@ -153,9 +153,9 @@ describe("retained data", () => {
     };
     const reclaimed: string[] = [];
     subject.kv.reclaim = async (start) => void reclaimed.push(start);
-    subject.kept.keep(region, "it was removed");
-    subject.kept.keep(elsewhere, "it was removed");
-    await over(subject.env, subject.kept.keepFor(2, null));
+    subject.kept.retain(region, "it was removed");
+    subject.kept.retain(elsewhere, "it was removed");
+    await over(subject.env, subject.kept.retainFor(2, null));
     await pass(subject, 1_000, true);
     await pass(subject, 1_000, true);
     assert.deepEqual(
@@ -180,9 +180,9 @@ describe("retained data", () => {
 
   it("go to files when their range is needed, where they last for the rest of their time", async () => {
     const subject = await keeping();
-    await over(subject.env, subject.kept.vacate({ start: "m", end: "" }));
+    await over(subject.env, subject.kept.evacuateRange({ start: "m", end: "" }));
     assert.equal(subject.kept.list()[0]?.place, "engine", "the range beside it was needed");
-    await over(subject.env, subject.kept.vacate({ start: "c", end: "d" }));
+    await over(subject.env, subject.kept.evacuateRange({ start: "c", end: "d" }));
     assert.equal(await userKeys(subject.kv), "da,dz");
     const restarted = await open(subject.kv, subject.env);
     assert.deepEqual(await over(restarted.env, keptRows(restarted.kept, 1)), RETAINED);
@@ -194,9 +194,9 @@ describe("retained data", () => {
 
   it("go to files however large they are thought to be: followers count each overwrite as new", async () => {
     const subject = await open(createFakeKv(ROWS));
-    subject.kept.keep({ ...region, applied: { ...region.applied, approximateSize: 2 ** 60 } }, "it was removed");
+    subject.kept.retain({ ...region, applied: { ...region.applied, approximateSize: 2 ** 60 } }, "it was removed");
     subject.isHeldElsewhere = false;
-    await over(subject.env, subject.kept.vacate({ start: "c", end: "d" }));
+    await over(subject.env, subject.kept.evacuateRange({ start: "c", end: "d" }));
     assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), RETAINED);
   });
 
@@ -205,7 +205,7 @@ describe("retained data", () => {
     subject.isHeldElsewhere = false;
     await pass(subject, 1_000, true);
     subject.isHeldElsewhere = true;
-    await over(subject.env, subject.kept.vacate({ start: "", end: "" }));
+    await over(subject.env, subject.kept.evacuateRange({ start: "", end: "" }));
     assert.deepEqual(
       [subject.kept.list(), await userKeys(subject.kv), existsSync(inFolder("kept"))],
       [[], "da,dz", false],
@@ -218,9 +218,9 @@ describe("retained data", () => {
     await pass(subject, 1_000, true);
     let answer: () => void = () => undefined;
     subject.answer = new Promise((resolve) => (answer = resolve));
-    const late = subject.kept.vacate({ start: "b", end: "m" });
+    const late = subject.kept.evacuateRange({ start: "b", end: "m" });
     delete subject.answer;
-    await over(subject.env, subject.kept.vacate({ start: "b", end: "m" }));
+    await over(subject.env, subject.kept.evacuateRange({ start: "b", end: "m" }));
     answer();
     await over(subject.env, late);
     assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), RETAINED);
@@ -240,7 +240,7 @@ describe("retained data", () => {
     const clearRange = kv.clearRange.bind(kv);
     let wish: Promise<string> | undefined;
     kv.clearRange = async (start, end) => {
-      wish ??= subject.kept.keepFor(1, null).then(
+      wish ??= subject.kept.retainFor(1, null).then(
         () => "kept",
         () => "gone",
       );
@@ -260,8 +260,8 @@ describe("retained data", () => {
     subject.isHeldElsewhere = true;
     let answer: () => void = () => undefined;
     subject.answer = new Promise((resolve) => (answer = resolve));
-    const vacated = subject.kept.vacate({ start: "", end: "" });
-    await over(subject.env, subject.kept.keepFor(1, null));
+    const vacated = subject.kept.evacuateRange({ start: "", end: "" });
+    await over(subject.env, subject.kept.retainFor(1, null));
     answer();
     await over(subject.env, vacated);
     assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), RETAINED);
@@ -273,9 +273,9 @@ describe("retained data", () => {
   ] as const) {
     it(`stay under their keys, and leave no files behind, where a copy of them ${why}`, async () => {
       const subject = await open(createFakeKv(ROWS), createVirtualEnv({ disk: { ...nodeDisk, ...disk } }));
-      subject.kept.keep(region, "it was removed");
+      subject.kept.retain(region, "it was removed");
       subject.isHeldElsewhere = false;
-      await assert.rejects(over(subject.env, subject.kept.vacate({ start: "", end: "" })));
+      await assert.rejects(over(subject.env, subject.kept.evacuateRange({ start: "", end: "" })));
       assert.deepEqual(await over(subject.env, keptRows(subject.kept, 1)), RETAINED);
       assert.deepEqual(existsSync(inFolder("kept")) ? readdirSync(inFolder("kept")) : [], []);
     });
@@ -285,7 +285,7 @@ describe("retained data", () => {
     const value = "v".repeat(1 << 20);
     const keys = Array.from({ length: 20 }, (_, i) => `dc${String.fromCharCode(97 + i)}`);
     const subject = await open(createFakeKv(Object.fromEntries(keys.map((key) => [key, envelope(key, value)]))));
-    subject.kept.keep(region, "it was removed");
+    subject.kept.retain(region, "it was removed");
     let read = 0;
     for await (const rows of subject.kept.rows(1)) {
       read += rows.length;
@@ -299,12 +299,12 @@ describe("retained data", () => {
     const { kv } = subject;
     subject.kept.tick(false);
     const states = freezeEachStep(kv, inFolder("kept"));
-    await over(subject.env, subject.kept.vacate({ start: "a", end: "z" }));
+    await over(subject.env, subject.kept.evacuateRange({ start: "a", end: "z" }));
     assert.ok(states.length >= 6, String(states.length));
     for (const [step, state] of states.entries()) {
       const crashed = await over(subject.env, open(state.kv, createVirtualEnv({ disk: nodeDisk }), state.directory));
       assert.deepEqual(await over(crashed.env, keptRows(crashed.kept, 1)), RETAINED, `step ${step}`);
-      await over(crashed.env, crashed.kept.vacate({ start: "b", end: "m" }));
+      await over(crashed.env, crashed.kept.evacuateRange({ start: "b", end: "m" }));
       assert.equal(await userKeys(state.kv), "da,dz", `step ${step}`);
       assert.deepEqual(await over(crashed.env, keptRows(crashed.kept, 1)), RETAINED, `step ${step}, freed`);
     }

@@ -9,7 +9,7 @@ import type { DiskReservations } from "../base/disk-reservations.js";
 import type { PendingClears } from "./pending-clears.js";
 import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
 import { RUNNING_TIME_KEY, retainedKey, retainedSessionKey, retainedSessionRange } from "../format/keys.js";
-import { sealedJson, unsealedJson } from "../format/region-record.js";
+import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { StoredRegion } from "../region/region.js";
@@ -20,8 +20,8 @@ import { RunningTime } from "./running-time.js";
 
 const SAVE_TIME_MS = 30_000;
 /** Backoff between failed checks that other stores hold the range. */
-const FIRST_PAUSE_MS = 10_000;
-const LONGEST_PAUSE_MS = 300_000;
+const INITIAL_BACKOFF_MS = 10_000;
+const MAX_BACKOFF_MS = 300_000;
 
 export interface RetainedDataOptions {
   readonly env: StoreEnvironment;
@@ -30,7 +30,7 @@ export interface RetainedDataOptions {
   readonly clears: PendingClears;
   /** For the files of data whose range was needed. */
   readonly directory: string;
-  /** For how long data are kept, ms of running time. */
+  /** The retention period, in ms of store uptime. */
   readonly keepMs: number;
   readonly diskReservations: DiskReservations;
   /** Free bytes that files of retained data leave on the disk. */
@@ -57,7 +57,7 @@ interface Retained {
   /** Deletion has begun, so the data is no longer listed or readable. */
   isDeleting: boolean;
   /** The uptime of the next check, and the current backoff. */
-  askAfterMs: number;
+  nextCheckMs: number;
   pauseMs: number;
 }
 
@@ -76,7 +76,7 @@ export class RetainedData {
     this.#time = new RunningTime(options.env.clock);
   }
 
-  /** Bytes of all that is kept, roughly. */
+  /** The approximate size of all retained data. */
   get bytes(): number {
     let bytes = 0;
     for (const { record } of this.#retained.values()) bytes += record.applied.approximateSize;
@@ -88,7 +88,7 @@ export class RetainedData {
     const { kv } = this.#options;
     const stored = kv.get(RUNNING_TIME_KEY);
     if (stored !== undefined) {
-      const { runningMs, lastId } = unsealedJson(stored, "running time") as Record<string, number>;
+      const { runningMs, lastId } = decodeJsonRecord(stored, "running time") as Record<string, number>;
       this.#time.resume(runningMs ?? 0);
       this.#lastId = lastId ?? 0;
     }
@@ -96,8 +96,8 @@ export class RetainedData {
     await this.#removeStrayFiles();
   }
 
-  /** Keeps the data of a peer that ends. The records go with the overlay's next batch, the one that ends the region. */
-  keep({ record, applied, sessions }: StoredRegion, reason: string, untilDropped = false): void {
+  /** Retains the data of a destroyed peer. The records go with the overlay's next batch, the one that ends the region. */
+  retain({ record, applied, sessions }: StoredRegion, reason: string, untilDropped = false): void {
     const { env, keepMs, overlay } = this.#options;
     const { descriptor, confState, peerId } = record;
     const id = ++this.#lastId;
@@ -127,7 +127,7 @@ export class RetainedData {
   }
 
   /** Frees a range for new data: moves retained rows to files, and finishes pending clears. */
-  async vacate(range: KeyRange): Promise<void> {
+  async evacuateRange(range: KeyRange): Promise<void> {
     for (const retained of [...this.#retained.values()]) {
       if (retained.record.place === "engine" && overlaps(retained.record.descriptor, range))
         await this.#freeRange(retained);
@@ -144,7 +144,7 @@ export class RetainedData {
     if ((this.#retained.size === 0 && !isShort && !isFilling) || this.#isClosed) return;
     if (this.#retained.size > 0 && this.#time.now() - this.#timeSavedMs >= SAVE_TIME_MS) {
       this.#saveTime();
-      this.#options.overlay.endTurn();
+      this.#options.overlay.scheduleFlush();
     }
     this.#retiring ??= this.#retireDue(isFilling)
       .catch((error: unknown) => {
@@ -156,19 +156,19 @@ export class RetainedData {
   list(): RetainedInfo[] {
     const nowMs = this.#time.now();
     const present = [...this.#retained.values()].filter(({ isDeleting }) => !isDeleting);
-    return present.map(({ id, record, askAfterMs }) => ({
+    return present.map(({ id, record, nextCheckMs }) => ({
       ...record,
       id,
       leftMs: record.dueMs === null ? null : Math.max(0, record.dueMs - nowMs),
-      isUnproven: askAfterMs > 0,
+      isUnproven: nextCheckMs > 0,
     }));
   }
 
   /** Keeps data for `ms` from now on, or (null) until {@link RetainedData.drop}. Throws NOT_FOUND. */
-  async keepFor(id: number, ms: number | null): Promise<void> {
+  async retainFor(id: number, ms: number | null): Promise<void> {
     const retained = this.#require(id);
     retained.record = { ...retained.record, dueMs: ms === null ? null : this.#time.now() + ms };
-    retained.askAfterMs = 0;
+    retained.nextCheckMs = 0;
     this.#options.overlay.put(retainedKey(id), encodeRetainedRecord(retained.record));
     await this.#options.overlay.flush();
   }
@@ -197,7 +197,7 @@ export class RetainedData {
   }
 
   #add(id: number, record: RetainedRecord): Retained {
-    const retained = { id, record, moving: undefined, isDeleting: false, askAfterMs: 0, pauseMs: FIRST_PAUSE_MS };
+    const retained = { id, record, moving: undefined, isDeleting: false, nextCheckMs: 0, pauseMs: INITIAL_BACKOFF_MS };
     this.#retained.set(id, retained);
     this.#lastId = Math.max(this.#lastId, id);
     return retained;
@@ -220,17 +220,17 @@ export class RetainedData {
 
   #encodeTime(): Buffer {
     this.#timeSavedMs = this.#time.now();
-    return sealedJson({ runningMs: this.#timeSavedMs, lastId: this.#lastId });
+    return encodeJsonRecord({ runningMs: this.#timeSavedMs, lastId: this.#lastId });
   }
 
   async #retireDue(isFilling: boolean): Promise<void> {
     for (const retained of [...this.#retained.values()]) {
       const { dueMs } = retained.record;
       const nowMs = this.#time.now();
-      if (dueMs === null || retained.moving !== undefined || nowMs < retained.askAfterMs) continue;
+      if (dueMs === null || retained.moving !== undefined || nowMs < retained.nextCheckMs) continue;
       if (nowMs < dueMs && !this.#isShort) continue;
       if (!(await this.#options.isHeldElsewhere(retained.record.descriptor))) {
-        this.#askLater(retained);
+        this.#scheduleRecheck(retained);
         continue;
       }
       if (this.#isClosed) return;
@@ -245,8 +245,8 @@ export class RetainedData {
     await this.#options.clears.reclaim();
   }
 
-  #askLater(retained: Retained): void {
-    if (retained.askAfterMs === 0) {
+  #scheduleRecheck(retained: Retained): void {
+    if (retained.nextCheckMs === 0) {
       const { descriptor, reason } = retained.record;
       this.#options.env.logger.log(
         "warn",
@@ -258,8 +258,8 @@ export class RetainedData {
         },
       );
     }
-    retained.askAfterMs = this.#time.now() + retained.pauseMs;
-    retained.pauseMs = Math.min(retained.pauseMs * 2, LONGEST_PAUSE_MS);
+    retained.nextCheckMs = this.#time.now() + retained.pauseMs;
+    retained.pauseMs = Math.min(retained.pauseMs * 2, MAX_BACKOFF_MS);
   }
 
   /** Deletes retained data. Call it synchronously with the decision, so that no extension is acknowledged in between. */
@@ -305,16 +305,16 @@ export class RetainedData {
 
   /** Moves the rows to files. If the disk is too full, deletes them instead, provided that other stores hold the range. */
   async #freeRange(retained: Retained): Promise<void> {
-    const mayGo = async (): Promise<boolean> => {
+    const canDelete = async (): Promise<boolean> => {
       const { descriptor, dueMs } = retained.record;
       const isHeld = dueMs !== null && (await this.#options.isHeldElsewhere(descriptor));
       return isHeld && retained.record.dueMs === dueMs;
     };
-    if (this.#isShort && (await mayGo())) return this.#release(retained);
+    if (this.#isShort && (await canDelete())) return this.#release(retained);
     try {
       await this.#move(retained);
     } catch (error) {
-      if (!(await mayGo())) throw error;
+      if (!(await canDelete())) throw error;
       await this.#release(retained);
     }
   }

@@ -2,12 +2,12 @@
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import { RETAINED_RANGE, sequenceOfKey } from "../format/keys.js";
-import { sealedJson, unsealedJson, type ApplyState } from "../format/region-record.js";
+import { encodeJsonRecord, decodeJsonRecord, type ApplyState } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 
 /** Data that no region of this store owns any more. */
 export interface RetainedRecord {
-  /** The region as its peer here knew it last: its range is what is kept. */
+  /** The region as its peer here knew it last: its range is what is retained. */
   readonly descriptor: RegionDescriptor;
   readonly confState: ConfState;
   readonly applied: ApplyState;
@@ -24,12 +24,12 @@ export interface RetainedRecord {
 }
 
 export function encodeRetainedRecord(record: RetainedRecord): Buffer {
-  return sealedJson({ ...record, descriptor: descriptorToBase64(record.descriptor) });
+  return encodeJsonRecord({ ...record, descriptor: descriptorToBase64(record.descriptor) });
 }
 
 /** Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeRetainedRecord(bytes: Buffer): RetainedRecord {
-  const json = unsealedJson(bytes, "record of kept data") as Omit<RetainedRecord, "descriptor"> & {
+  const json = decodeJsonRecord(bytes, "record of kept data") as Omit<RetainedRecord, "descriptor"> & {
     descriptor: string;
   };
   return { ...json, descriptor: descriptorFromBase64(json.descriptor) };
@@ -37,9 +37,9 @@ export function decodeRetainedRecord(bytes: Buffer): RetainedRecord {
 
 /** Reads all records of an engine. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export async function loadRetained(kv: KvEngine): Promise<{ readonly id: number; readonly record: RetainedRecord }[]> {
-  const kept: { id: number; record: RetainedRecord }[] = [];
+  const retained: { id: number; record: RetainedRecord }[] = [];
   for await (const rows of inSlices(kv.iterate(RETAINED_RANGE), 100)) {
-    for (const { key, value } of rows) kept.push({ id: sequenceOfKey(key), record: decodeRetainedRecord(value) });
+    for (const { key, value } of rows) retained.push({ id: sequenceOfKey(key), record: decodeRetainedRecord(value) });
   }
-  return kept;
+  return retained;
 }

@@ -20,17 +20,18 @@ export type RetainedRow =
   /** Its checksum does not match: what the row held is lost here. */
   | { readonly kind: "damaged"; readonly key: Buffer };
 
-/** Reads a range's rows from an engine, in slices, and closes `snapshot`. `stamp`: the replica's region time. */
+/** Reads a range's rows from an engine, in slices, and closes `snapshot`. `timestamp`: the replica's region time. */
 export async function* rowsInEngine(
   snapshot: KvSnapshot,
   range: KeyRange,
-  stamp: number,
+  timestamp: number,
 ): AsyncGenerator<RetainedRow[]> {
   try {
     for (const namespace of [DATA, SEQUENCES]) {
       const iterator = snapshot.iterate(namespaceRange(namespace, range.start, range.end));
       for await (const rows of inSlices(iterator, SLICE_ROWS)) {
-        for (const slice of cut(rows)) yield slice.flatMap(({ key, value }) => decodeRow(key, value, stamp));
+        for (const slice of splitBySize(rows))
+          yield slice.flatMap(({ key, value }) => decodeRow(key, value, timestamp));
       }
     }
   } finally {
@@ -53,7 +54,7 @@ export async function* rowsInFiles(disk: Disk, directory: string): AsyncGenerato
   }
 }
 
-function* cut(rows: readonly KvEntry[]): Generator<readonly KvEntry[]> {
+function* splitBySize(rows: readonly KvEntry[]): Generator<readonly KvEntry[]> {
   let first = 0;
   let bytes = 0;
   for (const [at, { key, value }] of rows.entries()) {
@@ -69,14 +70,14 @@ function* cut(rows: readonly KvEntry[]): Generator<readonly KvEntry[]> {
 }
 
 /** Sessions, locks and expired rows give nothing. */
-function decodeRow(engineKey: string, envelope: Buffer, stamp: number): RetainedRow[] {
+function decodeRow(engineKey: string, envelope: Buffer, timestamp: number): RetainedRow[] {
   const namespace = engineKey[0];
   if (namespace !== DATA && namespace !== SEQUENCES) return [];
   const key = fromLatin1(engineKey.slice(1));
   try {
     const value = decodeEnvelope(engineKey, envelope);
     if (namespace === SEQUENCES) return [{ kind: "sequence", key, next: decodeSequence(value) }];
-    const ttlMs = expiryOf(envelope) - stamp;
+    const ttlMs = expiryOf(envelope) - timestamp;
     return ttlMs <= 0 ? [] : [{ kind: "value", key, value, ...(ttlMs !== Infinity && { ttlMs }) }];
   } catch {
     return [{ kind: "damaged", key }];

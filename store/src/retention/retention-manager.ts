@@ -7,7 +7,7 @@ import type { MembershipReport } from "./idle-peer.js";
 import { RetainedData, type RetainedDataOptions } from "./retained-data.js";
 import { OtherStores, type OtherStoresOptions } from "./other-stores.js";
 import { PendingClears } from "./pending-clears.js";
-import { isHeldBySuccessors, removalOf, type Holdings } from "./proof.js";
+import { isHeldBySuccessors, removalOf, type RegionsByStore } from "./proof.js";
 import { RemovalChecks, type SuspectPeer } from "./removal-check.js";
 
 /** What it needs of the store. */
@@ -23,7 +23,7 @@ export interface RetentionManagerOptions
 
 export class RetentionManager {
   readonly clears: PendingClears;
-  readonly kept: RetainedData;
+  readonly retained: RetainedData;
   readonly #options: RetentionManagerOptions;
   readonly #others: OtherStores;
   readonly #removalChecks: RemovalChecks;
@@ -33,16 +33,16 @@ export class RetentionManager {
     this.#options = options;
     this.#others = new OtherStores(options);
     this.#removalChecks = new RemovalChecks(this.#others, env.scheduler, env.logger);
-    const kept = (range: KeyRange): KeyRange[] => this.kept.inEngine(range);
-    this.clears = new PendingClears({ kv, overlay, owned: liveRegions, kept, logger: env.logger, onFailed });
+    const retained = (range: KeyRange): KeyRange[] => this.retained.inEngine(range);
+    this.clears = new PendingClears({ kv, overlay, owned: liveRegions, retained, logger: env.logger, onFailed });
     const isHeldElsewhere = (region: RegionDescriptor) => this.#isHeldElsewhere(region);
-    this.kept = new RetainedData({ ...options, clears: this.clears, isHeldElsewhere });
+    this.retained = new RetainedData({ ...options, clears: this.clears, isHeldElsewhere });
   }
 
   /** Loads the persisted state, before any region is started. */
   async load(): Promise<void> {
     await this.clears.load();
-    await this.kept.load();
+    await this.retained.load();
   }
 
   /** Asks a live peer's region whether it was removed: the epoch that a quorum confirms, or undefined. See {@link RemovalChecks.confirm}. */
@@ -59,8 +59,8 @@ export class RetentionManager {
     // The removal that a peer has applied itself counts as soon as the others have it.
     const confVer = descriptor.epoch.confVer - (hasLeft ? 1 : 0);
     for (const stores of this.#storesToQuery(descriptor)) {
-      const holdings = await this.#others.holdings(descriptor, stores, onRegion);
-      const membership = removalOf({ regionId, peerId, confVer }, holdings);
+      const regionsByStore = await this.#others.queryRegions(descriptor, stores, onRegion);
+      const membership = removalOf({ regionId, peerId, confVer }, regionsByStore);
       if (membership.kind !== "unknown") return { membership, isListed };
     }
     return { membership: { kind: "unknown" }, isListed };
@@ -68,14 +68,14 @@ export class RetentionManager {
 
   /** Called once a second. `isShort`: delete retained data early. `isFilling`: compact cleared ranges now. */
   tick(isShort: boolean, isFilling: boolean): void {
-    this.kept.tick(isShort, isFilling);
+    this.retained.tick(isShort, isFilling);
     this.#others.closeIdle();
   }
 
   async close(): Promise<void> {
     this.#removalChecks.close();
     this.#others.close();
-    await Promise.all([this.clears.close(), this.kept.close()]);
+    await Promise.all([this.clears.close(), this.retained.close()]);
   }
 
   /** First a region's members as they were, then everybody: by now they may all be others. */
@@ -87,8 +87,11 @@ export class RetentionManager {
     const { storeId, liveRegions, unsureRegions } = this.#options;
     const own = liveRegions(region).filter(({ regionId }) => !unsureRegions().includes(regionId));
     for (const stores of this.#storesToQuery(region)) {
-      const holdings: Holdings = new Map([...(await this.#others.holdings(region, stores)), [storeId, own]]);
-      if (isHeldBySuccessors(region, holdings)) return true;
+      const regionsByStore: RegionsByStore = new Map([
+        ...(await this.#others.queryRegions(region, stores)),
+        [storeId, own],
+      ]);
+      if (isHeldBySuccessors(region, regionsByStore)) return true;
     }
     return false;
   }

@@ -57,7 +57,7 @@ describe("a snapshot that is installed over older data", () => {
   }
 
   async function check(subject: Subject, step: string): Promise<void> {
-    const { kept } = subject.engine;
+    const { retained: kept } = subject.engine;
     const found: string[] = [];
     for (const { id } of kept.list()) found.push(...(await over(subject.env, keptRows(kept, id))));
     assert.deepEqual(found, ["x=old"], step);

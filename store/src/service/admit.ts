@@ -20,13 +20,13 @@ const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().
 
 /** The store's hello; with an error where the client is refused. */
 export function handleHello(
-  { protocolVersion, clusterId: asked }: ClientHello,
+  { protocolVersion, clusterId: requested }: ClientHello,
   options: StoreEngineOptions,
 ): StoreHelloInit {
   const { clusterId, storeId, incarnation } = options;
   const error =
     protocolVersion === PROTOCOL_VERSION
-      ? clusterMismatch(asked, options)
+      ? clusterMismatch(requested, options)
       : new RheaError(
           "VERSION_UNSUPPORTED",
           `store ${storeId} speaks version ${PROTOCOL_VERSION}, the client ${protocolVersion}`,
@@ -83,8 +83,8 @@ export function admitCommand(
 }
 
 /** The refusal of a list that was not read to its end. */
-export function tooManyKeys(most: number): RheaError {
-  return new RheaError("BATCH_TOO_LARGE", `a request has more than the ${most} keys that are allowed: split the list`);
+export function tooManyKeys(max: number): RheaError {
+  return new RheaError("BATCH_TOO_LARGE", `a request has more than the ${max} keys that are allowed: split the list`);
 }
 
 /** The caller's permissions, an error if it has none, or undefined if it is unrestricted. Other stores only send the handshake. */

@@ -12,7 +12,7 @@ import type { Region } from "../region/region.js";
 import { afterEachResponse, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
 import { admitCommand, handleHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
 import { ResponseQueue } from "./response-queue.js";
-import { admitCopy } from "./copies.js";
+import { admitCopy } from "./append-limit.js";
 import { ParkedReads } from "./parked-reads.js";
 import { RequestTimes } from "./request-times.js";
 import type { ServedEngine } from "./served-engine.js";
@@ -259,17 +259,20 @@ export class ClientStream {
     }
   }
 
-  #submit({ region: asked, operation }: RequestPart & { kind: "operation" }, message: Message): RheaError | undefined {
+  #submit(
+    { region: requested, operation }: RequestPart & { kind: "operation" },
+    message: Message,
+  ): RheaError | undefined {
     const { id, read, command: bytes } = operation;
     const { sink, arrivedMs, memory } = message;
-    const deadlineMs = asked.timeoutMs === 0 ? Infinity : arrivedMs + asked.timeoutMs;
+    const deadlineMs = requested.timeoutMs === 0 ? Infinity : arrivedMs + requested.timeoutMs;
     const nowMs = this.#store.options.env.clock.monotonicMs();
     if (nowMs > deadlineMs) return DEADLINE_PASSED;
-    const toleratedUntilMs = arrivedMs + TOLERATED_TIMEOUT_RATIO * asked.timeoutMs;
+    const toleratedUntilMs = arrivedMs + TOLERATED_TIMEOUT_RATIO * requested.timeoutMs;
     const lateSinceMs = nowMs < toleratedUntilMs ? undefined : toleratedUntilMs;
-    const region = this.#regionOf(asked.regionId);
+    const region = this.#regionOf(requested.regionId);
     if (region instanceof RheaError) return region;
-    const epoch = { confVer: asked.confVer, version: asked.version };
+    const epoch = { confVer: requested.confVer, version: requested.version };
     const { readTimes, writeTimes } = this.#store.engine.counters;
     if (read !== null) {
       const refusal =

@@ -18,7 +18,7 @@ describe("grants", () => {
     const procedure = fc.constant({ name: "all", version: 1 });
     const module =
       'export const name = "all", version = 1; export function run(keys) { keys.forEach((k) => k.put("")) }';
-    const moment = { stamp: 1, revision: 1, procedures: compileProcedures([{ file: "all.mjs", text: module }]) };
+    const moment = { timestamp: 1, revision: 1, procedures: compileProcedures([{ file: "all.mjs", text: module }]) };
     const commands = fc
       .record({ kind, key, lock, procedure, entries: fc.array(fc.record({ key }), { maxLength: 3 }) })
       .map(command);

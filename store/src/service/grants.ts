@@ -6,7 +6,7 @@ import type { KeyRange } from "../format/descriptor.js";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
 
-/** Works out what grants come to. Writing includes reading: several commands answer with the value of before. */
+/** Converts grants to key ranges. Writing includes reading: several commands return the previous value. */
 export function permissionsOf(grants: readonly Grant[]): Permissions {
   return { readable: spansOf(grants), writable: spansOf(grants.filter(({ access }) => access === "write")) };
 }
@@ -29,7 +29,7 @@ export function mayWrite({ readable, writable }: Permissions, command: Command):
   }
 }
 
-/** Whether all keys that the read may show can be read. A scan is refused, never cut: a part must not pass for the whole. */
+/** Whether all keys that the read may show can be read. A scan is refused, never truncated, since a partial result would look complete. */
 export function mayRead({ readable, writable }: Permissions, read: Read): boolean {
   switch (read.kind) {
     case ReadKind.READ_LOCK:

@@ -28,12 +28,12 @@ describe("a read of a lock's owner", () => {
     await time.advance(137);
     await command(CommandKind.CMD_LOCK, 2);
     const region = engine.internal(REGION)!;
-    const endsAt = region.time.stamp + 3_000;
+    const endsAt = region.time.timestamp + 3_000;
     const owner = async () => (await ask([{ kind: ReadKind.READ_LOCK, key }])).heard;
     await time.advance(2_999);
     assert.deepEqual(await owner(), ["0 held"]);
     await time.advance(1);
-    assert.deepEqual([await owner(), region.time.stamp >= endsAt], [["0 free"], true]);
+    assert.deepEqual([await owner(), region.time.timestamp >= endsAt], [["0 free"], true]);
   });
 });
 

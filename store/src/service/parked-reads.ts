@@ -32,7 +32,7 @@ export class ParkedReads {
     }
     this.#parked.set(onGone, bytes);
     return {
-      answer: (result) => {
+      respond: (result) => {
         if (this.#take(onGone)) this.#stream.read(id, result);
       },
       resume: (read) => (this.#take(onGone) ? this.#stream.resume(id, read) : undefined),

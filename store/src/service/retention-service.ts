@@ -9,23 +9,23 @@ import type { RetainedRow } from "../retention/retained-rows.js";
 
 type Own = Pick<StoreEngineOptions, "clusterId" | "storeId">;
 
-export function addRetentionService(server: RpcServer, kept: RetainedData, own: Own): void {
+export function addRetentionService(server: RpcServer, retained: RetainedData, own: Own): void {
   server.unary(KvMethods.Kept, async ({ id, drop, keepMs, clusterId }) => {
     requireCluster(clusterId, own);
-    if (drop) await kept.drop(id);
-    else if (id !== 0) await kept.keepFor(id, keepMs);
-    return { kept: kept.list().map(toWire) };
+    if (drop) await retained.drop(id);
+    else if (id !== 0) await retained.retainFor(id, keepMs);
+    return { kept: retained.list().map(toWire) };
   });
-  server.stream(KvMethods.KeptRows, (stream) => serveRows(stream, kept, own));
+  server.stream(KvMethods.KeptRows, (stream) => serveRows(stream, retained, own));
 }
 
 /** Sends all rows of one request and then `end`; an error is the last message instead. */
-function serveRows(stream: RpcStream<KeptRowsRequest, KeptRowsInit>, kept: RetainedData, own: Own): void {
+function serveRows(stream: RpcStream<KeptRowsRequest, KeptRowsInit>, retained: RetainedData, own: Own): void {
   let onWritable = (): void => undefined;
   let isClosed = false;
   const send = async ({ id, clusterId }: KeptRowsRequest): Promise<void> => {
     requireCluster(clusterId, own);
-    for await (const rows of kept.rows(id)) {
+    for await (const rows of retained.rows(id)) {
       if (isClosed) return;
       if (!stream.send({ rows: rows.map(rowToWire) })) await new Promise<void>((resolve) => (onWritable = resolve));
     }

@@ -13,7 +13,7 @@ const UNDER_PRESSURE = [
 /** A region waits this multiple of the timeout, so that one entry expires many sessions. */
 const DELAY_FACTOR = 1.5;
 /** Regions per tick. Each proposal wakes a quiesced raft group. */
-const AT_ONCE = 256;
+const MAX_PER_TICK = 256;
 
 /** What counts of a region. */
 interface Holder {
@@ -36,14 +36,14 @@ export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: num
   const bytes = holders.reduce((sum, { sessions }) => sum + sessions.bytes, 0);
   const pressure = UNDER_PRESSURE.find(({ aboveBytes }) => bytes > aboveBytes);
   const due = holders.flatMap((region): Expiry<R> | [] => {
-    const hurry = region.sessions.bytes > bytes / holders.length / 2 ? pressure : undefined;
-    const idleMs = Math.min(usualMs, hurry?.idleMs ?? Infinity);
+    const tier = region.sessions.bytes > bytes / holders.length / 2 ? pressure : undefined;
+    const idleMs = Math.min(usualMs, tier?.idleMs ?? Infinity);
     if (!region.isLeader || region.time.now() - region.sessions.idleSince < DELAY_FACTOR * idleMs) return [];
     return {
       region,
       idleMs,
-      issuedBefore: hurry?.ignoresClocks === true ? undefined : Math.max(1, Math.floor(wallMs - idleMs)),
+      issuedBefore: tier?.ignoresClocks === true ? undefined : Math.max(1, Math.floor(wallMs - idleMs)),
     };
   });
-  return due.sort((a, b) => b.region.sessions.bytes - a.region.sessions.bytes).slice(0, AT_ONCE);
+  return due.sort((a, b) => b.region.sessions.bytes - a.region.sessions.bytes).slice(0, MAX_PER_TICK);
 }

@@ -12,7 +12,7 @@ const KEEP_MS = 20_000;
 const POOL_BYTES = 8 << 10;
 
 const keyOf = ({ clientId, seq }: CommandIdentity): string => toLatin1(clientId) + String(seq);
-const weigh = (result: Uint8Array): number => Math.max(result.length, POOL_BYTES);
+const weightOf = (result: Uint8Array): number => Math.max(result.length, POOL_BYTES);
 
 export class LargeResults {
   readonly #clock: Clock;
@@ -36,7 +36,7 @@ export class LargeResults {
     const key = keyOf(command);
     if (this.#results.has(key)) return;
     this.#results.set(key, { result, untilMs: this.#clock.monotonicMs() + KEEP_MS });
-    this.#bytes += weigh(result);
+    this.#bytes += weightOf(result);
     if (this.#bytes > MAX_BYTES) this.trim();
   }
 
@@ -46,7 +46,7 @@ export class LargeResults {
     for (const [key, { result, untilMs }] of this.#results) {
       if (this.#bytes <= MAX_BYTES && nowMs < untilMs) return;
       this.#results.delete(key);
-      this.#bytes -= weigh(result);
+      this.#bytes -= weightOf(result);
     }
   }
 }

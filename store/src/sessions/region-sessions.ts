@@ -96,29 +96,29 @@ export class RegionSessions {
   }
 
   /** See {@link SessionTable.record}. */
-  record(command: Command, result: Uint8Array, origin: Origin, stamp: number): boolean {
-    if (this.#plain !== undefined) return this.#plain.record(command, result, origin, stamp);
-    const kept = this.#partsOf(command, origin.featureLevel >= TRANSACTIONS_LEVEL).map(({ table, isMerged }) => {
+  record(command: Command, result: Uint8Array, origin: Origin, timestamp: number): boolean {
+    if (this.#plain !== undefined) return this.#plain.record(command, result, origin, timestamp);
+    const cached = this.#partsOf(command, origin.featureLevel >= TRANSACTIONS_LEVEL).map(({ table, isMerged }) => {
       const stored = isMerged && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
-      return table.record(command, stored, origin, stamp);
+      return table.record(command, stored, origin, timestamp);
     });
-    return !kept.includes(false);
+    return !cached.includes(false);
   }
 
   /** See {@link SessionTable.expire}. Borders go when they are as old, and tables that splits have left outside of `range` at once. */
-  expire(range: KeyRange, idleMs: number, stamp: number, issuedBefore = Infinity): void {
-    for (const { table } of this.#parts) table.expire(idleMs, stamp, issuedBefore);
+  expire(range: KeyRange, idleMs: number, timestamp: number, issuedBefore = Infinity): void {
+    for (const { table } of this.#parts) table.expire(idleMs, timestamp, issuedBefore);
     if (this.#parts.length === 1) return;
     const parts = this.#within(range);
-    for (let at = parts.length - 1; at > 0; at--) if ((parts[at]?.since ?? 0) <= stamp - idleMs) mergeAt(parts, at);
+    for (let at = parts.length - 1; at > 0; at--) if ((parts[at]?.since ?? 0) <= timestamp - idleMs) mergeAt(parts, at);
     if (parts.length < this.#parts.length) this.#rearrange(parts);
   }
 
-  /** Puts the tables of a neighbour beside those of `range`. `shiftMs`: from its region time to this region's, which is `stamp`. */
+  /** Puts the tables of a neighbour beside those of `range`. `shiftMs`: from its region time to this region's, which is `timestamp`. */
   absorb(
     range: KeyRange,
     other: { readonly range: KeyRange; readonly sessions: RegionSessions; readonly shiftMs: number },
-    stamp: number,
+    timestamp: number,
   ): void {
     const { shiftMs } = other;
     const own = this.#within(range);
@@ -126,7 +126,7 @@ export class RegionSessions {
       .#within(other.range)
       .map((part) => ({ ...part, table: shifted(part.table, shiftMs), since: part.since + shiftMs }));
     const [left, right] = other.range.start < range.start ? [theirs, own] : [own, theirs];
-    const parts = [...left, ...right.map((part, at) => (at === 0 ? { ...part, since: stamp } : part))];
+    const parts = [...left, ...right.map((part, at) => (at === 0 ? { ...part, since: timestamp } : part))];
     while (parts.length > MAX_TABLES) {
       const ages = parts.map(({ since }, at) => (at === 0 ? Infinity : since));
       mergeAt(parts, ages.indexOf(Math.min(...ages)));

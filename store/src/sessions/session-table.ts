@@ -22,9 +22,9 @@ const RESULT_BYTES = 64;
 /** Rewrite credit that a session earns: bytes per command, and a multiple of each result's size. Not replicated. */
 const CREDIT = { command: 2 << 10, times: 8 } as const;
 /** Sessions evicted per entry, at most. */
-const DROPS_AT_ONCE = 2_000;
+const MAX_EVICTIONS = 2_000;
 /** No leader takes a command that was issued later. Earlier versions did, and such a watermark would refuse everybody. */
-const END_OF_TIME = 2 ** 52;
+const MAX_ISSUED_AT = 2 ** 52;
 /** Below level 3 a client's oldest results go beyond this many bytes; from level 2 on only those that are not small. */
 const OLD_CLIENT_BYTES = 16 << 20;
 const OLD_SMALL_RESULT_BYTES = 1_024;
@@ -85,7 +85,7 @@ export class SessionTable {
    * By user; `oldestIssuedAt` is the watermark. That of 0 counts for all, and is there from the first entry of level 3 on: its `usedAt` is that
    * entry's timestamp, which counts for older sessions.
    */
-  readonly #heads = new Map<number, SessionRecord>();
+  readonly #watermarks = new Map<number, SessionRecord>();
   readonly #bytesByUser = new Map<number, number>();
   /** Invariant: the highest `use` of all sessions, 0 without any. */
   #lastUse = 0;
@@ -104,14 +104,14 @@ export class SessionTable {
 
   /** Above `issuedAt` of every command of the user that is forgotten. */
   watermark(user: number): number {
-    return Math.max(this.#heads.get(0)?.oldestIssuedAt ?? 0, this.#heads.get(user)?.oldestIssuedAt ?? 0);
+    return Math.max(this.#watermarks.get(0)?.oldestIssuedAt ?? 0, this.#watermarks.get(user)?.oldestIssuedAt ?? 0);
   }
 
   /** Region time since which the oldest session has not been used; Infinity without any. */
   get idleSince(): number {
     if (this.size === 0) return Infinity;
     const [oldest] = this.#inOrder().values();
-    return Math.max(oldest?.usedAt ?? 0, this.#heads.get(0)?.usedAt ?? 0);
+    return Math.max(oldest?.usedAt ?? 0, this.#watermarks.get(0)?.usedAt ?? 0);
   }
 
   /** Whether the command would have more results stored again than its session has earned. */
@@ -130,7 +130,7 @@ export class SessionTable {
     if (session === undefined) return command.issuedAt < this.watermark(user) ? { kind: "expired" } : NEW;
     if (command.seq < session.floor) return { kind: "acknowledged" };
     if (!session.results.has(command.seq)) {
-      // The watermark of a session's birth says nothing of what another user may have sent under the same id.
+      // The watermark at a session's creation says nothing of what another user may have sent under the same id.
       const oldest = Math.max(session.oldestIssuedAt, session.user === user ? 0 : this.watermark(user));
       return command.issuedAt < oldest ? { kind: "expired" } : NEW;
     }
@@ -140,49 +140,50 @@ export class SessionTable {
 
   /**
    * Remembers an applied command and forgets what its client has acknowledged with it. Returns whether the result is kept too.
-   * `stamp`: region time at its entry.
+   * `timestamp`: region time at its entry.
    */
-  record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, stamp: number): boolean {
-    const isBounded = (featureLevel >= SESSIONS_EXPIRE ? this.#headOf(0, stamp) : this.#heads.get(0)) !== undefined;
+  record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, timestamp: number): boolean {
+    const isBounded =
+      (featureLevel >= SESSIONS_EXPIRE ? this.#watermarkRecord(0, timestamp) : this.#watermarks.get(0)) !== undefined;
     const clientId = idOf(command.clientId);
     const session =
       this.#sessions.get(clientId) ??
       this.#add(clientId, { ...emptySession(), oldestIssuedAt: this.watermark(user), user: isBounded ? user : 0 });
-    if (session.user !== 0 && session.user !== user) this.#changeUser(session, user, stamp);
-    const before = weigh(session);
+    if (session.user !== 0 && session.user !== user) this.#changeUser(session, user, timestamp);
+    const before = weightOf(session);
     raiseFloor(session, command.lowestOutstanding);
     const wasDirty = this.#dirty.has(clientId);
     const credit = session.credit + CREDIT.command - (wasDirty ? 0 : storedBytes(session));
     if (credit < 0) this.overdrawnBytes -= credit;
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
     const freeBytes = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
-    const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, freeBytes);
-    session.results.set(command.seq, isKept ? toLatin1(result) : undefined);
-    if (isKept) session.resultBytes += result.length;
-    const earned = Math.max(0, credit) + (isKept ? CREDIT.times * result.length : 0);
+    const isCached = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, freeBytes);
+    session.results.set(command.seq, isCached ? toLatin1(result) : undefined);
+    if (isCached) session.resultBytes += result.length;
+    const earned = Math.max(0, credit) + (isCached ? CREDIT.times * result.length : 0);
     session.credit = Math.min(earned, CREDIT.times * storedBytes(session));
     if (session.resultBytes > OLD_CLIENT_BYTES)
       dropOldestResults(session, featureLevel < 2 ? 0 : OLD_SMALL_RESULT_BYTES);
-    this.#count(session, weigh(session) - before);
+    this.#count(session, weightOf(session) - before);
     if (!wasDirty) this.#dirty.add(clientId);
-    if (!isBounded) return isKept;
-    this.#use(clientId, session, stamp);
-    if (this.#bytes > TABLE_BYTES) this.#evict(stamp);
-    return isKept;
+    if (!isBounded) return isCached;
+    this.#use(clientId, session, timestamp);
+    if (this.#bytes > TABLE_BYTES) this.#evict(timestamp);
+    return isCached;
   }
 
   /**
-   * Forgets clients that have written nothing for `idleMs` at region time `stamp`; of very many only the oldest. One that has issued something from
+   * Forgets clients that have written nothing for `idleMs` at region time `timestamp`; of very many only the oldest. One that has issued something from
    * `issuedBefore` on waits for another round: its clock is ahead, and the watermark would pass the clocks that are right.
    */
-  expire(idleMs: number, stamp: number, issuedBefore = Infinity): void {
-    const { usedAt: beganAt } = this.#headOf(0, stamp);
-    let left = Math.min(DROPS_AT_ONCE, this.size);
+  expire(idleMs: number, timestamp: number, issuedBefore = Infinity): void {
+    const { usedAt: beganAt } = this.#watermarkRecord(0, timestamp);
+    let left = Math.min(MAX_EVICTIONS, this.size);
     for (const [clientId, session] of this.#inOrder()) {
-      if (left-- === 0 || Math.max(session.usedAt, beganAt) > stamp - idleMs) break;
+      if (left-- === 0 || Math.max(session.usedAt, beganAt) > timestamp - idleMs) break;
       this.#dirty.add(clientId);
-      if (session.newestIssuedAt < issuedBefore) this.#drop(clientId, session, stamp);
-      else this.#use(clientId, session, stamp);
+      if (session.newestIssuedAt < issuedBefore) this.#drop(clientId, session, timestamp);
+      else this.#use(clientId, session, timestamp);
     }
     if (this.size === 0) this.#lastUse = 0;
   }
@@ -194,7 +195,7 @@ export class SessionTable {
   takeDirty(): Map<string, (() => Buffer) | undefined> {
     const records = new Map<string, (() => Buffer) | undefined>();
     for (const id of this.#dirty) {
-      const record = id.length < CLIENT_ID_BYTES ? this.#heads.get(Number(id)) : this.#sessions.get(id);
+      const record = id.length < CLIENT_ID_BYTES ? this.#watermarks.get(Number(id)) : this.#sessions.get(id);
       records.set(id, record && freeze(record));
     }
     this.#dirty = new Set();
@@ -203,14 +204,14 @@ export class SessionTable {
 
   /** Puts a stored record in place. */
   load(id: string, record: SessionRecord): void {
-    if (id.length < CLIENT_ID_BYTES) this.#heads.set(Number(id), { ...record });
+    if (id.length < CLIENT_ID_BYTES) this.#watermarks.set(Number(id), { ...record });
     else this.#add(id, { ...record, results: new Map(record.results) });
     this.#isInOrder = false;
   }
 
   /** All that is stored of the table, by id. Not to be changed. */
   records(): ReadonlyMap<string, SessionRecord> {
-    return new Map([...this.#heads, ...this.#sessions].map(([id, record]) => [String(id), record]));
+    return new Map([...this.#watermarks, ...this.#sessions].map(([id, record]) => [String(id), record]));
   }
 
   /** A copy for a child region; every record of it still has to be stored. */
@@ -223,10 +224,10 @@ export class SessionTable {
     return table;
   }
 
-  #headOf(user: number, stamp: number): SessionRecord {
-    let head = this.#heads.get(user);
+  #watermarkRecord(user: number, timestamp: number): SessionRecord {
+    let head = this.#watermarks.get(user);
     if (head !== undefined) return head;
-    this.#heads.set(user, (head = { ...emptySession(), usedAt: stamp, use: 1, user }));
+    this.#watermarks.set(user, (head = { ...emptySession(), usedAt: timestamp, use: 1, user }));
     this.#dirty.add(String(user));
     if (user === 0) this.#isInOrder = false;
     return head;
@@ -236,7 +237,7 @@ export class SessionTable {
     const session = { ...record, resultBytes: 0, credit: 0 };
     for (const result of record.results.values()) session.resultBytes += result?.length ?? 0;
     this.#sessions.set(clientId, session);
-    this.#count(session, weigh(session));
+    this.#count(session, weightOf(session));
     this.#lastUse = Math.max(this.#lastUse, session.use);
     return session;
   }
@@ -246,8 +247,8 @@ export class SessionTable {
     this.#bytesByUser.set(user, (this.#bytesByUser.get(user) ?? 0) + bytes);
   }
 
-  #use(clientId: string, session: Session, stamp: number): void {
-    session.usedAt = stamp;
+  #use(clientId: string, session: Session, timestamp: number): void {
+    session.usedAt = timestamp;
     if (session.use !== 0 && session.use === this.#lastUse) return;
     session.use = ++this.#lastUse;
     this.#sessions.delete(clientId);
@@ -263,35 +264,35 @@ export class SessionTable {
   }
 
   /** Never takes the session that was used last. */
-  #evict(stamp: number): void {
+  #evict(timestamp: number): void {
     const [heaviest] = [...this.#bytesByUser].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
-    let left = DROPS_AT_ONCE;
+    let left = MAX_EVICTIONS;
     for (const [clientId, session] of this.#inOrder()) {
       if (session.user !== heaviest?.[0]) continue;
       if (left-- === 0 || session.use === this.#lastUse || this.#bytes <= (TABLE_BYTES * 63) / 64) return;
-      this.#drop(clientId, session, stamp);
+      this.#drop(clientId, session, timestamp);
     }
   }
 
   /** Reassigns a session whose client now presents another user's certificate. */
-  #changeUser(session: Session, user: number, stamp: number): void {
-    this.#takeFromUser(session, stamp);
+  #changeUser(session: Session, user: number, timestamp: number): void {
+    this.#takeFromUser(session, timestamp);
     session.user = user;
     session.oldestIssuedAt = Math.max(session.oldestIssuedAt, this.watermark(user));
-    this.#count(session, weigh(session));
+    this.#count(session, weightOf(session));
   }
 
-  #drop(clientId: string, session: Session, stamp: number): void {
-    this.#takeFromUser(session, stamp);
+  #drop(clientId: string, session: Session, timestamp: number): void {
+    this.#takeFromUser(session, timestamp);
     this.#sessions.delete(clientId);
     this.#dirty.add(clientId);
   }
 
-  #takeFromUser(session: Session, stamp: number): void {
-    const head = this.#headOf(session.user, stamp);
-    if (session.newestIssuedAt < END_OF_TIME)
+  #takeFromUser(session: Session, timestamp: number): void {
+    const head = this.#watermarkRecord(session.user, timestamp);
+    if (session.newestIssuedAt < MAX_ISSUED_AT)
       head.oldestIssuedAt = Math.max(head.oldestIssuedAt, session.newestIssuedAt + 1);
-    this.#count(session, -weigh(session));
+    this.#count(session, -weightOf(session));
     this.#dirty.add(String(session.user));
   }
 }
@@ -305,7 +306,8 @@ function idOf(clientId: Uint8Array): string {
   return isSame ? lastId : (lastId = toLatin1(clientId));
 }
 
-const weigh = (session: Session): number => SESSION_BYTES + RESULT_BYTES * session.results.size + session.resultBytes;
+const weightOf = (session: Session): number =>
+  SESSION_BYTES + RESULT_BYTES * session.results.size + session.resultBytes;
 
 const storedBytes = (session: Session): number => RESULT_HEAD_BYTES * session.results.size + session.resultBytes;
 
@@ -335,10 +337,10 @@ function forget(session: Session, seq: number): void {
   session.results.delete(seq);
 }
 
-function dropOldestResults(session: Session, leastBytes: number): void {
+function dropOldestResults(session: Session, minBytes: number): void {
   for (const [seq, result] of session.results) {
     if (session.resultBytes <= OLD_CLIENT_BYTES) return;
-    if (result === undefined || result.length < leastBytes) continue;
+    if (result === undefined || result.length < minBytes) continue;
     session.resultBytes -= result.length;
     session.results.set(seq, undefined);
   }

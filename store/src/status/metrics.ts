@@ -122,7 +122,7 @@ export const STORE_METRICS = [
   counter(
     "odd_replicas_total",
     "Replicas found to differ or to be damaged",
-    ({ engine }) => engine.comparisons.counts.odd,
+    ({ engine }) => engine.comparisons.counts.divergent,
   ),
   gauge(
     "disputed_regions",
@@ -154,8 +154,8 @@ export const STORE_METRICS = [
     "Ranges of former regions that are still to be cleared",
     ({ engine }) => engine.pendingClears,
   ),
-  gauge("kept_ranges", "Removed replicas whose data is still kept", ({ engine }) => engine.kept.list().length),
-  gauge("kept_bytes", "Approximate bytes kept from removed replicas", ({ engine }) => engine.kept.bytes),
+  gauge("kept_ranges", "Removed replicas whose data is still kept", ({ engine }) => engine.retained.list().length),
+  gauge("kept_bytes", "Approximate bytes kept from removed replicas", ({ engine }) => engine.retained.bytes),
   gauge("data_free_bytes", "Bytes free on the data volume", ({ space }) => space.freeBytes),
   gauge("data_capacity_bytes", "Size of the data volume", ({ space }) => space.totalBytes),
   gauge("used_bytes", "Bytes of the files of data and log", ({ usedSize }) => usedSize()),
@@ -264,7 +264,7 @@ export const STORE_METRICS = [
   counter(
     "engine_behind_turns_total",
     "Turns that ended with a full overlay",
-    ({ engine }) => engine.overlayCounts.fullTurns,
+    ({ engine }) => engine.overlayCounts.fullCycles,
   ),
   counter("keys_read_total", "Keys that reads have looked at", ({ engine }) => engine.totals().keysRead),
   counter(

@@ -15,7 +15,7 @@ export interface Page {
 /** Pages by path. */
 export type Pages = Readonly<Record<string, (query: string) => Promise<Page>>>;
 
-/** Makes the pages. `store` gives undefined until the store serves: alive, not ready; `phase` says what the start is at. */
+/** Makes the pages. `store` gives undefined until the store serves: alive, not ready; `phase` returns the startup phase. */
 export function createPages(
   store: () => RunningStore | undefined,
   env: { readonly clock: Clock; readonly disk: Disk },
@@ -39,8 +39,8 @@ export function createPages(
       const running = store();
       if (running === undefined) return { status: 503, body: `starting: ${phase()}\n` };
       const checks = readiness(running);
-      const isReady = checks.every(({ isFine }) => isFine);
-      const lines = checks.map(({ name, isFine, detail }) => `[${isFine ? "+" : "-"}] ${name}: ${detail}\n`).join("");
+      const isReady = checks.every(({ isOk }) => isOk);
+      const lines = checks.map(({ name, isOk, detail }) => `[${isOk ? "+" : "-"}] ${name}: ${detail}\n`).join("");
       const summary = isReady ? "ok\n" : "not ready\n";
       return {
         status: isReady ? 200 : 503,
@@ -57,18 +57,18 @@ export function createPages(
   };
 }
 
-function readiness(store: RunningStore): { name: string; isFine: boolean; detail: string }[] {
+function readiness(store: RunningStore): { name: string; isOk: boolean; detail: string }[] {
   const faults = store.engine.faults();
   return [
-    { name: "serving", isFine: !store.engine.isClosing, detail: store.engine.isClosing ? "stopping" : store.address },
+    { name: "serving", isOk: !store.engine.isClosing, detail: store.engine.isClosing ? "stopping" : store.address },
     // Whoever serves has joined once; losing PD stops scheduling, not reads and writes.
-    { name: "pd", isFine: true, detail: store.hasJoined() ? "accepted" : "has not answered since the start" },
+    { name: "pd", isOk: true, detail: store.hasJoined() ? "accepted" : "has not answered since the start" },
     // Not unready: whoever it waits for may be started only after this store.
-    { name: "admission", isFine: true, detail: describeWait(store) },
+    { name: "admission", isOk: true, detail: describeWait(store) },
     // A peer in error is PD's to replace; the store serves its other regions.
     {
       name: "faults",
-      isFine: true,
+      isOk: true,
       detail: faults.length === 0 ? "none" : faults.map(({ error }) => error.message).join("; "),
     },
   ];
@@ -122,8 +122,8 @@ function describeStore(store: RunningStore): unknown {
     host: engine.host.stats(),
     log: engine.logStats(),
     overlayBytes: engine.overlayBytes,
-    keptRanges: engine.kept.list().length,
-    keptBytes: engine.kept.bytes,
+    keptRanges: engine.retained.list().length,
+    keptBytes: engine.retained.bytes,
     faults: engine
       .faults()
       .map(({ regionId, peerId, error }) => ({ regionId, peerId, code: error.code, message: error.message })),

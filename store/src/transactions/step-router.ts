@@ -117,7 +117,7 @@ export class StepRouter {
     const timeoutMs = timeoutFor(command, entries.length) + 250;
     const result = await (storeId === this.#options.storeId
       ? this.#propose(command)
-      : this.#calls.ask(storeId, (channel) => channel.unary(TransactionMethods.Step, request, { timeoutMs })));
+      : this.#calls.tryCall(storeId, (channel) => channel.unary(TransactionMethods.Step, request, { timeoutMs })));
     if (result === undefined) throw new RheaError("UNAVAILABLE", `store ${storeId} did not respond`);
     if (result.error !== null) throw errorFromWire(result.error);
     return result;
@@ -167,7 +167,7 @@ export class StepRouter {
     const own = this.#ledRegion(key)?.descriptor;
     if (own !== undefined) return { start: own.start, end: own.end, storeId: ownId };
     const askStore = async (storeId: number): Promise<Route> => {
-      const response = await this.#calls.ask(storeId, (channel) =>
+      const response = await this.#calls.tryCall(storeId, (channel) =>
         channel.unary(TransactionMethods.Locate, { clusterId, key }, CALL_TIMEOUT),
       );
       if (!response?.region) throw noLeader();

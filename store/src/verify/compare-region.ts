@@ -18,17 +18,17 @@ import type { PinnedPosition } from "../region/verify/pinned-states.js";
 import {
   isDivergent,
   classify,
-  type Answer,
+  type ReplicaDigest,
   type ClassifiedReplica,
   type Classification,
 } from "../region/verify/classify.js";
 
 /** A replica that reports no progress for this long is skipped. */
 const TIMEOUT_MS = 5_000;
-const ASK_TIMEOUT_MS = 2_000;
+const REQUEST_TIMEOUT_MS = 2_000;
 /** Between two requests; each pause is twice as long as the one before. */
-const FIRST_PAUSE_MS = 5;
-const LAST_PAUSE_MS = 500;
+const INITIAL_BACKOFF_MS = 5;
+const MAX_BACKOFF_MS = 500;
 const MAX_COMPARISON_ID = 2 ** 31;
 
 export interface ComparingStore {
@@ -38,7 +38,7 @@ export interface ComparingStore {
   resolveStore(storeId: number): string | undefined;
   /** Replicates a command through this store's peer, which must lead. */
   execute(regionId: number, command: CommandInit): Promise<unknown>;
-  placeOf(regionId: number, comparisonId: number): PinnedPosition | undefined;
+  positionOf(regionId: number, comparisonId: number): PinnedPosition | undefined;
   /** This store's own response. */
   digest(request: DigestRequest): DigestResponse;
 }
@@ -48,14 +48,14 @@ export interface Comparison {
   readonly regionId: number;
   /** `replaced`: the divergent replicas are quarantined. See {@link Classification} for the others. */
   readonly verdict: "equal" | "replaced" | "disputed";
-  readonly place: PinnedPosition;
+  readonly position: PinnedPosition;
   /** The row count of a correct replica. */
   readonly rows: number;
   readonly bytes: number;
   readonly replicas: readonly ClassifiedReplica[];
 }
 
-type Round = Classification & Pick<Comparison, "place" | "rows" | "bytes">;
+type Round = Classification & Pick<Comparison, "position" | "rows" | "bytes">;
 
 /** Compares a region that is led here. Rejects with NOT_LEADER and what else ends a command; then nothing was found. */
 export async function compareRegion(store: ComparingStore, regionId: number): Promise<Comparison> {
@@ -64,11 +64,11 @@ export async function compareRegion(store: ComparingStore, regionId: number): Pr
   // A transient read error is not divergence, so a replica must differ twice.
   const second = await compareOnce(store, regionId);
   if (second.verdict !== "odd") return { ...second, regionId, verdict: second.verdict };
-  const accused = new Set(first.replicas.filter(isDivergent).map(({ peerId }) => peerId));
-  const odd = second.replicas.filter((replica) => isDivergent(replica) && accused.has(replica.peerId));
-  if (odd.length === 0) return { ...second, regionId, verdict: "disputed" };
+  const divergentBefore = new Set(first.replicas.filter(isDivergent).map(({ peerId }) => peerId));
+  const divergent = second.replicas.filter((replica) => isDivergent(replica) && divergentBefore.has(replica.peerId));
+  if (divergent.length === 0) return { ...second, regionId, verdict: "disputed" };
   const agreeingPeerIds = second.replicas.filter(({ state }) => state === "equal").map(({ peerId }) => peerId);
-  const quarantine = { agreeingPeerIds, odd: odd.map(({ peerId, message: reason }) => ({ peerId, reason })) };
+  const quarantine = { agreeingPeerIds, odd: divergent.map(({ peerId, message: reason }) => ({ peerId, reason })) };
   try {
     await store.execute(regionId, { kind: CommandKind.CMD_QUARANTINE, quarantine });
   } catch (error) {
@@ -81,13 +81,13 @@ export async function compareRegion(store: ComparingStore, regionId: number): Pr
 async function compareOnce(store: ComparingStore, regionId: number): Promise<Round> {
   const comparisonId = 1 + store.env.rng.int(MAX_COMPARISON_ID);
   await store.execute(regionId, { kind: CommandKind.CMD_VERIFY, verify: { comparisonId } });
-  const place = store.placeOf(regionId, comparisonId);
-  if (place === undefined) {
+  const position = store.positionOf(regionId, comparisonId);
+  if (position === undefined) {
     const why = "another comparison came in between, or the peer ends";
     throw new RheaError("UNAVAILABLE", `region ${regionId}: its state was not fixed here: ${why}: retry`);
   }
-  const answers = await Promise.all(
-    place.descriptor.peers.map(async (peer): Promise<Answer> => ({
+  const responses = await Promise.all(
+    position.descriptor.peers.map(async (peer): Promise<ReplicaDigest> => ({
       peerId: peer.peerId,
       storeId: peer.storeId,
       digest: await gather(store, peer, {
@@ -95,37 +95,37 @@ async function compareOnce(store: ComparingStore, regionId: number): Promise<Rou
         regionId,
         peerId: peer.peerId,
         comparisonId,
-        index: place.index,
+        index: position.index,
       }),
     })),
   );
-  const classification = classify(place.confState, answers);
+  const classification = classify(position.confState, responses);
   const right = classification.replicas.findIndex(({ state }) => state === "equal");
-  const digest = answers[right]?.digest;
+  const digest = responses[right]?.digest;
   const { rows, bytes } = typeof digest === "object" ? digest : { rows: 0, bytes: 0 };
-  return { ...classification, place, rows, bytes };
+  return { ...classification, position, rows, bytes };
 }
 
-/** Asks one replica until it has its digest, will never have one, or stands still. */
+/** Asks one replica until it has its digest, will never have one, or stops making progress. */
 async function gather(
   store: ComparingStore,
   { storeId }: PeerDescriptor,
   request: DigestRequest,
 ): Promise<RegionDigest | string> {
   const { clock, scheduler } = store.env;
-  const other = asker(store, storeId, request);
+  const other = digestClient(store, storeId, request);
   let applied = 0;
   let movedMs = clock.monotonicMs();
   try {
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)) {
+    for (let pauseMs = INITIAL_BACKOFF_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BACKOFF_MS)) {
       let why: string;
       try {
-        const answer = await other.ask();
-        if (answer.status === DigestStatus.DIGEST_DONE && answer.digest) return digestFromProto(answer.digest);
-        if (answer.status === DigestStatus.DIGEST_MISSING) return answer.message;
-        const isMoving = answer.status === DigestStatus.DIGEST_READING || answer.applied > applied;
+        const response = await other.fetch();
+        if (response.status === DigestStatus.DIGEST_DONE && response.digest) return digestFromProto(response.digest);
+        if (response.status === DigestStatus.DIGEST_MISSING) return response.message;
+        const isMoving = response.status === DigestStatus.DIGEST_READING || response.applied > applied;
         if (isMoving) movedMs = clock.monotonicMs();
-        applied = answer.applied;
+        applied = response.applied;
         why = `it is at index ${applied}, ${request.index} is needed`;
       } catch (error) {
         why = RheaError.from(error).message;
@@ -138,22 +138,22 @@ async function gather(
   }
 }
 
-/** The way to ask a store: itself directly, others over a channel of their own. */
-function asker(
+/** A client for a store's digest: a direct call for this store, and a dedicated channel for others. */
+function digestClient(
   store: ComparingStore,
   storeId: number,
   request: DigestRequest,
-): { ask(): Promise<DigestResponse>; close(): void } {
-  if (storeId === store.storeId) return { ask: async () => store.digest(request), close: () => undefined };
+): { fetch(): Promise<DigestResponse>; close(): void } {
+  if (storeId === store.storeId) return { fetch: async () => store.digest(request), close: () => undefined };
   let channel: RpcChannel | undefined;
   return {
-    ask: async () => {
+    fetch: async () => {
       if (channel === undefined) {
         const address = store.resolveStore(storeId);
         if (address === undefined) throw new RheaError("UNAVAILABLE", `the address of store ${storeId} is unknown`);
         channel = store.env.net.connect(address);
       }
-      return channel.unary(VerifyMethods.Digest, request, { timeoutMs: ASK_TIMEOUT_MS });
+      return channel.unary(VerifyMethods.Digest, request, { timeoutMs: REQUEST_TIMEOUT_MS });
     },
     close: () => channel?.close(),
   };

@@ -10,7 +10,7 @@ import { isDivergent } from "../region/verify/classify.js";
 import { CompareSchedule } from "./schedule.js";
 
 /** What is needed of the store. */
-export interface ComparisonsOptions extends Omit<ComparingStore, "execute" | "placeOf" | "digest"> {
+export interface ComparisonsOptions extends Omit<ComparingStore, "execute" | "positionOf" | "digest"> {
   readonly states: PinnedStates;
   /** Ms in which every region is compared once; 0: only when asked. */
   readonly intervalMs: number;
@@ -31,7 +31,7 @@ const MAX_RUNNING = 2;
 /** The interval at which the schedule is polled. */
 const POLL_MS = 1_000;
 /** A poll visits every region, so the interval grows by this much per region led here, as long as all are still checked in time. */
-const REST_MS_PER_REGION = 5;
+const DELAY_MS_PER_REGION = 5;
 
 export class Comparisons {
   readonly #options: ComparisonsOptions;
@@ -44,8 +44,8 @@ export class Comparisons {
   #throttledUntilMs = 0;
   #timer: TimerHandle | undefined;
   #isClosed = false;
-  /** Counts since startup: completed comparisons, and divergent or damaged replicas (`odd`, as in the metric's name). */
-  readonly counts = { compared: 0, odd: 0 };
+  /** Counts since startup: completed comparisons, and divergent or damaged replicas (the `odd_replicas_total` metric). */
+  readonly counts = { compared: 0, divergent: 0 };
 
   constructor(options: ComparisonsOptions) {
     const { states, env, intervalMs } = options;
@@ -59,7 +59,7 @@ export class Comparisons {
           details: { regionId },
         });
       },
-      placeOf: (regionId, comparisonId) => states.placeOf(regionId, comparisonId),
+      positionOf: (regionId, comparisonId) => states.positionOf(regionId, comparisonId),
       digest: (request) => this.digest(request),
     };
     this.#schedule = new CompareSchedule(intervalMs, (bound) => env.rng.int(bound));
@@ -93,14 +93,14 @@ export class Comparisons {
   /** Answers another store's request for a digest. */
   digest(request: DigestRequest): DigestResponse {
     this.requireCluster(request.clusterId);
-    return answerDigest(this.#options.states, this.#options.region(request.regionId), request);
+    return digestResponse(this.#options.states, this.#options.region(request.regionId), request);
   }
 
   /** Compares a region that is led here, or joins the comparison that runs. Rejects as {@link compareRegion} does. */
   compare(regionId: number): Promise<Comparison> {
     let running = this.#running.get(regionId);
     if (running === undefined) {
-      running = this.#inTurn(() => compareRegion(this.#store, regionId))
+      running = this.#enqueue(() => compareRegion(this.#store, regionId))
         .then((comparison) => {
           this.#note(comparison);
           return comparison;
@@ -116,7 +116,7 @@ export class Comparisons {
     this.#timer?.cancel();
   }
 
-  async #inTurn<T>(run: () => Promise<T>): Promise<T> {
+  async #enqueue<T>(run: () => Promise<T>): Promise<T> {
     if (this.#active >= MAX_RUNNING) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#active++;
     try {
@@ -133,7 +133,7 @@ export class Comparisons {
     const nowMs = env.clock.monotonicMs();
     if (this.#active > 0 || nowMs < this.#throttledUntilMs || this.#options.isBusy()) return;
     const led = [...this.#options.regions()].filter(({ isLeader }) => isLeader);
-    this.#throttledUntilMs = nowMs + Math.min(REST_MS_PER_REGION * led.length, intervalMs / (2 * led.length));
+    this.#throttledUntilMs = nowMs + Math.min(DELAY_MS_PER_REGION * led.length, intervalMs / (2 * led.length));
     const regionId = this.#schedule.next(led, nowMs);
     if (regionId === undefined) return;
     this.compare(regionId).catch((error: unknown) => {
@@ -142,16 +142,16 @@ export class Comparisons {
     });
   }
 
-  #note({ regionId, verdict, replicas, place }: Comparison): void {
+  #note({ regionId, verdict, replicas, position }: Comparison): void {
     const { logger, clock } = this.#options.env;
     const isComplete = verdict === "equal" && replicas.every(({ state }) => state === "equal");
-    this.#schedule.done(regionId, isComplete ? "complete" : "open", place.index, clock.monotonicMs());
+    this.#schedule.done(regionId, isComplete ? "complete" : "open", position.index, clock.monotonicMs());
     this.counts.compared++;
-    const odd = replicas.filter(isDivergent);
-    this.counts.odd += odd.length;
+    const divergent = replicas.filter(isDivergent);
+    this.counts.divergent += divergent.length;
     if (verdict !== "disputed") this.#disputes.delete(regionId);
-    if (odd.length === 0) return;
-    const found = odd.map(({ storeId, message }) => `store ${storeId}: ${message}`).join("; ");
+    if (divergent.length === 0) return;
+    const found = divergent.map(({ storeId, message }) => `store ${storeId}: ${message}`).join("; ");
     if (verdict === "disputed") this.#disputes.set(regionId, found);
     const outcomeText =
       verdict === "disputed"
@@ -162,24 +162,24 @@ export class Comparisons {
 }
 
 /** Says what is known here of a comparison's digest. `region`: this store's peer, undefined if there is none. */
-function answerDigest(states: PinnedStates, region: Region | undefined, request: DigestRequest): DigestResponse {
+function digestResponse(states: PinnedStates, region: Region | undefined, request: DigestRequest): DigestResponse {
   const { regionId, peerId, comparisonId, index } = request;
   const applied = region?.appliedIndex ?? 0;
-  const answer = (status: DigestStatus, message = ""): DigestResponse => ({ status, message, applied, digest: null });
-  if (region?.peerId !== peerId) return answer(DigestStatus.DIGEST_MISSING, `peer ${peerId} is not here`);
-  const known = states.answer(regionId, comparisonId);
+  const response = (status: DigestStatus, message = ""): DigestResponse => ({ status, message, applied, digest: null });
+  if (region?.peerId !== peerId) return response(DigestStatus.DIGEST_MISSING, `peer ${peerId} is not here`);
+  const known = states.result(regionId, comparisonId);
   switch (known?.kind) {
     case "reading":
-      return answer(DigestStatus.DIGEST_READING);
+      return response(DigestStatus.DIGEST_READING);
     case "done":
-      return { ...answer(DigestStatus.DIGEST_DONE), digest: digestToProto(known.digest) };
+      return { ...response(DigestStatus.DIGEST_DONE), digest: digestToProto(known.digest) };
     case "missing":
-      return answer(DigestStatus.DIGEST_MISSING, known.why);
+      return response(DigestStatus.DIGEST_MISSING, known.why);
     case undefined:
       break;
   }
-  if (region.fault !== undefined) return answer(DigestStatus.DIGEST_MISSING, region.fault.message);
-  if (applied < index) return answer(DigestStatus.DIGEST_BEHIND);
+  if (region.fault !== undefined) return response(DigestStatus.DIGEST_MISSING, region.fault.message);
+  if (applied < index) return response(DigestStatus.DIGEST_BEHIND);
   const why = `it passed index ${index} in a snapshot or before a restart`;
-  return answer(DigestStatus.DIGEST_MISSING, why);
+  return response(DigestStatus.DIGEST_MISSING, why);
 }

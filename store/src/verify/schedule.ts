@@ -25,13 +25,13 @@ const RETRY_MS = 600_000;
 /** The schedule of the regions that one store leads: each is due once per interval, spread evenly. */
 export class CompareSchedule {
   readonly #intervalMs: number;
-  readonly #draw: (bound: number) => number;
+  readonly #randomInt: (bound: number) => number;
   #plans = new Map<number, Plan>();
 
-  /** `draw` gives a whole number in [0, bound). */
-  constructor(intervalMs: number, draw: (bound: number) => number) {
+  /** `randomInt` gives a whole number in [0, bound). */
+  constructor(intervalMs: number, randomInt: (bound: number) => number) {
     this.#intervalMs = intervalMs;
-    this.#draw = draw;
+    this.#randomInt = randomInt;
   }
 
   /** Takes the region that waits longest, if one is due. Regions that are not given any more are forgotten. */
@@ -63,6 +63,6 @@ export class CompareSchedule {
   }
 
   #begin(nowMs: number): Plan {
-    return { dueMs: nowMs + this.#draw(this.#intervalMs), comparedIndex: 0, skipped: 0 };
+    return { dueMs: nowMs + this.#randomInt(this.#intervalMs), comparedIndex: 0, skipped: 0 };
   }
 }

@@ -7,7 +7,7 @@ export function addVerifyService(server: RpcServer, comparisons: Comparisons): v
   server.unary(VerifyMethods.Digest, async (request) => comparisons.digest(request));
   server.unary(VerifyMethods.Compare, async ({ clusterId, regionId }) => {
     comparisons.requireCluster(clusterId);
-    const { place, ...comparison } = await comparisons.compare(regionId);
+    const { position: place, ...comparison } = await comparisons.compare(regionId);
     return { ...comparison, index: place.index };
   });
 }

@@ -9,10 +9,10 @@ export function checkKey(key: Uint8Array): void {
   }
 }
 
-/** Throws BATCH_TOO_LARGE for more keys than `most`. */
-export function checkKeyCount(count: number, most: number): void {
-  if (count > most)
-    throw new RheaError("BATCH_TOO_LARGE", `a request has ${count} keys; at most ${most} are allowed: split the list`);
+/** Throws BATCH_TOO_LARGE for more keys than `max`. */
+export function checkKeyCount(count: number, max: number): void {
+  if (count > max)
+    throw new RheaError("BATCH_TOO_LARGE", `a request has ${count} keys; at most ${max} are allowed: split the list`);
 }
 
 export function checkValue(value: Uint8Array | null, kind: string): void {

@@ -7,8 +7,8 @@ export type View = (key: string) => Buffer | undefined;
 
 /** Replicated inputs to a command's evaluation. */
 export interface ApplyContext {
-  /** Region time. */
-  readonly stamp: number;
+  /** The entry's timestamp on the region's replicated clock, in ms. */
+  readonly timestamp: number;
   /** The region's revision after the command, if that changes anything. */
   readonly revision: number;
   /** Where a sequence without a row starts; default 0. */

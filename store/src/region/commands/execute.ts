@@ -16,9 +16,9 @@ const views = ({ entries }: Command): string[] => entries.map(({ key }) => prefi
 
 function check(command: Command): void {
   const { procedure, entries, value } = command;
-  const flaw =
+  const problem =
     procedure === null ? "no procedure is named" : callProblem(procedure, entries.length, value ?? EMPTY_BYTES);
-  if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${flaw}`);
+  if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${problem}`);
   checkEntries(command, "execute");
 }
 
@@ -32,7 +32,7 @@ export function valuesTooLarge(command: Command, readBytes: number): Decision {
   return failed(command, `the values of its keys have more than ${PROCEDURE_LIMITS.valueBytes} bytes`, readBytes);
 }
 
-function decide(view: View, command: Command, { stamp, procedures }: ApplyContext): Decision {
+function decide(view: View, command: Command, { timestamp, procedures }: ApplyContext): Decision {
   const { procedure } = command;
   const code = procedures?.find(({ name, version }) => name === procedure?.name && version === procedure.version)?.code;
   // A correct leader never writes such an entry.
@@ -53,7 +53,7 @@ function decide(view: View, command: Command, { stamp, procedures }: ApplyContex
   const changes = outcome.writes.map(({ key, value, ttlMs }) => ({
     key: DATA + key,
     value,
-    expiresAt: ttlMs === undefined ? undefined : stamp + ttlMs,
+    expiresAt: ttlMs === undefined ? undefined : timestamp + ttlMs,
   }));
   const copiedBytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), workBytes);
   return { result: { applied: true, value: outcome.result ?? null }, changes, copiedBytes };

@@ -12,28 +12,29 @@ import { NOT_APPLIED, applied, type Decision, type ApplyContext, type View } fro
 /** The lock after a command; `refused`: as it was. `held` is undefined where the lock is free or its lease is over. */
 type Outcome = (
   held: LockRecord | undefined,
-  asked: LockCommand,
-  moment: ApplyContext,
+  requested: LockCommand,
+  context: ApplyContext,
 ) => LockRecord | "released" | "refused";
 
 const lockKey = ({ key }: Command): string => prefixedLatin1(LOCKS, key);
-const isOwn = (held: LockRecord, asked: LockCommand): boolean => Buffer.compare(held.acquirer, asked.acquirer) === 0;
+const isOwn = (held: LockRecord, requested: LockCommand): boolean =>
+  Buffer.compare(held.acquirer, requested.acquirer) === 0;
 
 /** An acquirer that retries has missed or abandoned its earlier grant, so it gets a new one. */
-const take: Outcome = (held, asked, { stamp, revision }) => {
-  if (held !== undefined && !(isOwn(held, asked) && held.claim < asked.claim)) return "refused";
-  const { acquirer, claim, context, leaseMs } = asked;
-  return { acquirer, claim, context, fencingToken: revision, endsAt: stamp + leaseMs };
+const take: Outcome = (held, requested, { timestamp, revision }) => {
+  if (held !== undefined && !(isOwn(held, requested) && held.claim < requested.claim)) return "refused";
+  const { acquirer, claim, context, leaseMs } = requested;
+  return { acquirer, claim, context, fencingToken: revision, endsAt: timestamp + leaseMs };
 };
 
-const renew: Outcome = (held, asked, { stamp }) =>
-  held !== undefined && isOwn(held, asked) && held.claim === asked.claim
-    ? { ...held, endsAt: Math.max(held.endsAt, stamp + asked.leaseMs) }
+const renew: Outcome = (held, requested, { timestamp }) =>
+  held !== undefined && isOwn(held, requested) && held.claim === requested.claim
+    ? { ...held, endsAt: Math.max(held.endsAt, timestamp + requested.leaseMs) }
     : "refused";
 
 /** Earlier claims too: an acquirer that gives up does not know which of them was granted. */
-const release: Outcome = (held, asked) =>
-  held !== undefined && isOwn(held, asked) && held.claim <= asked.claim ? "released" : "refused";
+const release: Outcome = (held, requested) =>
+  held !== undefined && isOwn(held, requested) && held.claim <= requested.claim ? "released" : "refused";
 
 /** What is wrong with the form of a command, if anything. */
 function findProblem(kind: CommandKind, { acquirer, claim, leaseMs, context }: LockCommand): string | undefined {
@@ -47,20 +48,20 @@ function findProblem(kind: CommandKind, { acquirer, claim, leaseMs, context }: L
 
 function check({ kind, key, lock }: Command): void {
   checkKey(key);
-  const flaw = lock === null ? "no acquirer" : findProblem(kind, lock);
-  if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `a lock command has ${flaw}`);
+  const problem = lock === null ? "no acquirer" : findProblem(kind, lock);
+  if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `a lock command has ${problem}`);
 }
 
 function ruleFor(outcome: Outcome, grows: boolean) {
-  const decide = (view: View, command: Command, moment: ApplyContext): Decision => {
+  const decide = (view: View, command: Command, context: ApplyContext): Decision => {
     if (command.lock === null || findProblem(command.kind, command.lock) !== undefined) return NOT_APPLIED;
     const key = lockKey(command);
     const stored = view(key);
     const held = stored && decodeLock(stored);
-    const next = outcome(held, command.lock, moment);
+    const next = outcome(held, command.lock, context);
     if (next === "released") return applied([{ key, value: undefined }]);
     if (next !== "refused") return applied([{ key, value: encodeLock(next), expiresAt: next.endsAt }]);
-    return { result: { applied: false, lockOwner: held && ownerOf(held, moment.stamp) }, changes: [] };
+    return { result: { applied: false, lockOwner: held && ownerOf(held, context.timestamp) }, changes: [] };
   };
   const views = (command: Command): readonly string[] => [lockKey(command)];
   return { level: 4, from: "client", keys: "key", grows, check, views, decide } as const;

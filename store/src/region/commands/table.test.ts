@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
-import { checkCommand, decide, isOfKeyspace, ruleOf, standsAlone } from "./table.js";
+import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
 
-const MOMENT = { stamp: 1_000, revision: 7 };
+const MOMENT = { timestamp: 1_000, revision: 7 };
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 
 /** Runs a command over a state and shows result and state after it. */
@@ -171,7 +171,7 @@ describe("commands", () => {
         if (command.kind === CommandKind.CMD_RAISE_SEQUENCES)
           for (const entry of command.entries) entry.value = Buffer.alloc(8);
         const { from, views, grows } = ruleOf(command);
-        if (from === "nobody" || standsAlone(command) || isOfKeyspace(command)) return;
+        if (from === "nobody" || needsOwnEntry(command) || isKeyspaceCommand(command)) return;
         const view = (read: string): Buffer | undefined => {
           assert.ok(views(command).includes(read), `kind ${command.kind} reads ${read}`);
           return stored;

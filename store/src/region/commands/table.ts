@@ -43,7 +43,7 @@ export interface CommandRule {
   readonly level: number;
   /** Who may propose it. `store` is the region's leader, acting for PD or an administrator. */
   readonly from: "client" | "admin" | "store" | "nobody";
-  /** Where its keys stand: in `key`, in `entries`, or from `key` to `endKey`. Grants and the region's range are checked against them. */
+  /** Where its keys are: in `key`, in `entries`, or from `key` to `endKey`. Grants and the region's range are checked against them. */
   readonly keys: "key" | "entries" | "range" | "none";
   /** Whether it can make the store larger: a full disk refuses it. */
   readonly grows: boolean;
@@ -63,7 +63,7 @@ export interface CommandRule {
    * Computes the result and the writes. `alone`: the command is slow or changes the epoch, so it gets its own entry and a handler in `apply.ts`.
    * `keyspace`: the region's etcd keyspace applies it.
    */
-  readonly decide: ((view: View, command: Command, moment: ApplyContext) => Decision) | "alone" | "keyspace";
+  readonly decide: ((view: View, command: Command, context: ApplyContext) => Decision) | "alone" | "keyspace";
 }
 
 const NO_KEYS: readonly string[] = [];
@@ -251,7 +251,9 @@ const BY_NUMBER: Partial<Record<number, CommandRule>> = RULES;
 const BY_STEP: Partial<Record<number, CommandRule>> = STEP_RULES;
 
 /** The kinds that get an entry of their own. */
-export type AloneKind = { [K in CommandKind]: (typeof RULES)[K]["decide"] extends "alone" ? K : never }[CommandKind];
+export type StandaloneKind = {
+  [K in CommandKind]: (typeof RULES)[K]["decide"] extends "alone" ? K : never;
+}[CommandKind];
 
 export function ruleOf({ kind, txn }: Command): CommandRule {
   return (txn === null ? BY_NUMBER[kind] : BY_STEP[txn.kind]) ?? RESERVED;
@@ -271,12 +273,12 @@ export function levelOf(command: Command): number {
   return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);
 }
 
-export function standsAlone(command: Command): command is Command & { readonly kind: AloneKind } {
+export function needsOwnEntry(command: Command): command is Command & { readonly kind: StandaloneKind } {
   return ruleOf(command).decide === "alone";
 }
 
 /** Such commands share an entry with no other kind. */
-export const isOfKeyspace = ({ kind }: Command): boolean => kind === CommandKind.CMD_KEYSPACE;
+export const isKeyspaceCommand = ({ kind }: Command): boolean => kind === CommandKind.CMD_KEYSPACE;
 
 /** Checks kind, sizes and session fields of a command of `bytes` encoded bytes. Throws the caller's error. */
 export function checkCommand(command: Command, bytes: number): void {
@@ -286,7 +288,7 @@ export function checkCommand(command: Command, bytes: number): void {
     return;
   }
   // An etcd keyspace enforces its own limit, which may be higher.
-  if (bytes > LIMITS.commandBytes && !isOfKeyspace(command)) {
+  if (bytes > LIMITS.commandBytes && !isKeyspaceCommand(command)) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
       `a command has ${bytes} bytes; at most ${LIMITS.commandBytes} are allowed: split the list`,
@@ -314,8 +316,8 @@ export function requireDecidable(command: Command): void {
   if (ruleOf(command) === RESERVED || typeof ruleOf(command).decide === "string") refuseKind(command);
 }
 
-/** Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that stands alone. */
-export function decide(view: View, command: Command, moment: ApplyContext): Decision {
+/** Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that needs its own entry. */
+export function decide(view: View, command: Command, context: ApplyContext): Decision {
   const rule = ruleOf(command);
-  return typeof rule.decide === "string" ? refuseKind(command) : rule.decide(view, command, moment);
+  return typeof rule.decide === "string" ? refuseKind(command) : rule.decide(view, command, context);
 }

@@ -14,7 +14,7 @@ export class ExpiryFilter {
   /** Size of the expired rows, which had to be read anyway. */
   expiredBytes = 0;
   readonly #time: RegionTime;
-  readonly #stamp: number;
+  readonly #timestamp: number;
   readonly #isStale: boolean;
   readonly #firstRequestedAt: number;
   #requestedAt: number | undefined;
@@ -22,7 +22,7 @@ export class ExpiryFilter {
   /** `firstRequestedAt` comes from the previous attempt. Later expiries are ignored, or the read might retry forever. */
   constructor(time: RegionTime, isStale = false, firstRequestedAt = Infinity) {
     this.#time = time;
-    this.#stamp = time.stamp;
+    this.#timestamp = time.timestamp;
     this.#isStale = isStale;
     this.#firstRequestedAt = firstRequestedAt;
   }
@@ -38,12 +38,12 @@ export class ExpiryFilter {
     const expiresAt = expiryOf(envelope);
     this.ttlMs = 0;
     if (expiresAt === Infinity) return value;
-    if (expiresAt <= this.#stamp || (this.#isStale && expiresAt <= this.requestedAt)) {
+    if (expiresAt <= this.#timestamp || (this.#isStale && expiresAt <= this.requestedAt)) {
       this.expiredBytes += envelope.length;
       return undefined;
     }
     this.isBehind ||= expiresAt <= this.requestedAt;
-    this.ttlMs = Math.max(1, expiresAt - Math.max(this.#stamp, this.requestedAt));
+    this.ttlMs = Math.max(1, expiresAt - Math.max(this.#timestamp, this.requestedAt));
     return value;
   }
 }

@@ -9,26 +9,26 @@ import type { KvEngine } from "../../kv/engine.js";
 export const STEP_BYTES = 2 << 20;
 
 /**
- * Which of `rows` (engine keys) are expired at `stamp`: they may have been written again since the leader saw them, and be much larger now.
- * `isCutShort`: some were not examined. Throws CORRUPTION.
+ * Which of `rows` (engine keys) are expired at `timestamp`: they may have been written again since the leader saw them, and be much larger now.
+ * `isTruncated`: some were not examined. Throws CORRUPTION.
  */
 export async function findExpired(
   env: StoreEnvironment,
   state: Pick<KvEngine, "get">,
   rows: readonly Uint8Array[],
-  stamp: number,
-): Promise<{ readonly keys: readonly string[]; readonly isCutShort: boolean }> {
-  const found = { keys: [] as string[], isCutShort: false };
+  timestamp: number,
+): Promise<{ readonly keys: readonly string[]; readonly isTruncated: boolean }> {
+  const found = { keys: [] as string[], isTruncated: false };
   let bytes = 0;
   const check = (row: Uint8Array): void => {
-    found.isCutShort ||= bytes > STEP_BYTES;
-    if (found.isCutShort) return;
+    found.isTruncated ||= bytes > STEP_BYTES;
+    if (found.isTruncated) return;
     const key = toLatin1(row);
     const envelope = state.get(key);
     if (envelope === undefined) return;
     bytes += key.length + envelope.length;
     decodeEnvelope(key, envelope);
-    if (expiryOf(envelope) <= stamp) found.keys.push(key);
+    if (expiryOf(envelope) <= timestamp) found.keys.push(key);
   };
   await eachInSlices(env, rows, check, () => undefined);
   return found;

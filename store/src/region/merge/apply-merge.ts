@@ -8,7 +8,7 @@ import type { CommittedEntry } from "@rhea/raft";
 import { encodeApplied } from "../../format/command-result.js";
 import type { MergeAttempt } from "../../format/merge-state.js";
 import { attemptFromProto } from "../../format/merge-record.js";
-import { whyIndivisible } from "../keyspace/indivisible.js";
+import { whyUnsplittable } from "../keyspace/unsplittable.js";
 import type { Region } from "../region.js";
 import type { PendingCommand } from "../reply-sink.js";
 import { absorb } from "./commit-merge.js";
@@ -17,17 +17,20 @@ import { isInAttempt, isSameEpoch, partnerOf, whyNotMergeable } from "./rules.js
 /** Changes the region, or says why not. */
 type Effect = (region: Region, merge: MergeAttempt, index: number) => string | undefined;
 
-interface Application {
+interface EntryCommand {
   readonly command: Command;
   readonly pending: PendingCommand | undefined;
 }
 
 const DECIDED = "that attempt is over";
 
-function whyNotFree({ mergeState, descriptor, context }: Region, asked: MergeAttempt["source"]): string | undefined {
+function whyNotFree(
+  { mergeState, descriptor, context }: Region,
+  requested: MergeAttempt["source"],
+): string | undefined {
   if (mergeState !== undefined) return `it is merging with region ${partnerOf(mergeState)}`;
-  const isAsAsked = descriptor.regionId === asked.regionId && isSameEpoch(descriptor.epoch, asked.epoch);
-  return isAsAsked ? whyIndivisible(descriptor, context.overlay) : "its range or members have changed";
+  const matchesRequest = descriptor.regionId === requested.regionId && isSameEpoch(descriptor.epoch, requested.epoch);
+  return matchesRequest ? whyUnsplittable(descriptor, context.overlay) : "its range or members have changed";
 }
 
 const reserve: Effect = (region, { target, source }, index) => {
@@ -40,8 +43,8 @@ const prepare: Effect = (region, merge) => {
   const why = whyNotFree(region, merge.source);
   if (why !== undefined) return why;
   region.setMergeState({ state: "frozen", ...merge });
-  region.watchWaits.dismiss();
-  region.lockWaits.dismiss();
+  region.watchWaits.wakeAll();
+  region.lockWaits.wakeAll();
   return undefined;
 };
 
@@ -70,7 +73,7 @@ const release: Effect = (region, merge) => {
 
 const attemptIn = ({ value }: Command): MergeAttempt => attemptFromProto(WireAttempt.decode(value ?? EMPTY_BYTES));
 
-function answer(region: Region, { pending }: Application, why: string | undefined): void {
+function respond(region: Region, { pending }: EntryCommand, why: string | undefined): void {
   const { regionId } = region;
   if (why === undefined) {
     pending?.sink.command(pending.id, encodeApplied(region.revision));
@@ -85,25 +88,25 @@ function answer(region: Region, { pending }: Application, why: string | undefine
 }
 
 function applying(effect: Effect) {
-  return (region: Region, entry: CommittedEntry, application: Application): void => {
-    const why = effect(region, attemptIn(application.command), entry.index);
+  return (region: Region, entry: CommittedEntry, entryCommand: EntryCommand): void => {
+    const why = effect(region, attemptIn(entryCommand.command), entry.index);
     region.advance(entry.index, entry.term);
-    answer(region, application, why);
+    respond(region, entryCommand, why);
   };
 }
 
-async function commit(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
-  const merge = attemptIn(application.command);
+async function commit(region: Region, entry: CommittedEntry, entryCommand: EntryCommand): Promise<void> {
+  const merge = attemptIn(entryCommand.command);
   const isOpen = isInAttempt(region.mergeState, merge, "reserved");
   if (isOpen && region.descriptor.epoch.confVer === merge.target.epoch.confVer) {
     await absorb(region, merge, entry);
-    answer(region, application, undefined);
+    respond(region, entryCommand, undefined);
     return;
   }
   // Members that were reset by force need not be on the source's stores.
   const why = refuse(region, merge, entry.index) ?? "its members were set by force";
   region.advance(entry.index, entry.term);
-  answer(region, application, why);
+  respond(region, entryCommand, why);
 }
 
 /** Handlers for `apply.ts`. Each advances the applied index. */

@@ -4,7 +4,7 @@ import type { CommittedEntry } from "@rhea/raft";
 import { applyStateKey, mergedKey, regionKey } from "../../format/keys.js";
 import type { MergeAttempt } from "../../format/merge-state.js";
 import type { MergeTombstone } from "../../format/merge-record.js";
-import { sealedJson } from "../../format/region-record.js";
+import { encodeJsonRecord } from "../../format/region-record.js";
 import { expiryOf } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
 import type { Region } from "../region.js";
@@ -22,7 +22,7 @@ const TIMEOUT_MS = 10_000;
  */
 export async function absorb(target: Region, merge: MergeAttempt, entry: CommittedEntry): Promise<void> {
   const source = await frozenSource(target, merge);
-  const shiftMs = target.time.stamp - source.time.stamp;
+  const shiftMs = target.time.timestamp - source.time.timestamp;
   const rows = await shiftedRows(source, shiftMs);
   // A snapshot of the same frozen state may have begun to install meanwhile.
   while (!isReady(target, source, merge)) await frozenSource(target, merge);
@@ -34,10 +34,10 @@ export async function absorb(target: Region, merge: MergeAttempt, entry: Committ
 
 function isReady(target: Region, source: Region, merge: MergeAttempt): boolean {
   const isIdle = source.exclusive === undefined && source.unfinished !== "snapshot";
-  return target.state === "live" && isSound(source) && isIdle && isInAttempt(source.mergeState, merge, "frozen");
+  return target.state === "live" && isHealthy(source) && isIdle && isInAttempt(source.mergeState, merge, "frozen");
 }
 
-const isSound = ({ state, fault }: Region): boolean => state === "live" && fault === undefined;
+const isHealthy = ({ state, fault }: Region): boolean => state === "live" && fault === undefined;
 
 async function frozenSource(target: Region, merge: MergeAttempt): Promise<Region> {
   const { env, ranges, merges, storeId } = target.context;
@@ -48,7 +48,7 @@ async function frozenSource(target: Region, merge: MergeAttempt): Promise<Region
     if (source !== undefined && isReady(target, source, merge)) return source;
     if (target.state === "destroyed" || merges.isClosed)
       throw new RheaError("SHUTTING_DOWN", `region ${target.regionId}: its peer is stopping`, { details });
-    if (source === undefined || !isSound(source) || waitedMs >= TIMEOUT_MS) {
+    if (source === undefined || !isHealthy(source) || waitedMs >= TIMEOUT_MS) {
       const what = `it cannot take over region ${merge.source.regionId}, which has no sound replica on store ${storeId}`;
       throw new RheaError("CORRUPTION", `region ${target.regionId}: ${what}; this peer must be replaced`, { details });
     }
@@ -65,13 +65,13 @@ function takeState(target: Region, source: Region, shiftMs: number, rows: readon
   }
   target.intents.include(source.intents, source.descriptor);
   target.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);
-  target.watchWaits.dismiss();
+  target.watchWaits.wakeAll();
   target.revision = Math.max(target.revision, source.revision) + 1;
   target.changes.absorb(descriptor, { range: source.descriptor, recording: source.changes.stored(), shiftMs });
   target.sessions.absorb(
     descriptor,
     { range: source.descriptor, sessions: source.sessions, shiftMs },
-    target.time.stamp,
+    target.time.timestamp,
   );
   const bytes = load.approximateSize + source.load.approximateSize;
   const keys = load.approximateKeys + source.load.approximateKeys;
@@ -93,7 +93,7 @@ function endSource(target: Region, source: Region): void {
   overlay.forget(source);
   overlay.put(regionKey(regionId), undefined);
   overlay.put(applyStateKey(regionId), undefined);
-  overlay.put(mergedKey(regionId), sealedJson(tombstone));
+  overlay.put(mergedKey(regionId), encodeJsonRecord(tombstone));
   overlay.attributeTo(regionId);
   // As for the child of a split: what the engine has lost of the source is lost to the target.
   overlay.markSplit(target.regionId, regionId);

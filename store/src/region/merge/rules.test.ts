@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MergeOrder, PeerRole, type MergeStepResponse } from "@rhea/proto";
 import type { MergeState } from "../../format/merge-state.js";
 import { voters } from "../../testing/fake-stores.js";
-import { hasMovedOn, mergedDescriptor, nextStep, whyNotMergeable } from "./rules.js";
+import { isPastAttempt, mergedDescriptor, nextStep, whyNotMergeable } from "./rules.js";
 
 const target = { regionId: 1, start: "", end: "m", epoch: { confVer: 3, version: 7 }, peers: voters(11, 12) };
 const source = { regionId: 2, start: "m", end: "", epoch: { confVer: 5, version: 4 }, peers: voters(22, 21) };
@@ -38,9 +38,9 @@ describe("the rules of a merge", () => {
       at(source, 5, 3, other),
     ];
     for (const replica of [...open, at(source, 5, 4, { ...other, state: "reserved" })])
-      assert.ok(!hasMovedOn(replica, merge));
+      assert.ok(!isPastAttempt(replica, merge));
     for (const replica of [at(source, 5, 5), at(source, 6, 4), at(source, 5, 4, other)])
-      assert.ok(hasMovedOn(replica, merge));
+      assert.ok(isPastAttempt(replica, merge));
   });
 
   it("commit only on the acknowledgement of every store, and never after the refusal", () => {
@@ -59,13 +59,13 @@ describe("the rules of a merge", () => {
         isLate,
       );
     assert.deepEqual(next({}, true), { kind: "commit" });
-    assert.deepEqual(next({ frozen: false }), { kind: "ask", order: MergeOrder.MERGE_FREEZE });
+    assert.deepEqual(next({ frozen: false }), { kind: "query", order: MergeOrder.MERGE_FREEZE });
     for (const other of [undefined, { reserved: false }]) {
-      assert.deepEqual(next(other), { kind: "ask", order: MergeOrder.MERGE_LOOK });
+      assert.deepEqual(next(other), { kind: "query", order: MergeOrder.MERGE_LOOK });
       assert.equal(next(other, true).kind, "refuse");
     }
     assert.deepEqual(next({ frozen: false, objection: "too large" }), { kind: "refuse", why: "too large" });
-    assert.deepEqual(next({}, true, "refused"), { kind: "ask", order: MergeOrder.MERGE_THAW });
+    assert.deepEqual(next({}, true, "refused"), { kind: "query", order: MergeOrder.MERGE_THAW });
     assert.deepEqual(next({ movedOn: true }, false, "refused"), { kind: "release" });
   });
 });

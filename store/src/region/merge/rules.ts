@@ -40,13 +40,13 @@ export function whyNotMergeable(target: RegionDescriptor, source: RegionDescript
     ({ role }) => role !== PeerRole.VOTER && role !== PeerRole.LEARNER,
   );
   if (isJoint) return "their members are changing; retry when that has finished";
-  if (placesOf(target) === placesOf(source)) return undefined;
-  return `they need peers on the same stores with the same roles, but have ${placesOf(target)} and ${placesOf(source)}`;
+  if (placementOf(target) === placementOf(source)) return undefined;
+  return `they need peers on the same stores with the same roles, but have ${placementOf(target)} and ${placementOf(source)}`;
 }
 
 const isJustBefore = (a: RegionDescriptor, b: RegionDescriptor): boolean => a.end !== "" && a.end === b.start;
 
-function placesOf({ peers }: RegionDescriptor): string {
+function placementOf({ peers }: RegionDescriptor): string {
   const places = peers.toSorted((a, b) => a.storeId - b.storeId);
   return `[${places.map(({ storeId, role }) => `${storeId}${role === PeerRole.LEARNER ? " (learner)" : ""}`).join(", ")}]`;
 }
@@ -62,10 +62,11 @@ export function mergedDescriptor(target: RegionDescriptor, source: RegionDescrip
 }
 
 /** Whether a source replica proves that it can never be frozen for this attempt: a prepare needs the original epoch, and every rollback bumps it. */
-export function hasMovedOn({ descriptor: { epoch }, mergeState }: Replica, merge: MergeAttempt): boolean {
-  const asked = merge.source.epoch;
-  if (isInAttempt(mergeState, merge) || epoch.version < asked.version || epoch.confVer < asked.confVer) return false;
-  return mergeState?.state === "frozen" || !isSameEpoch(epoch, asked);
+export function isPastAttempt({ descriptor: { epoch }, mergeState }: Replica, merge: MergeAttempt): boolean {
+  const requested = merge.source.epoch;
+  if (isInAttempt(mergeState, merge) || epoch.version < requested.version || epoch.confVer < requested.confVer)
+    return false;
+  return mergeState?.state === "frozen" || !isSameEpoch(epoch, requested);
 }
 
 /** Whether members were reset by force between two epochs of one region. */
@@ -76,7 +77,7 @@ export const wasForced = (before: Epoch, after: Pick<Epoch, "confVer">): boolean
 export type NextStep =
   | { readonly kind: "commit" | "release" }
   | { readonly kind: "refuse"; readonly why: string }
-  | { readonly kind: "ask"; readonly order: MergeOrder };
+  | { readonly kind: "query"; readonly order: MergeOrder };
 
 /** `responses` has every store of the source, with undefined for no response. `isLate` means that the attempt has timed out. */
 export function nextStep(
@@ -85,10 +86,11 @@ export function nextStep(
   isLate: boolean,
 ): NextStep {
   const all = [...responses.values()];
+  // On the wire, `movedOn` is `isPastAttempt`, MERGE_LOOK only polls, and MERGE_THAW unfreezes the source.
   const hasGone = all.some((response) => response?.movedOn === true);
-  if (state === "refused") return hasGone ? { kind: "release" } : { kind: "ask", order: MergeOrder.MERGE_THAW };
-  const without = (fact: "reserved" | "frozen"): number[] =>
-    [...responses].flatMap(([storeId, response]) => (response?.[fact] === true ? [] : [storeId]));
+  if (state === "refused") return hasGone ? { kind: "release" } : { kind: "query", order: MergeOrder.MERGE_THAW };
+  const without = (flag: "reserved" | "frozen"): number[] =>
+    [...responses].flatMap(([storeId, response]) => (response?.[flag] === true ? [] : [storeId]));
   const [unreserved, unfrozen] = [without("reserved"), without("frozen")];
   if (unreserved.length === 0 && unfrozen.length === 0) return { kind: "commit" };
   if (hasGone) return { kind: "refuse", why: "the source has changed meanwhile" };
@@ -97,5 +99,5 @@ export function nextStep(
   const lagging = unreserved.length > 0 ? unreserved : unfrozen;
   if (isLate) return { kind: "refuse", why: `the replicas on store ${lagging.join(", ")} were not ready in time` };
   // Freeze only once all target replicas have the reservation. The source keeps serving while a store is down, and any surviving target can unfreeze it.
-  return { kind: "ask", order: unreserved.length === 0 ? MergeOrder.MERGE_FREEZE : MergeOrder.MERGE_LOOK };
+  return { kind: "query", order: unreserved.length === 0 ? MergeOrder.MERGE_FREEZE : MergeOrder.MERGE_LOOK };
 }

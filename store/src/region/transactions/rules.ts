@@ -83,13 +83,16 @@ function commit(localView: View, command: Command, context: ApplyContext): Decis
   const all = operationsOf(command);
   const decision = isProcedure
     ? EXECUTE_RULE.decide(view, command, context)
-    : evaluate(view, localEntries(command, all), context.stamp, all);
+    : evaluate(view, localEntries(command, all), context.timestamp, all);
   const computed = new Map(decision.changes.filter(({ key }) => intents.has(key)).map((one) => [one.key, one]));
   // Committing an intent without a write is the same as aborting it, which needs no record.
   if (decision.result.applied !== true || (computed.size === 0 && !remote.some(isWrite))) return decision;
   const record = toBytes(TxnRecord, {
     id,
-    entries: [...intents].map(([engineKey, { key }]) => ({ key, ...writeOf(computed.get(engineKey), context.stamp) })),
+    entries: [...intents].map(([engineKey, { key }]) => ({
+      key,
+      ...writeOf(computed.get(engineKey), context.timestamp),
+    })),
     tokens: [...intents.values()].map(({ token }) => token),
   });
   const local = decision.changes.filter(({ key }) => !intents.has(key));
@@ -114,7 +117,7 @@ function resolve(view: View, command: Command, context: ApplyContext): Decision 
     // An intent that a late prepare has created again has a newer token. Its write could overwrite later ones.
     if (intent.token !== tokens[at]) continue;
     const write = isWrite(entry) ? entry : intent.write;
-    if (write !== null) changes.push(changeOf(dataKey(entry), write, context.stamp));
+    if (write !== null) changes.push(changeOf(dataKey(entry), write, context.timestamp));
   }
   return applied(changes);
 }
@@ -149,7 +152,7 @@ export const TRANSACTION_RULE = {
   blindly: "deletes",
   check: checkTransaction,
   views: ({ entries }: Command) => readKeys(entries),
-  decide: (view: View, { entries }: Command, context: ApplyContext) => evaluate(view, entries, context.stamp),
+  decide: (view: View, { entries }: Command, context: ApplyContext) => evaluate(view, entries, context.timestamp),
 } as const;
 
 export const STEP_RULES = {

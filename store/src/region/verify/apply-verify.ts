@@ -18,7 +18,7 @@ export async function applyVerify(
   pending: PendingCommand | undefined,
 ): Promise<void> {
   region.advance(entry.index, entry.term);
-  await region.context.pinnedStates.fix(region, verify?.comparisonId ?? 0);
+  await region.context.pinnedStates.pin(region, verify?.comparisonId ?? 0);
   pending?.sink.command(pending.id, encodeApplied(region.revision));
 }
 
@@ -33,9 +33,10 @@ export async function applyQuarantine(
   pending: PendingCommand | undefined,
 ): Promise<void> {
   const { regionId, peerId, context, confState } = region;
-  const odd = quarantine?.odd ?? [];
-  const agreeing = (quarantine?.agreeingPeerIds ?? []).filter((id) => !odd.some((other) => other.peerId === id));
-  const own = odd.find((other) => other.peerId === peerId);
+  // `odd` is the wire name for divergent replicas.
+  const divergent = quarantine?.odd ?? [];
+  const agreeing = (quarantine?.agreeingPeerIds ?? []).filter((id) => !divergent.some((other) => other.peerId === id));
+  const own = divergent.find((other) => other.peerId === peerId);
   if (!holdsQuorum(confState, agreeing)) {
     region.advance(entry.index, entry.term);
     const why = `peers ${agreeing.join(", ")} are no longer a quorum of it`;

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import type { ConfState } from "@rhea/raft";
 import { EMPTY_CONF_STATE } from "@rhea/raft/core";
 import { PARTS, type RegionDigest } from "./digest.js";
-import { classify, type Answer, type Classification } from "./classify.js";
+import { classify, type ReplicaDigest, type Classification } from "./classify.js";
 
 /** A letter stands for the state that a replica holds; `!` for damage, `-` for no answer. */
-const answers = (states: string): readonly Answer[] =>
+const answers = (states: string): readonly ReplicaDigest[] =>
   Array.from(states, (state, i) => ({
     peerId: i + 1,
     storeId: i + 101,

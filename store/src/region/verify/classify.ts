@@ -3,7 +3,7 @@ import type { ConfState } from "@rhea/raft";
 import { differences, type RegionDigest } from "./digest.js";
 
 /** What became known of one replica. */
-export interface Answer {
+export interface ReplicaDigest {
   readonly peerId: number;
   readonly storeId: number;
   /** A text says why there is no digest. */
@@ -31,18 +31,18 @@ export interface Classification {
 }
 
 /** Checks the responses of all members of a configuration. What has a quorum of its voters, in both halves of a joint one, is right. */
-export function classify(configuration: ConfState, answers: readonly Answer[]): Classification {
-  const groups = groupsOf(answers);
-  const isRight = (group: readonly Found[]): boolean =>
+export function classify(configuration: ConfState, responses: readonly ReplicaDigest[]): Classification {
+  const groups = groupsOf(responses);
+  const hasQuorum = (group: readonly Found[]): boolean =>
     holdsQuorum(
       configuration,
       group.map(({ peerId }) => peerId),
     );
-  const right = groups.find(isRight);
-  const measure = right ?? groups.toSorted((a, b) => b.length - a.length)[0];
-  const replicas = answers.map((answer) => describe(answer, measure?.[0]));
-  const isFine = !replicas.some(isDivergent);
-  return { verdict: isFine ? "equal" : right === undefined ? "disputed" : "odd", replicas };
+  const majority = groups.find(hasQuorum);
+  const reference = majority ?? groups.toSorted((a, b) => b.length - a.length)[0];
+  const replicas = responses.map((response) => describe(response, reference?.[0]));
+  const isOk = !replicas.some(isDivergent);
+  return { verdict: isOk ? "equal" : majority === undefined ? "disputed" : "odd", replicas };
 }
 
 /** Whether these peers are a majority of the voters, in both halves of a joint configuration. */
@@ -52,27 +52,27 @@ export function holdsQuorum({ voters, votersOutgoing }: ConfState, peerIds: read
   return isMajority(voters) && (votersOutgoing.length === 0 || isMajority(votersOutgoing));
 }
 
-interface Found extends Answer {
+interface Found extends ReplicaDigest {
   readonly digest: RegionDigest;
 }
 
 /** The healthy replicas, those with equal digests together. */
-function groupsOf(answers: readonly Answer[]): readonly (readonly Found[])[] {
+function groupsOf(responses: readonly ReplicaDigest[]): readonly (readonly Found[])[] {
   const groups: Found[][] = [];
-  for (const { digest, ...answer } of answers) {
+  for (const { digest, ...response } of responses) {
     if (typeof digest === "string" || digest.damage !== undefined) continue;
     const group = groups.find(([first]) => first !== undefined && differences(first.digest, digest).length === 0);
-    if (group === undefined) groups.push([{ ...answer, digest }]);
-    else group.push({ ...answer, digest });
+    if (group === undefined) groups.push([{ ...response, digest }]);
+    else group.push({ ...response, digest });
   }
   return groups;
 }
 
-function describe({ peerId, storeId, digest }: Answer, measure: Found | undefined): ClassifiedReplica {
+function describe({ peerId, storeId, digest }: ReplicaDigest, reference: Found | undefined): ClassifiedReplica {
   const replica = { peerId, storeId };
   if (typeof digest === "string") return { ...replica, state: "silent", message: digest };
   if (digest.damage !== undefined) return { ...replica, state: "damaged", message: digest.damage };
-  const parts = measure === undefined ? [] : differences(measure.digest, digest);
+  const parts = reference === undefined ? [] : differences(reference.digest, digest);
   if (parts.length === 0) return { ...replica, state: "equal", message: "" };
-  return { ...replica, state: "differs", message: `other ${parts.join(", ")} than store ${measure?.storeId ?? 0}` };
+  return { ...replica, state: "differs", message: `other ${parts.join(", ")} than store ${reference?.storeId ?? 0}` };
 }

@@ -8,7 +8,7 @@ import type { RegionDigest as Digest } from "@rhea/proto";
 import { decodeSession } from "../../format/session-record.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
-import { slicesOf, type PinnedState, type ReplicatedState, type RowPlace } from "../pinned-state.js";
+import { slicesOf, type PinnedState, type ReplicatedState, type RowSection } from "../pinned-state.js";
 
 /** The parts of the state, in the order in which differences are named. */
 export const PARTS = ["values", "sequences", "locks", "sessions", "members", "counters"] as const;
@@ -37,7 +37,7 @@ const PART_OF = {
   t: "values",
   x: "values",
   sessions: "sessions",
-} as const satisfies Record<RowPlace, Part>;
+} as const satisfies Record<RowSection, Part>;
 /** Small rows are gathered up to this many bytes: a call of the hash costs more than they do. */
 const GATHER_BYTES = 64 << 10;
 
@@ -48,10 +48,10 @@ export async function digestState(state: PinnedState, maybeYield: () => Promise<
   let bytes = 0;
   let damage: string | undefined;
   try {
-    for await (const { place, rows: slice } of slicesOf(state.snapshot, state)) {
+    for await (const { section, rows: slice } of slicesOf(state.snapshot, state)) {
       for (const row of slice) {
-        hashes[PART_OF[place]].add(row);
-        damage ??= damageOf(place, row);
+        hashes[PART_OF[section]].add(row);
+        damage ??= damageOf(section, row);
         rows++;
         bytes += row.key.length + row.value.length;
       }
@@ -89,9 +89,9 @@ export function differences(a: RegionDigest, b: RegionDigest): readonly Part[] {
   return PARTS.filter((part) => a.parts[part] !== b.parts[part]);
 }
 
-function damageOf(place: RowPlace, { key, value }: KvEntry): string | undefined {
+function damageOf(section: RowSection, { key, value }: KvEntry): string | undefined {
   try {
-    if (place === "sessions") decodeSession(value);
+    if (section === "sessions") decodeSession(value);
     else decodeEnvelope(key, value);
     return undefined;
   } catch (error) {
@@ -100,7 +100,7 @@ function damageOf(place: RowPlace, { key, value }: KvEntry): string | undefined 
 }
 
 /** Lists are sorted: their order says nothing and differs with the way a replica came to them. */
-function membersOf({ descriptor, confState, bond }: ReplicatedState): unknown {
+function membersOf({ descriptor, confState, bond: mergeState }: ReplicatedState): unknown {
   const { regionId, start, end, epoch, peers } = descriptor;
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = confState;
   const sorted = (ids: readonly number[]): readonly number[] => ids.toSorted((a, b) => a - b);
@@ -110,22 +110,26 @@ function membersOf({ descriptor, confState, bond }: ReplicatedState): unknown {
     [voters, learners, votersOutgoing, learnersNext].map(sorted),
     autoLeave,
     // Only where there is one, so that builds without merges come to the same digests.
-    ...(bond === undefined ? [] : [bond.state, bond.attempt, bond.target.regionId, bond.source.regionId]),
+    ...(mergeState === undefined
+      ? []
+      : [mergeState.state, mergeState.attempt, mergeState.target.regionId, mergeState.source.regionId]),
   ];
 }
 
-const countersOf = ({ applied: { index, term, revision, stamp, sequenceFloor } }: ReplicatedState): unknown => [
+const countersOf = ({
+  applied: { index, term, revision, stamp: timestamp, sequenceFloor },
+}: ReplicatedState): unknown => [
   index,
   term,
   revision,
-  stamp,
+  timestamp,
   // Omitted when absent, so that older builds compute the same digest.
   ...(sequenceFloor === undefined ? [] : [sequenceFloor]),
 ];
 
 const hashText = (value: unknown): string => createHash("sha256").update(JSON.stringify(value)).digest("hex");
 
-/** Hashes rows so that no two lists of rows look alike: each key and value stands behind its length. */
+/** Hashes rows so that no two lists of rows look alike: each key and value is length-prefixed. */
 class RowHash {
   readonly #hash: Hash = createHash("sha256");
   readonly #gathered = Buffer.allocUnsafe(GATHER_BYTES);

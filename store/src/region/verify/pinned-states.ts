@@ -17,14 +17,14 @@ const FORGET_MS = 30_000;
 /** States pinned in the engine at a time; the oldest goes. */
 const MAX_PINNED = 64;
 
-/** What can be said of a comparison's digest here. */
-export type DigestAnswer =
+/** The status of a comparison's local digest. */
+export type DigestResult =
   | { readonly kind: "reading" }
   | { readonly kind: "done"; readonly digest: RegionDigest }
   /** There will be none. */
   | { readonly kind: "missing"; readonly why: string };
 
-/** The place in a region's log where a comparison stands, and the region there. */
+/** The log index of a comparison, and the region's metadata at that index. */
 export interface PinnedPosition {
   readonly comparisonId: number;
   readonly index: number;
@@ -34,13 +34,13 @@ export interface PinnedPosition {
 
 interface Entry extends PinnedPosition {
   state: PinnedState | undefined;
-  answer: DigestAnswer;
+  result: DigestResult;
   isWanted: boolean;
   readonly end: AbortController;
   timer: TimerHandle | undefined;
 }
 
-const READING: DigestAnswer = { kind: "reading" };
+const READING: DigestResult = { kind: "reading" };
 
 /** What pinning needs from a region. */
 interface ComparedRegion {
@@ -64,7 +64,7 @@ export class PinnedStates {
   }
 
   /** Pins a region's applied state. Its next entries wait for one flush. */
-  async fix(region: ComparedRegion, comparisonId: number): Promise<void> {
+  async pin(region: ComparedRegion, comparisonId: number): Promise<void> {
     const { regionId, appliedIndex: index, descriptor, confState } = region;
     if (this.#isClosed) return;
     this.#forget(regionId);
@@ -74,7 +74,7 @@ export class PinnedStates {
       descriptor,
       confState,
       state: undefined,
-      answer: READING,
+      result: READING,
       isWanted: false,
       end: new AbortController(),
       timer: undefined,
@@ -86,7 +86,7 @@ export class PinnedStates {
       entry.state = await pinState(region);
     } catch (error) {
       // The disk has failed, or the peer goes; the region learns of it by itself.
-      entry.answer = { kind: "missing", why: RheaError.from(error).message };
+      entry.result = { kind: "missing", why: RheaError.from(error).message };
       return;
     }
     if (entry.end.signal.aborted) await this.#release(entry);
@@ -95,13 +95,13 @@ export class PinnedStates {
   }
 
   /** Undefined: this comparison is not known here. */
-  placeOf(regionId: number, comparisonId: number): PinnedPosition | undefined {
+  positionOf(regionId: number, comparisonId: number): PinnedPosition | undefined {
     const entry = this.#entries.get(regionId);
     return entry?.comparisonId === comparisonId ? entry : undefined;
   }
 
-  /** Answers with the digest, or begins to read the state for it. Undefined: this comparison is not known here. */
-  answer(regionId: number, comparisonId: number): DigestAnswer | undefined {
+  /** Returns the digest, or begins to read the state for it. Undefined: this comparison is not known here. */
+  result(regionId: number, comparisonId: number): DigestResult | undefined {
     const entry = this.#entries.get(regionId);
     if (entry?.comparisonId !== comparisonId) return undefined;
     this.#forgetLater(regionId, entry);
@@ -109,7 +109,7 @@ export class PinnedStates {
       entry.isWanted = true;
       if (entry.state !== undefined) this.#read(entry);
     }
-    return entry.answer;
+    return entry.result;
   }
 
   /** Forgets everything; resolves when the engine is not read any more. */
@@ -131,10 +131,10 @@ export class PinnedStates {
       const maybeYield = (): Promise<void> => Promise.race([throttle(), ended]);
       ended.catch(() => undefined);
       try {
-        entry.answer = { kind: "done", digest: await digestState(state, maybeYield) };
+        entry.result = { kind: "done", digest: await digestState(state, maybeYield) };
       } catch (thrown) {
         const { code, message } = RheaError.from(thrown);
-        entry.answer = { kind: "missing", why: message };
+        entry.result = { kind: "missing", why: message };
         if (code !== "CANCELLED") this.#logUnreadable(entry, message);
       }
       await this.#release(entry);

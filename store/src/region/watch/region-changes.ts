@@ -5,7 +5,7 @@
 import { InvariantError } from "@rhea/common";
 import type { KeepChanges } from "@rhea/proto";
 import type { ExpiryHint } from "../expiry/expiry-hint.js";
-import { isBefore, markAt, type Mark } from "../../format/changes.js";
+import { isBefore, positionAt, type LogPosition } from "../../format/changes.js";
 import type { KeyRange } from "../../format/descriptor.js";
 import type { Recording, RecordingLease, Segment } from "../../format/region-record.js";
 import type { Overlay } from "../../overlay/overlay.js";
@@ -21,17 +21,17 @@ import type { WatchWaits } from "./watch-waits.js";
 interface Owner {
   readonly regionId: number;
   readonly revision: number;
-  readonly time: { readonly stamp: number };
+  readonly time: { readonly timestamp: number };
   readonly expiries: ExpiryHint;
   readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay };
-  readonly watchWaits: Pick<WatchWaits, "onChange" | "dismiss">;
+  readonly watchWaits: Pick<WatchWaits, "onChange" | "wakeAll">;
   markRecordDirty(): void;
 }
 
-/** A log that has the changes of some keys from a mark on, and up to where it counts. */
+/** A log that has the changes of some keys from a position on, and up to where it counts. */
 export interface ChangeSource extends KeyRange {
   readonly log: ChangeLog;
-  readonly until: Mark;
+  readonly until: LogPosition;
 }
 
 export class RegionChanges {
@@ -54,8 +54,8 @@ export class RegionChanges {
   }
 
   /** After the changes of the newest revision. */
-  get head(): Mark {
-    return markAt(2 * this.#region.revision + 1);
+  get head(): LogPosition {
+    return positionAt(2 * this.#region.revision + 1);
   }
 
   /** Whether a range deletion has recorded changes of a revision that has not come yet. */
@@ -74,43 +74,43 @@ export class RegionChanges {
     return this.#lease && { ...this.#lease, segments };
   }
 
-  /** The mark from which all changes of a range are here, with their previous values if that is asked. */
-  oldest(range: KeyRange, withPrevious: boolean): Mark {
+  /** The position from which all changes of a range are here, with their previous values if that is asked. */
+  oldest(range: KeyRange, withPrevious: boolean): LogPosition {
     const { head } = this;
-    let oldest = markAt(withPrevious ? (this.#lease?.previous?.fromStep ?? head.step) : 0);
+    let oldest = positionAt(withPrevious ? (this.#lease?.previous?.fromStep ?? head.step) : 0);
     for (const { segments, previousFrom } of rangeHistoriesOf(this.#segments, range)) {
-      for (const mark of [oldestOf(segments), markAt(withPrevious ? previousFrom : 0)])
-        if (isBefore(oldest, mark)) oldest = mark;
+      for (const position of [oldestOf(segments), positionAt(withPrevious ? previousFrom : 0)])
+        if (isBefore(oldest, position)) oldest = position;
     }
     return isBefore(oldest, head) ? oldest : head;
   }
 
-  /** Where a range's changes are at a mark which is not before {@link RegionChanges.oldest}: in one log, or before a merge in several. */
-  sourcesAt(range: KeyRange, { step }: Mark): ChangeSource[] {
+  /** Where a range's changes are at a position which is not before {@link RegionChanges.oldest}: in one log, or before a merge in several. */
+  sourcesAt(range: KeyRange, { step }: LogPosition): ChangeSource[] {
     const common = this.#segments.findLastIndex(({ keys, fromStep }) => keys === undefined && fromStep <= step);
     return rangeHistoriesOf(this.#segments.slice(Math.max(0, common)), range).map(({ start, end, segments }) => {
       const at = segments.findLastIndex(({ fromStep }) => fromStep <= step);
       const [own, next] = [segments[at], segments[at + 1]];
       if (own === undefined) throw new InvariantError(`region ${this.#region.regionId}: no changelog at step ${step}`);
-      return { start, end, log: own.log, until: next === undefined ? this.head : markAt(next.fromStep) };
+      return { start, end, log: own.log, until: next === undefined ? this.head : positionAt(next.fromStep) };
     });
   }
 
   /** Applies a `keepChanges`. */
-  keep({ forMs, withPrevious }: KeepChanges): void {
-    const { stamp } = this.#region.time;
+  renewLease({ forMs, withPrevious }: KeepChanges): void {
+    const { timestamp } = this.#region.time;
     const lease = this.#lease;
-    const until = Math.max(lease?.until ?? 0, stamp + forMs);
+    const until = Math.max(lease?.until ?? 0, timestamp + forMs);
     const fromStep = lease?.previous?.fromStep ?? this.head.step;
     this.#lease = {
       ...lease,
-      since: lease?.since ?? stamp,
+      since: lease?.since ?? timestamp,
       until,
       previous: withPrevious ? { until, fromStep } : lease?.previous,
     };
     if (lease === undefined) this.#segments = [this.#newSegment(this.#region.regionId)];
     // An ancestor's change log has expired for this region once the next log is older than `forMs`.
-    const oldestNeeded = this.#segments.findLastIndex(({ keys, fromStamp }) => !keys && fromStamp + forMs < stamp);
+    const oldestNeeded = this.#segments.findLastIndex(({ keys, fromStamp }) => !keys && fromStamp + forMs < timestamp);
     this.#segments.splice(0, Math.max(0, oldestNeeded));
     this.#region.markRecordDirty();
   }
@@ -118,7 +118,7 @@ export class RegionChanges {
   /** Ends the recording, so that every position in it is COMPACTED. Call it before the revision changes. */
   discard(): void {
     if (this.#lease === undefined) return;
-    this.#region.watchWaits.dismiss();
+    this.#region.watchWaits.wakeAll();
     this.#lease = undefined;
     this.#segments = [];
     this.#region.markRecordDirty();
@@ -141,21 +141,21 @@ export class RegionChanges {
     const { log } = this.#segments.at(-1) ?? this.#newSegment(regionId);
     const before = withLogs(joined.segments, (logId) => context.changeLogs.get(logId));
     this.#lease = leaseOf(joined);
-    this.#segments = [...before, { log, logId: log.id, fromStep: step, fromStamp: time.stamp }];
+    this.#segments = [...before, { log, logId: log.id, fromStep: step, fromStamp: time.timestamp }];
   }
 
   #newSegment(regionId: number): Segment & { readonly log: ChangeLog } {
     const { head } = this;
     const log = this.#region.context.changeLogs.create(regionId, head);
-    return { log, logId: log.id, fromStep: head.step, fromStamp: this.#region.time.stamp };
+    return { log, logId: log.id, fromStep: head.step, fromStamp: this.#region.time.timestamp };
   }
 
   /** Call it before an entry that may write values. Undefined: it is not recorded. */
   beginEntry(): PreviousRows | undefined {
     if (this.#lease === undefined) return undefined;
     const { time, expiries, context } = this.#region;
-    const lease = this.#leaseAt(this.#lease, time.stamp);
-    const mayMeetExpired = (expiries.earliest ?? Infinity) <= time.stamp;
+    const lease = this.#leaseAt(this.#lease, time.timestamp);
+    const mayMeetExpired = (expiries.earliest ?? Infinity) <= time.timestamp;
     this.#before = lease && new PreviousRows(context.overlay, lease.previous !== undefined || mayMeetExpired);
     return this.#before;
   }
@@ -165,10 +165,10 @@ export class RegionChanges {
   }
 
   /** Expires the lease, or only its recording of previous values. */
-  #leaseAt(lease: RecordingLease, stamp: number): RecordingLease | undefined {
-    if (stamp <= (lease.previous ?? lease).until) return lease;
-    this.#region.watchWaits.dismiss();
-    this.#lease = stamp <= lease.until ? { ...lease, previous: undefined } : undefined;
+  #leaseAt(lease: RecordingLease, timestamp: number): RecordingLease | undefined {
+    if (timestamp <= (lease.previous ?? lease).until) return lease;
+    this.#region.watchWaits.wakeAll();
+    this.#lease = timestamp <= lease.until ? { ...lease, previous: undefined } : undefined;
     if (this.#lease === undefined) this.#segments = [];
     this.#region.markRecordDirty();
     return this.#lease;
@@ -188,7 +188,7 @@ export class RegionChanges {
     if (own === undefined) return;
     const { time, watchWaits } = this.#region;
     const withPrevious = this.#lease?.previous !== undefined;
-    for (const change of describeChanges(rows, { revision, stamp: time.stamp, withPrevious })) {
+    for (const change of describeChanges(rows, { revision, timestamp: time.timestamp, withPrevious })) {
       own.append(change);
       watchWaits.onChange(change);
     }

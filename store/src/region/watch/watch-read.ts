@@ -1,4 +1,4 @@
-/** Serves a native watch on the leader as a long poll: returns the changes from the client's position (`Mark`), or parks the read until there is one. */
+/** Serves a native watch on the leader as a long poll: returns the changes from the client's position (`LogPosition`), or parks the read until there is one. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import {
   CommandKind,
@@ -10,13 +10,13 @@ import {
   type ReadResultInit,
 } from "@rhea/proto";
 import { createYielder } from "../../base/time-slices.js";
-import { isBefore, sizeOf, type Mark } from "../../format/changes.js";
+import { isBefore, sizeOf, type LogPosition } from "../../format/changes.js";
 import { checkRange } from "../commands/checks.js";
 import { boundOutOfRange } from "../commands/command-range.js";
 import { keyError, notLeaderError, peerError } from "../epoch-errors.js";
 import type { PendingRead } from "../reply-sink.js";
 import type { RegionView } from "../view.js";
-import { ChangePage, SEEN_BYTES, markToWire, within, type Query } from "../../changelog/change-page.js";
+import { ChangePage, SEEN_BYTES, positionToWire, within, type Query } from "../../changelog/change-page.js";
 import type { ChangeSource } from "./region-changes.js";
 
 /** The recording lease is renewed when less than the retention period remains, for this multiple of that period. */
@@ -28,7 +28,7 @@ export function readChanges(
   pending: PendingRead,
 ): ReadResultInit | Promise<ReadResultInit> | undefined {
   const { id, sink, read } = pending;
-  const { query, asked, waitMs } = parse(region, read);
+  const { query, requested, waitMs } = parse(region, read);
   // A follower learns of changes late, and cannot renew the lease.
   if (!region.isLeader) throw notLeaderError(region);
   if (!isRecorded(region, pending, query.withPrevious)) return undefined;
@@ -39,35 +39,35 @@ export function readChanges(
     return undefined;
   }
   const { head } = changes;
-  const from = within(query, asked ?? head);
+  const from = within(query, requested ?? head);
   const isForeign = ![0, query.history, ...(changes.lease?.former ?? [])].includes(read.changes?.from?.history ?? 0);
   if (from.step > head.step && !isForeign) throw aheadError(region, read, from);
   const oldest = changes.oldest(query, query.withPrevious);
   if (isForeign || isBefore(from, oldest))
-    return { changes: { next: read.changes?.from, oldest: markToWire(query, oldest) } };
+    return { changes: { next: read.changes?.from, oldest: positionToWire(query, oldest) } };
   const [source, ...others] = changes.sourcesAt(query, from);
   if (source === undefined || others.length > 0 || isOnDisk(source, from))
     return readLater(region, pending, query, from);
   const page = readFromMemory(pending, query, from, source);
-  const answer = counted(region, page.finish(head));
-  const mayWait = asked !== undefined && waitMs > 0 && page.isEmpty && answer.more !== true;
-  return mayWait && watchWaits.add(query, waitMs, id, sink) ? undefined : { changes: answer };
+  const response = counted(region, page.finish(head));
+  const mayWait = requested !== undefined && waitMs > 0 && page.isEmpty && response.more !== true;
+  return mayWait && watchWaits.add(query, waitMs, id, sink) ? undefined : { changes: response };
 }
 
-function parse(region: RegionView, read: Read): { query: Query; asked: Mark | undefined; waitMs: number } {
+function parse(region: RegionView, read: Read): { query: Query; requested: LogPosition | undefined; waitMs: number } {
   if (read.changes === null || read.stale)
     throw new RheaError("INVALID_ARGUMENT", "a read of changes needs its query, and cannot be stale");
   const { from, withPrevious, waitMs, maxBytes } = read.changes;
   if (from !== null && (!Number.isSafeInteger(from.step) || from.key.length > LIMITS.keyBytes + 1))
     throw new RheaError("INVALID_ARGUMENT", "a read of changes begins at a mark that no store has given");
   checkRange(read.key, read.endKey);
-  const stray = boundOutOfRange(read, region.descriptor);
-  if (stray !== undefined) throw keyError(region, toLatin1(stray));
+  const outOfRangeKey = boundOutOfRange(read, region.descriptor);
+  if (outOfRangeKey !== undefined) throw keyError(region, toLatin1(outOfRangeKey));
   const range = { start: toLatin1(read.key), end: toLatin1(read.endKey) };
   const history = region.changes.lease?.since ?? 0;
   return {
     query: { ...range, history, withPrevious, maxBytes: Math.min(maxBytes || Infinity, WATCH_LIMITS.pageBytes) },
-    asked: from === null ? undefined : { step: from.step, key: toLatin1(from.key) },
+    requested: from === null ? undefined : { step: from.step, key: toLatin1(from.key) },
     waitMs: Math.min(waitMs, WATCH_LIMITS.waitMs),
   };
 }
@@ -100,19 +100,24 @@ function serveAfter(region: RegionView, pending: PendingRead, renewed: Promise<v
   );
 }
 
-/** Only a linearizable read proves that the mark is wrong: a replica that has just begun to lead may be behind the watcher. */
-function aheadError({ regionId, changes }: RegionView, read: Read, from: Mark): RheaError {
+/** Only a linearizable read proves that the position is wrong: a replica that has just begun to lead may be behind the watcher. */
+function aheadError({ regionId, changes }: RegionView, read: Read, from: LogPosition): RheaError {
   const what = `region ${regionId} is at step ${changes.head.step}, the watch at ${from.step}`;
   return read.maxStalenessMs > 0
     ? new RheaError("LEADER_NOT_AVAILABLE", `${what}: retry`, { details: { regionId } })
     : new RheaError("INVALID_ARGUMENT", `${what}: its position is not of this data; watch without it`);
 }
 
-const isOnDisk = ({ log, until }: ChangeSource, from: Mark): boolean =>
+const isOnDisk = ({ log, until }: ChangeSource, from: LogPosition): boolean =>
   isBefore(from, log.memoryStart) && isBefore(from, until);
 
 /** Reads all logs as they are at the call. Where there are several, the page ends where the first of them has more to give. */
-async function readLater(region: RegionView, pending: PendingRead, query: Query, from: Mark): Promise<ReadResultInit> {
+async function readLater(
+  region: RegionView,
+  pending: PendingRead,
+  query: Query,
+  from: LogPosition,
+): Promise<ReadResultInit> {
   const { head } = region.changes;
   const sources = region.changes.sourcesAt(query, from);
   const pages = await Promise.all(
@@ -129,7 +134,12 @@ async function readLater(region: RegionView, pending: PendingRead, query: Query,
   return { changes: counted(region, page.finish(head)) };
 }
 
-function readFromMemory({ sink }: PendingRead, query: Query, from: Mark, { log, until }: ChangeSource): ChangePage {
+function readFromMemory(
+  { sink }: PendingRead,
+  query: Query,
+  from: LogPosition,
+  { log, until }: ChangeSource,
+): ChangePage {
   const page = new ChangePage(query, from, until);
   log.inMemory(from).every((list) => page.add(list));
   sink.onValuesRead?.(page.seenBytes);
@@ -140,7 +150,7 @@ async function readFromDisk(
   region: RegionView,
   { sink }: PendingRead,
   query: Query,
-  from: Mark,
+  from: LogPosition,
   { log, until }: ChangeSource,
 ): Promise<ChangePage> {
   const { clock, scheduler } = region.context.env;

@@ -1,10 +1,10 @@
 /** Parked watch reads on a region's leader, like etcd's synced watchers. Invariant: each has seen every change in its range up to the head. */
 import { EMPTY_BYTES, RangeTree, fromLatin1, type Rng, type Scheduler, type TimerHandle } from "@rhea/common";
 import { Read, ReadKind } from "@rhea/proto";
-import { isBefore, type Mark } from "../../format/changes.js";
+import { isBefore, type LogPosition } from "../../format/changes.js";
 import type { Epoch } from "../../format/descriptor.js";
 import type { ParkedRead, PendingRead, ReplySink } from "../reply-sink.js";
-import { markToWire, type Query } from "../../changelog/change-page.js";
+import { positionToWire, type Query } from "../../changelog/change-page.js";
 
 const BLANK_READ = Read.decode(EMPTY_BYTES);
 /** What a waiter takes of memory beside its bounds. */
@@ -14,7 +14,7 @@ const WAITER_BYTES = 1_024;
 interface Owner {
   readonly context: { readonly env: { readonly scheduler: Scheduler; readonly rng: Rng } };
   readonly descriptor: { readonly epoch: Epoch };
-  readonly changes: { readonly head: Mark };
+  readonly changes: { readonly head: LogPosition };
   readonly reads: { serveAgain(pending: PendingRead): void };
 }
 
@@ -42,14 +42,14 @@ export class WatchWaits {
     const parked = sink.park?.(id, WAITER_BYTES + query.start.length + query.end.length, () => this.#remove(waiter));
     if (parked === undefined) return false;
     const { scheduler, rng } = this.#region.context.env;
-    const timer = scheduler.setTimer(waitMs, () => this.#sayNothingChanged(waiter));
+    const timer = scheduler.setTimer(waitMs, () => this.#sendProgress(waiter));
     const waiter: Waiter = { ...query, id, parked, timer };
     (this.#waiters ??= new RangeTree(rng)).add(waiter);
     return true;
   }
 
   /** Called for every change that the region records. Those who wait for it are served in a later event-loop iteration, as any other read. */
-  onChange(change: Mark): void {
+  onChange(change: LogPosition): void {
     if (this.#waiters === undefined) return;
     for (const waiter of this.#waiters.holding(change.key)) {
       this.#remove(waiter);
@@ -69,13 +69,13 @@ export class WatchWaits {
   }
 
   /** Makes all watchers poll again. Call it before any change that bypasses {@link WatchWaits.onChange}. */
-  dismiss(): void {
-    for (const waiter of this.#waiters?.items() ?? []) this.#sayNothingChanged(waiter);
+  wakeAll(): void {
+    for (const waiter of this.#waiters?.items() ?? []) this.#sendProgress(waiter);
   }
 
-  #sayNothingChanged(waiter: Waiter): void {
+  #sendProgress(waiter: Waiter): void {
     this.#remove(waiter);
-    waiter.parked.answer({ changes: { next: markToWire(waiter, this.#region.changes.head) } });
+    waiter.parked.respond({ changes: { next: positionToWire(waiter, this.#region.changes.head) } });
   }
 
   #remove(waiter: Waiter): void {

@@ -5,7 +5,7 @@ import { WATCH_PATH, requestMemoryBytes, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
-import { FrameSender, Pipe } from "./pipe.js";
+import { FrameSender, FlowWindow } from "./flow-control.js";
 
 const HELLO_MS = 1_000;
 /** How long to wait before reconnecting after a failure. */
@@ -25,11 +25,11 @@ class Link {
   readonly opening: Promise<void>;
   state: "opening" | "open" | "leaving" | "closed" = "opening";
   /** When the last message came from the other store, in monotonic time. */
-  heardAtMs = -Infinity;
+  lastReceivedAtMs = -Infinity;
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #clock: Clock;
   readonly #sender: FrameSender;
-  readonly #calls = new Map<number, { readonly call: ReplicaCall; readonly pipe: Pipe }>();
+  readonly #calls = new Map<number, { readonly call: ReplicaCall; readonly flow: FlowWindow }>();
   /** By keyspace: the bytes of watch requests since the link became congested. */
   readonly #congestedBytes = new Map<string, number>();
   readonly #timer: TimerHandle;
@@ -58,25 +58,25 @@ class Link {
       call.end(outcomeOf(ERRORS.misdirected));
       return NOOP_LISTENER;
     }
-    const pipe = new Pipe(++this.#lastCall, this.#sender);
+    const flow = new FlowWindow(++this.#lastCall, this.#sender);
     const { keyspace, path, caller, requiresLeader } = call;
-    this.#calls.set(pipe.call, { call, pipe });
+    this.#calls.set(flow.call, { call, flow });
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - this.#clock.monotonicMs()));
-    this.#sender.open(pipe.call, { keyspace, path, caller, requiresLeader, timeoutMs: leftMs < 2 ** 32 ? leftMs : 0 });
+    this.#sender.open(flow.call, { keyspace, path, caller, requiresLeader, timeoutMs: leftMs < 2 ** 32 ? leftMs : 0 });
     const onCancel = (): void => {
-      this.#sender.frameFor(pipe.call).end = CANCELLED;
-      this.#forget(pipe.call);
+      this.#sender.frameFor(flow.call).end = CANCELLED;
+      this.#forget(flow.call);
     };
     const onMessage = (request: Uint8Array): void => {
       if (path === WATCH_PATH && !this.#admitsWatchRequest(keyspace, request)) {
         onCancel();
         call.end(outcomeOf(ERRORS.tooManyRequests));
-      } else if (!pipe.send(request)) call.hold(true);
+      } else if (!flow.send(request)) call.hold(true);
     };
-    return { onMessage, onEnd: NOOP_LISTENER.onEnd, onDrain: () => pipe.pause(false), onCancel };
+    return { onMessage, onEnd: NOOP_LISTENER.onEnd, onDrain: () => flow.pause(false), onCancel };
   }
 
-  leave(): void {
+  drain(): void {
     this.#sender.flush();
     this.#stream.send({ isLeaving: true });
   }
@@ -103,7 +103,7 @@ class Link {
   }
 
   #onMessage({ frames, isLeaving, isMark }: RelayFrames): void {
-    this.heardAtMs = this.#clock.monotonicMs();
+    this.lastReceivedAtMs = this.#clock.monotonicMs();
     if (isMark) this.#stream.send({ isMark });
     if (this.state === "opening") {
       this.state = "open";
@@ -121,12 +121,12 @@ class Link {
   #onFrame({ call: id, data, end, taken }: RelayFrame): void {
     const found = this.#calls.get(id);
     if (found === undefined) return;
-    const { call, pipe } = found;
-    if (taken > 0 && pipe.onTaken(taken)) call.hold(false);
+    const { call, flow } = found;
+    if (taken > 0 && flow.onWindowUpdate(taken)) call.hold(false);
     if (data !== null) {
       // Copy, because one small unread response would otherwise pin the whole message in memory.
-      if (!call.write(Buffer.from(data))) pipe.pause(true);
-      pipe.onData(data);
+      if (!call.write(Buffer.from(data))) flow.pause(true);
+      flow.onData(data);
     }
     if (end === null) return;
     this.#forget(id);
@@ -171,8 +171,8 @@ export class Links {
   }
 
   /** Asks the other stores to end the watches that they serve through this one. */
-  leave(): void {
-    for (const link of this.#links.values()) link.leave();
+  drain(): void {
+    for (const link of this.#links.values()) link.drain();
   }
 
   close(): void {

@@ -7,7 +7,7 @@ import { afterEachResponse, type ReplySink } from "../region/reply-sink.js";
 import type { User } from "./users.js";
 
 /** Soft limits on the bytes that one user's commands in flight rewrite. Small and large values have separate budgets. */
-const MOST_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
+const MAX_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
 const SMALL_BYTES = 64 << 10;
 /** So much that is not applied yet may make any value of the region large before the merge gets to it. */
 const UNAPPLIED_BYTES = 256 << 10;
@@ -22,15 +22,15 @@ export function admitCopy<S extends ReplySink>(region: Region, command: Command,
   const bytes = stored + (unappliedBytes > UNAPPLIED_BYTES ? unappliedBytes : 0);
   const size = bytes > SMALL_BYTES ? "large" : "small";
   const { copiedBytes } = user;
-  if (copiedBytes[size] >= MOST_BYTES[size]) {
+  if (copiedBytes[size] >= MAX_BYTES[size]) {
     const why = `merges of this user are rewriting up to ${copiedBytes[size]} bytes of values; retry later`;
     return new RheaError("SERVER_BUSY", `store ${region.context.storeId}: ${why}`, {
       details: { retryAfterMs: RETRY_MS },
     });
   }
   copiedBytes[size] += bytes;
-  const giveBack = (): void => void (copiedBytes[size] -= bytes);
-  return { ...sink, ...afterEachResponse(sink, giveBack) };
+  const release = (): void => void (copiedBytes[size] -= bytes);
+  return { ...sink, ...afterEachResponse(sink, release) };
 }
 
 function storedBytes({ context }: Region, command: Command): number {

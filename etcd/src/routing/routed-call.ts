@@ -4,7 +4,7 @@
  */
 import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
-import { DISTRUSTED, KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
+import { UNTRUSTED_CA, KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
 import type { ReplicaCall, Outcome } from "../replica-call.js";
 import type { Host } from "../host.js";
 import type { Method } from "../serve/methods.js";
@@ -12,26 +12,26 @@ import type { Replica } from "../serve/replica.js";
 import { CODE, ERRORS } from "../status.js";
 import type { Links } from "./link.js";
 import type { Locator } from "./locator.js";
-import { bytesToOpen } from "./pipe.js";
+import { bytesToOpen } from "./flow-control.js";
 
 /** etcd's request timeout. */
 const REQUEST_TIMEOUT_MS = 7_000;
 /** After this time, an unanswered renewal or forwarded call checks for a new leader. Detecting a dead link takes seconds, which could expire a lease. */
 const LEADER_CHECK_MS = 500;
 /** Retry backoff. It is longer for watches, of which thousands may wait out an outage, and for lookups that are charged to no tenant. */
-const BACKOFF_MS = { first: 2, most: 100, mostOfWatch: 500, mostUnpaid: 1_000 } as const;
+const BACKOFF_MS = { first: 2, max: 100, maxForWatch: 500, maxWithoutTenant: 1_000 } as const;
 /** Otherwise clients that retry at once would keep the store busy with rejections. */
 const REJECTION_DELAY_MS = 50;
 /** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
 const RELAY_MS = 5 / 2 ** 20;
 
 /** What routing needs from the store. */
-export interface Front {
+export interface RoutingContext {
   readonly host: Host;
   readonly links: Links;
   readonly locator: Locator;
   replicaOf(keyspace: string): Replica | undefined;
-  serveHere(call: ReplicaCall): CallListener;
+  serveLocally(call: ReplicaCall): CallListener;
   /** Resolves when it exists; rejects with a Status. */
   createDefault(): Promise<void>;
   track(call: RoutedCall): void;
@@ -66,7 +66,7 @@ class Attempt implements ReplicaCall {
   }
 
   write(bytes: Uint8Array): boolean {
-    return this.routed?.answer(bytes) ?? true;
+    return this.routed?.onResponse(bytes) ?? true;
   }
 
   hold(isHeld: boolean): void {
@@ -84,7 +84,7 @@ export class RoutedCall implements CallListener {
   readonly call: Call;
   readonly origin: Origin;
   readonly method: Method;
-  readonly #front: Front;
+  readonly #routing: RoutingContext;
   /** For the next attempt; undefined once there can be none. */
   #request: Uint8Array | undefined;
   #attempt: Attempt | undefined;
@@ -94,8 +94,8 @@ export class RoutedCall implements CallListener {
   /** Set while the load shedder counts this call. */
   #shedder: Tenant["shedder"] | undefined;
 
-  constructor(front: Front, call: Call, origin: Origin, method: Method) {
-    this.#front = front;
+  constructor(routing: RoutingContext, call: Call, origin: Origin, method: Method) {
+    this.#routing = routing;
     this.call = call;
     this.origin = origin;
     this.method = method;
@@ -109,15 +109,15 @@ export class RoutedCall implements CallListener {
   onMessage(request: Uint8Array): void {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;
-    this.#beganMs = this.#front.host.clock.monotonicMs();
+    this.#beganMs = this.#routing.host.clock.monotonicMs();
     const shedder = this.method.isSheddable && this.origin.tenant?.shedder;
     if (shedder?.tryBeginCall(this.method.needsLeader) === false) {
-      this.#front.host.scheduler.setTimer(REJECTION_DELAY_MS, () => this.end(ERRORS.tooManyRequests));
+      this.#routing.host.scheduler.setTimer(REJECTION_DELAY_MS, () => this.end(ERRORS.tooManyRequests));
       return;
     }
     this.#shedder = shedder;
     this.#request = request;
-    this.#front.track(this);
+    this.#routing.track(this);
     this.#try();
   }
 
@@ -134,7 +134,7 @@ export class RoutedCall implements CallListener {
   }
 
   #finish(code: number): void {
-    const { host } = this.#front;
+    const { host } = this.#routing;
     host.onCallEnded?.(
       this.call.path,
       code,
@@ -143,7 +143,7 @@ export class RoutedCall implements CallListener {
     this.#shedder?.endCall(this.method.needsLeader, code === CODE.ok);
     this.#isOver = true;
     this.#request = undefined;
-    this.#front.forget(this);
+    this.#routing.forget(this);
     this.#cancelAttempt();
   }
 
@@ -161,31 +161,31 @@ export class RoutedCall implements CallListener {
     else if (ageMs < REQUEST_TIMEOUT_MS || this.#request === undefined) return;
     else if (this.#attempt === undefined) this.end(this.#withoutLeader());
     else if (!this.method.hasNoServerTimeout) {
-      this.#front.locator.setHint(this.origin.keyspace, 0);
+      this.#routing.locator.setHint(this.origin.keyspace, 0);
       this.end(ERRORS.timeout);
     }
   }
 
-  answer(bytes: Uint8Array): boolean {
+  onResponse(bytes: Uint8Array): boolean {
     this.#request = undefined;
     // Other calls record this when they end.
-    if (this.#isWatch && this.#attempt?.storeId !== this.#front.host.storeId)
-      this.#front.replicaOf(this.origin.keyspace)?.health.onServedElsewhere();
+    if (this.#isWatch && this.#attempt?.storeId !== this.#routing.host.storeId)
+      this.#routing.replicaOf(this.origin.keyspace)?.health.onServedElsewhere();
     return this.call.write(bytes);
   }
 
   onOutcome(storeId: number, outcome: Outcome): void {
-    const { locator, host } = this.#front;
+    const { locator, host } = this.#routing;
     const { keyspace } = this.origin;
     const { code, message, isMisdirected, isAbsent, leaderStoreId } = outcome;
     this.#attempt = undefined;
     if (storeId !== host.storeId) {
       if (leaderStoreId !== storeId || isMisdirected)
         locator.setHint(keyspace, leaderStoreId === storeId ? 0 : leaderStoreId);
-      if (this.method.needsLeader || code === 0) this.#front.replicaOf(keyspace)?.health.onServedElsewhere();
+      if (this.method.needsLeader || code === 0) this.#routing.replicaOf(keyspace)?.health.onServedElsewhere();
     }
     const mayRetry =
-      isMisdirected || (code === CODE.unavailable && this.method.isIdempotent && message !== DISTRUSTED.message);
+      isMisdirected || (code === CODE.unavailable && this.method.isIdempotent && message !== UNTRUSTED_CA.message);
     if (this.#request === undefined || !(mayRetry || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();
@@ -202,10 +202,10 @@ export class RoutedCall implements CallListener {
   /** Redirects the call if the leader has changed. A write stays, since it may have been applied, and only the hint is updated. */
   async #followLeader(nowMs: number): Promise<void> {
     const attempt = this.#attempt;
-    const { locator, host } = this.#front;
+    const { locator, host } = this.#routing;
     const isRenewal = this.call.path === KEEP_ALIVE_PATH;
     if (attempt === undefined || (attempt.storeId === host.storeId && !isRenewal)) return;
-    if (this.#isMerelySlow(attempt.storeId, nowMs)) return;
+    if (this.#isSlowButAlive(attempt.storeId, nowMs)) return;
     const found = await locator.searchLeader(this.origin.keyspace);
     const isWaiting = this.#attempt === attempt && this.#request !== undefined;
     if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
@@ -216,10 +216,11 @@ export class RoutedCall implements CallListener {
   }
 
   /** In an overload all calls are slow, and a search for each keyspace would cost more than serving them. */
-  #isMerelySlow(storeId: number, nowMs: number): boolean {
-    const { host, links } = this.#front;
-    const isAlive = storeId === host.storeId || nowMs - (links.to(storeId)?.heardAtMs ?? -Infinity) < LEADER_CHECK_MS;
-    return isAlive && (this.#front.replicaOf(this.origin.keyspace)?.leaderStoreId ?? storeId) === storeId;
+  #isSlowButAlive(storeId: number, nowMs: number): boolean {
+    const { host, links } = this.#routing;
+    const isAlive =
+      storeId === host.storeId || nowMs - (links.to(storeId)?.lastReceivedAtMs ?? -Infinity) < LEADER_CHECK_MS;
+    return isAlive && (this.#routing.replicaOf(this.origin.keyspace)?.leaderStoreId ?? storeId) === storeId;
   }
 
   /** Go's client cancels its watchers on "no leader", so only watches that require a leader get that error. */
@@ -230,13 +231,13 @@ export class RoutedCall implements CallListener {
   /** Every second attempt bypasses the local replica, which may be partitioned or removed. */
   readonly #try = (): void => {
     if (this.#isOver) return;
-    const { locator, host } = this.#front;
+    const { locator, host } = this.#routing;
     const { keyspace } = this.origin;
-    const replica = this.#attempts++ % 2 === 0 ? this.#front.replicaOf(keyspace) : undefined;
-    const isHere = replica?.isServing === true && (!this.method.needsLeader || replica.group.isLeader);
-    const storeId = isHere ? host.storeId : (replica?.leaderStoreId ?? 0) || locator.hint(keyspace);
+    const replica = this.#attempts++ % 2 === 0 ? this.#routing.replicaOf(keyspace) : undefined;
+    const isLocal = replica?.isServing === true && (!this.method.needsLeader || replica.group.isLeader);
+    const storeId = isLocal ? host.storeId : (replica?.leaderStoreId ?? 0) || locator.hint(keyspace);
     if (replica?.lacksLeaderFor(this.call) === true)
-      void replica.health.checkIsolation().then((isLed) => (isLed ? this.#try() : this.end(ERRORS.noLeader)));
+      void replica.health.checkIsolation().then((hasLeader) => (hasLeader ? this.#try() : this.end(ERRORS.noLeader)));
     else if (storeId !== 0) this.#forwardTo(storeId);
     else
       void locator.search(keyspace).then((found) => {
@@ -249,30 +250,34 @@ export class RoutedCall implements CallListener {
 
   #tryLater(): void {
     if (this.#isOver) return;
-    const nowMs = this.#front.host.clock.monotonicMs();
-    const { most, mostOfWatch, mostUnpaid } = BACKOFF_MS;
-    const mostMs = this.origin.tenant === undefined ? mostUnpaid : this.#isWatch ? mostOfWatch : most;
+    const nowMs = this.#routing.host.clock.monotonicMs();
+    const { max, maxForWatch, maxWithoutTenant } = BACKOFF_MS;
+    const maxMs = this.origin.tenant === undefined ? maxWithoutTenant : this.#isWatch ? maxForWatch : max;
     if (nowMs - (this.#beganMs ?? nowMs) >= REQUEST_TIMEOUT_MS) this.end(this.#withoutLeader());
-    else this.#front.host.scheduler.setTimer(Math.min(mostMs, BACKOFF_MS.first * 2 ** (this.#attempts - 1)), this.#try);
+    else
+      this.#routing.host.scheduler.setTimer(Math.min(maxMs, BACKOFF_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }
 
   /** Forwarding is scheduled as tenant work: after a leader change thousands of calls retry at once, and would delay other tenants on the link. */
   #forwardTo(storeId: number): void {
     const { tenant } = this.origin;
-    if (tenant === undefined || storeId === this.#front.host.storeId) this.#begin(storeId);
+    if (tenant === undefined || storeId === this.#routing.host.storeId) this.#begin(storeId);
     else tenant.run(() => (this.#begin(storeId), false), this.call.path === KEEP_ALIVE_PATH ? "leases" : "network");
   }
 
   #begin(storeId: number): void {
-    const [front, request] = [this.#front, this.#request];
+    const [routing, request] = [this.#routing, this.#request];
     if (request === undefined) return;
-    const link = storeId === front.host.storeId ? undefined : front.links.to(storeId);
+    const link = storeId === routing.host.storeId ? undefined : routing.links.to(storeId);
     if (link?.state === "opening") {
       void link.opening.then(() => this.#forwardTo(storeId));
       return;
     }
-    if (link === undefined && (storeId !== front.host.storeId || front.replicaOf(this.origin.keyspace) === undefined)) {
-      front.locator.setHint(this.origin.keyspace, 0);
+    if (
+      link === undefined &&
+      (storeId !== routing.host.storeId || routing.replicaOf(this.origin.keyspace) === undefined)
+    ) {
+      routing.locator.setHint(this.origin.keyspace, 0);
       this.#tryLater();
       return;
     }
@@ -280,7 +285,7 @@ export class RoutedCall implements CallListener {
       this.origin.tenant?.charge(RELAY_MS * (bytesToOpen(this.origin) + request.length), "network");
     const attempt = (this.#attempt = new Attempt(this, storeId, (this.#beganMs ?? 0) + this.call.timeoutMs));
     if (this.#attempts > 1) this.call.hold(false);
-    attempt.listener = link === undefined ? front.serveHere(attempt) : link.serve(attempt);
+    attempt.listener = link === undefined ? routing.serveLocally(attempt) : link.serve(attempt);
     if (this.#attempt === attempt) attempt.listener.onMessage(request);
   }
 
@@ -289,7 +294,7 @@ export class RoutedCall implements CallListener {
     const { keyspace, caller } = this.origin;
     if (keyspace !== DEFAULT_KEYSPACE || caller?.authority !== "") this.end(ERRORS.absent);
     else
-      this.#front.createDefault().then(
+      this.#routing.createDefault().then(
         () => this.#tryLater(),
         (status: unknown) => this.end(status as Status),
       );

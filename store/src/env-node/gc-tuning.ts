@@ -24,16 +24,16 @@ function collect(): void {
 
 /** Returns a poll function. It takes the event-loop utilization (0 to 1) since the last poll, and returns whether it forced a collection. */
 export function idleCollector(maxHeapBytes: number): (utilization: number) => boolean {
-  let leastBytes = heldBytes();
+  let minBytes = heldBytes();
   let pollsLeft = Infinity;
   return (utilization) => {
     const bytes = heldBytes();
-    leastBytes = Math.min(leastBytes, bytes);
-    const hasGrown = bytes > leastBytes + GROWTH_BYTES;
+    minBytes = Math.min(minBytes, bytes);
+    const hasGrown = bytes > minBytes + GROWTH_BYTES;
     if (utilization > IDLE_RATIO || (!hasGrown && --pollsLeft > 0)) return false;
     if (process.memoryUsage().heapUsed > maxHeapBytes) return false;
     collect();
-    leastBytes = heldBytes();
+    minBytes = heldBytes();
     pollsLeft = hasGrown ? AGAIN_AFTER : Infinity;
     return true;
   };

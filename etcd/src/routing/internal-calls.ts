@@ -42,7 +42,7 @@ export function internalCall(
 }
 
 /** Resolves to the response, as gRPC frames it. Rejects with an EtcdError. */
-function ask(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
+function callFramed(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const call = internalCall(path, Infinity, ({ code, message }, response) =>
       code === 0 ? resolve(response) : reject(new EtcdError(code, message)),
@@ -53,32 +53,32 @@ function ask(route: Route, path: string, request: Uint8Array): Promise<Uint8Arra
 
 /** Makes a unary call and resolves to the encoded response. Rejects with an EtcdError. */
 export async function callUnary(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
-  return (await ask(route, path, request)).subarray(PREFIX_BYTES);
+  return (await callFramed(route, path, request)).subarray(PREFIX_BYTES);
 }
 
 /** A LeaseKeepAlive stream. Each renewal finds the leader by itself, so the stream outlives leaders. Answers keep the order of the requests. */
-export class Renewals implements CallListener {
+export class KeepAliveStream implements CallListener {
   readonly #call: Call;
   readonly #route: Route;
   readonly #tenant: Tenant;
   readonly #reservation: MemoryBudget;
-  readonly #onOver: () => void;
+  readonly #onFinished: () => void;
   /** One element per unanswered request. */
   readonly #queue = new Queue<Renewal>();
   /** Renewals that have not started, by request. */
   readonly #waiting = new Map<string, Renewal>();
   readonly #inFlight = new Set<string>();
   #isBlocked = false;
-  #hasAnswered = false;
+  #hasResponded = false;
   #isLeaving = false;
   #state: "open" | "ending" | "over" = "open";
 
-  constructor(call: Call, route: Route, tenant: Tenant, onOver: () => void) {
+  constructor(call: Call, route: Route, tenant: Tenant, onFinished: () => void) {
     this.#call = call;
     this.#route = route;
     this.#tenant = tenant;
     this.#reservation = tenant.budgets.leases.child();
-    this.#onOver = onOver;
+    this.#onFinished = onFinished;
   }
 
   onMessage(bytes: Uint8Array): void {
@@ -113,11 +113,11 @@ export class Renewals implements CallListener {
     this.#reservation.release(this.#reservation.usedBytes - CALL_BYTES * this.#inFlight.size);
     this.#queue.clear();
     this.#waiting.clear();
-    this.#onOver();
+    this.#onFinished();
   }
 
   /** Called at shutdown. The stream ends after its first response, because Go's client does not retry KeepAliveOnce. */
-  leave(): void {
+  drain(): void {
     this.#isLeaving = true;
     this.#advance();
   }
@@ -129,9 +129,9 @@ export class Renewals implements CallListener {
   }
 
   #advance(): void {
-    this.#answer();
+    this.#sendResponses();
     if (this.#state === "ending" && this.#queue.length === 0) this.end(SUCCESS);
-    else if (this.#isLeaving && this.#hasAnswered) this.end(ERRORS.stopped);
+    else if (this.#isLeaving && this.#hasResponded) this.end(ERRORS.stopped);
     for (const [request, renewal] of this.#waiting) {
       if (this.#isBlocked || this.#inFlight.size >= LIMITS.inFlight) break;
       if (!this.#inFlight.has(request)) this.#renew(request, renewal);
@@ -139,11 +139,11 @@ export class Renewals implements CallListener {
     if (this.#state !== "over") this.#call.hold(this.#queue.length >= LIMITS.unanswered);
   }
 
-  #answer(): void {
+  #sendResponses(): void {
     for (let { first } = this.#queue; !this.#isBlocked && first?.response !== undefined; { first } = this.#queue) {
       this.#queue.shift();
       this.#reservation.release(--first.requests === 0 ? BYTES.renewal : BYTES.repeat);
-      this.#hasAnswered = true;
+      this.#hasResponded = true;
       this.#isBlocked = !this.#call.write(first.response);
     }
   }
@@ -161,7 +161,7 @@ export class Renewals implements CallListener {
       this.#advance();
       return false;
     };
-    void ask(this.#route, this.#call.path, fromLatin1(request))
+    void callFramed(this.#route, this.#call.path, fromLatin1(request))
       .then(
         (response) => (renewal.response = unpooled(response)),
         (error: unknown) => this.end(error as Status),

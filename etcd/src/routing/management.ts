@@ -17,7 +17,7 @@ import { callUnary, type Route } from "./internal-calls.js";
 
 const PLACING = { limitMs: 20_000, pauseMs: 50 } as const;
 /** Unauthenticated peers can name any keyspace, so lookups are limited in number and cached. */
-const LOOKUPS = { atOnce: 1_024, keptMs: 500 } as const;
+const LOOKUPS = { maxConcurrent: 1_024, cacheMs: 500 } as const;
 
 const RHEA_CODES: Readonly<Record<number, ErrorCode>> = {
   [CODE.invalidArgument]: "INVALID_ARGUMENT",
@@ -44,8 +44,8 @@ export class Management {
     const bytes = toBytes(ManageKeyspaceRequest, init);
     const request = ManageKeyspaceRequest.decode(bytes);
     const { name, action } = request;
-    const flaw = keyspaceNameProblem(name);
-    if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+    const problem = keyspaceNameProblem(name);
+    if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
     try {
       checkManagement(request, this.#host.featureLevel());
       if (action === KeyspaceAction.KEYSPACE_CREATE) await this.#place(name);
@@ -67,9 +67,10 @@ export class Management {
   async describeCached(name: string): Promise<KeyspaceInfo> {
     let lookup = this.#lookups.get(name);
     if (lookup === undefined) {
-      if (this.#lookups.size >= LOOKUPS.atOnce) throw new RheaError("SERVER_BUSY", "too many keyspaces are looked up");
+      if (this.#lookups.size >= LOOKUPS.maxConcurrent)
+        throw new RheaError("SERVER_BUSY", "too many keyspaces are looked up");
       this.#lookups.set(name, (lookup = this.manage({ name })));
-      const forget = () => this.#host.scheduler.setTimer(LOOKUPS.keptMs, () => this.#lookups.delete(name));
+      const forget = () => this.#host.scheduler.setTimer(LOOKUPS.cacheMs, () => this.#lookups.delete(name));
       lookup.then(forget, forget);
     }
     return lookup;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { idleCollector } from "./small-heap.js";
+import { idleCollector } from "./gc-tuning.js";
 
 describe("the idle collector", () => {
   it("collects when the process has grown and is idle, once more five polls later, and then stops", async () => {

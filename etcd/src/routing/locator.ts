@@ -12,14 +12,14 @@ const MAX_HINTS = 65_536;
 export class Locator {
   readonly #host: Host;
   readonly #links: Links;
-  readonly #askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>;
+  readonly #locateLocally: (keyspace: string) => Promise<LocateKeyspaceResponseInit>;
   readonly #hints = new Map<string, number>();
   readonly #searches = new Map<string, Promise<Location>>();
 
-  constructor(host: Host, links: Links, askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
+  constructor(host: Host, links: Links, locateLocally: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
     this.#host = host;
     this.#links = links;
-    this.#askHere = askHere;
+    this.#locateLocally = locateLocally;
   }
 
   /** The cached store ID, or 0. */
@@ -48,43 +48,43 @@ export class Locator {
 
   /** The size to which that store lets the keyspace's index grow, or 0 if it does not answer. */
   async indexLimitAt(storeId: number, keyspace: string): Promise<number> {
-    return (await this.#ask(storeId, keyspace).catch(() => undefined))?.indexLimitBytes ?? 0;
+    return (await this.#query(storeId, keyspace).catch(() => undefined))?.indexLimitBytes ?? 0;
   }
 
   /** Resolves to whether that store answers in time and has a replica. */
   async ping(storeId: number, keyspace: string): Promise<boolean> {
-    return (await this.#ask(storeId, keyspace).catch(() => undefined))?.hasReplica === true;
+    return (await this.#query(storeId, keyspace).catch(() => undefined))?.hasReplica === true;
   }
 
   /** The URL of that store's dedicated port for the keyspace, or "" if it has none or does not answer. */
   async portUrlAt(storeId: number, keyspace: string): Promise<string> {
-    return (await this.#ask(storeId, keyspace).catch(() => undefined))?.portUrl ?? "";
+    return (await this.#query(storeId, keyspace).catch(() => undefined))?.portUrl ?? "";
   }
 
   #join(keyspace: string, needsLeader: boolean): Promise<Location> {
     const [searches, name] = [this.#searches, needsLeader ? `${keyspace}/leader` : keyspace];
-    const search = searches.get(name) ?? this.#askAll(keyspace, needsLeader).finally(() => searches.delete(name));
+    const search = searches.get(name) ?? this.#queryAll(keyspace, needsLeader).finally(() => searches.delete(name));
     searches.set(name, search);
     return search;
   }
 
-  #askAll(keyspace: string, needsLeader: boolean): Promise<Location> {
+  #queryAll(keyspace: string, needsLeader: boolean): Promise<Location> {
     return new Promise((resolve) => {
       let best: Location = "unknown";
-      const answers = this.#host.stores().map(async ({ storeId }) => {
-        const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#ask(storeId, keyspace);
+      const responses = this.#host.stores().map(async ({ storeId }) => {
+        const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#query(storeId, keyspace);
         if (isAbsent === true) resolve("absent");
         else if (hasReplica === true && leaderStoreId === storeId) resolve(storeId);
         // A follower that knows a leader can serve reads, even if this store cannot reach that leader.
         else if (hasReplica === true && !needsLeader && (leaderStoreId !== 0 || best === "unknown")) best = storeId;
       });
-      void Promise.allSettled(answers).then(() => resolve(best));
+      void Promise.allSettled(responses).then(() => resolve(best));
     });
   }
 
-  async #ask(storeId: number, name: string): Promise<LocateKeyspaceResponseInit> {
+  async #query(storeId: number, name: string): Promise<LocateKeyspaceResponseInit> {
     const { clusterId, storeId: own } = this.#host;
-    if (storeId === own) return this.#askHere(name);
+    if (storeId === own) return this.#locateLocally(name);
     const channel = this.#links.to(storeId)?.channel;
     return (await channel?.unary(KeyspaceMethods.Locate, { clusterId, name }, { timeoutMs: LOCATE_TIMEOUT_MS })) ?? {};
   }

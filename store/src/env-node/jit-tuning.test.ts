@@ -7,7 +7,7 @@ describe("optimizing sooner", () => {
     if (![20, 22, 24].includes(Number.parseInt(process.versions.node))) this.skip();
     const run = (call: string) => {
       const program = `
-        import { optimizeSooner } from ${JSON.stringify(new URL("optimize-sooner.ts", import.meta.url))};
+        import { optimizeSooner } from ${JSON.stringify(new URL("jit-tuning.ts", import.meta.url))};
         let [writes, look] = [0];
         optimizeSooner({ setTimer: (_, run) => (look = run) }, () => writes);
         ${call};

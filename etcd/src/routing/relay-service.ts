@@ -5,8 +5,8 @@ import type { CallListener } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
-import { FrameSender, Pipe } from "./pipe.js";
-import { Transit } from "./transit.js";
+import { FrameSender, FlowWindow } from "./flow-control.js";
+import { InFlightLimiter } from "./in-flight-limiter.js";
 
 interface Dependencies {
   readonly host: Host;
@@ -18,14 +18,14 @@ export class RelayService implements StreamListener<RelayFrames> {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #deps: Dependencies;
   readonly #sender: FrameSender;
-  readonly #calls = new Map<number, { readonly pipe: Pipe; listener?: CallListener }>();
-  readonly #transit = new Transit(() => {
+  readonly #calls = new Map<number, { readonly flow: FlowWindow; listener?: CallListener }>();
+  readonly #inFlightLimiter = new InFlightLimiter(() => {
     this.#sender.flush();
     this.#stream.send({ isMark: true });
   });
   #hasHandshake = false;
-  /** Whether the peer echoes flow-control marks (transit.ts). Older stores do not, so only per-call windows limit them. */
-  #returnsMarks = false;
+  /** Whether the peer echoes flow-control pings (in-flight-limiter.ts). Older stores do not, so only per-call windows limit them. */
+  #echoesPings = false;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, deps: Dependencies) {
     this.#stream = stream;
@@ -34,11 +34,11 @@ export class RelayService implements StreamListener<RelayFrames> {
   }
 
   onMessage({ clusterId, frames, isMark, isLeaving }: RelayFrames): void {
-    if (isLeaving) for (const { listener } of this.#calls.values()) listener?.onLeave?.(ERRORS.stopped);
-    if (isMark) this.#transit.onMark();
+    if (isLeaving) for (const { listener } of this.#calls.values()) listener?.onShutdown?.(ERRORS.stopped);
+    if (isMark) this.#inFlightLimiter.onPingAck();
     if (this.#hasHandshake) for (const frame of frames) this.#onFrame(frame);
     else if (clusterId === this.#deps.host.clusterId) {
-      [this.#hasHandshake, this.#returnsMarks] = [true, isMark];
+      [this.#hasHandshake, this.#echoesPings] = [true, isMark];
       this.#stream.send({ clusterId });
     } else this.#stream.close(new RheaError("CLUSTER_MISMATCH", `this store is not of cluster ${clusterId}`));
   }
@@ -55,7 +55,7 @@ export class RelayService implements StreamListener<RelayFrames> {
   }
 
   /** Asks the other store to send no new calls, and to close the stream after its last. */
-  leave(): void {
+  drain(): void {
     this.#stream.send({ isLeaving: true });
   }
 
@@ -63,17 +63,17 @@ export class RelayService implements StreamListener<RelayFrames> {
     if (open !== null && !this.#calls.has(id)) this.#open(id, open);
     const call = this.#calls.get(id);
     if (call === undefined) return;
-    if (taken > 0 && call.pipe.onTaken(taken)) call.listener?.onDrain();
+    if (taken > 0 && call.flow.onWindowUpdate(taken)) call.listener?.onDrain();
     if (data !== null && this.#calls.has(id)) {
       call.listener?.onMessage(Buffer.from(data));
-      if (this.#calls.has(id)) call.pipe.onData(data);
+      if (this.#calls.has(id)) call.flow.onData(data);
     }
     if (end !== null && this.#calls.delete(id)) call.listener?.onCancel();
   }
 
   #open(id: number, { keyspace, path, caller, requiresLeader, timeoutMs }: RelayOpen): void {
-    const pipe = new Pipe(id, this.#sender);
-    const call: { readonly pipe: Pipe; listener?: CallListener } = { pipe };
+    const flow = new FlowWindow(id, this.#sender);
+    const call: { readonly flow: FlowWindow; listener?: CallListener } = { flow };
     this.#calls.set(id, call);
     const onCapacity = () => this.#calls.get(id)?.listener?.onDrain();
     call.listener = this.#deps.serve({
@@ -83,13 +83,13 @@ export class RelayService implements StreamListener<RelayFrames> {
       requiresLeader,
       deadlineMs: timeoutMs === 0 ? Infinity : this.#deps.host.clock.monotonicMs() + timeoutMs,
       isRelayed: true,
-      mayWrite: () => this.#transit.admits(keyspace, onCapacity),
+      mayWrite: () => this.#inFlightLimiter.admits(keyspace, onCapacity),
       write: (bytes) => {
-        const hasCapacity = pipe.send(bytes);
-        if (this.#returnsMarks) this.#transit.onSent(keyspace, bytes.length);
+        const hasCapacity = flow.send(bytes);
+        if (this.#echoesPings) this.#inFlightLimiter.onSent(keyspace, bytes.length);
         return hasCapacity;
       },
-      hold: (isHeld) => pipe.pause(isHeld),
+      hold: (isHeld) => flow.pause(isHeld),
       end: (outcome) => {
         if (this.#calls.delete(id)) this.#sender.frameFor(id).end = outcome;
       },

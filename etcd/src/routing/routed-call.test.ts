@@ -185,7 +185,7 @@ describe("a store that leaves", () => {
   it("answers a renewal that was on its way, and no later one", async () => {
     const rig = await Rig.start();
     await rig.at(2).must("LeaseGrant", { id: 1n, ttl: 60 });
-    void rig.store(2).leave();
+    void rig.store(2).drain();
     rig.log.isHeld = true;
     const renewals = rig.at(2).begin("LeaseKeepAlive", { id: 1n });
     await rig.time.advance(400);
@@ -199,7 +199,7 @@ describe("a store that leaves", () => {
 
   it("ends a stream well whose last renewal it has answered", async () => {
     const rig = await Rig.start();
-    void rig.store(2).leave();
+    void rig.store(2).drain();
     assert.equal((await rig.at(2).begin("LeaseKeepAlive", { id: 1n }).closeSending().answer()).error, undefined);
   });
 
@@ -209,7 +209,7 @@ describe("a store that leaves", () => {
     await rig.time.until("an answer", () => served.responses.length > 0);
     rig.log.elect(0);
     const calls = [served.send({ id: 1n }), rig.at(2).begin("LeaseKeepAlive", { id: 1n })];
-    void rig.store(2).leave();
+    void rig.store(2).drain();
     assert.deepEqual(
       calls.map(({ status }) => status?.code),
       [14, undefined],
@@ -226,7 +226,7 @@ describe("a store that leaves", () => {
     rig.log.isHeld = true;
     const early = rig.at(4).begin("Put", { key: "k" });
     await rig.time.until("the proposal", () => rig.log.proposed.length > 0);
-    const left = rig.store(1).leave();
+    const left = rig.store(1).drain();
     const late = rig.at(4).begin("Put", { key: "k" });
     for (const stream of streams) assert.equal((await stream.answer()).error, "14 etcdserver: server stopped");
     await rig.time.advance(100);

@@ -106,10 +106,10 @@ function* pageAt(target: string, session: Session, residentBytes: () => number):
 /** `residentBytes`: the memory of the process. */
 export function pagesOf(session: Session, residentBytes: () => number): Pages {
   return (target, onPage) => {
-    const making = pageAt(target, session, residentBytes);
+    const rendering = pageAt(target, session, residentBytes);
     let probe: CallListener | undefined;
     let isCancelled = false;
-    const ask = (path: string): void => {
+    const sendProbe = (path: string): void => {
       const call = internalCall(path, PROBE_MS, ({ code, message }, response) => {
         probe = undefined;
         advance(code === 0 ? StatusResponse.decode(response.subarray(PREFIX_BYTES)) : message);
@@ -120,8 +120,8 @@ export function pagesOf(session: Session, residentBytes: () => number): Pages {
     const advance = (found: ProbeResult): void =>
       session.tenant.run(() => {
         if (isCancelled) return false;
-        const next = making.next(found);
-        if (next.done !== true) ask(next.value);
+        const next = rendering.next(found);
+        if (next.done !== true) sendProbe(next.value);
         else if (next.value instanceof Promise) void next.value.then((page) => isCancelled || onPage(page));
         else onPage(next.value);
         return false;

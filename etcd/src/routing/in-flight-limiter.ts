@@ -1,24 +1,24 @@
 /**
  * Limits each keyspace's response bytes in flight on one relay stream, to bound head-of-line blocking. Per-call windows cannot: there are thousands of
- * calls, and a cancelled call's bytes stay queued. The sender inserts marks, which the receiver echoes to acknowledge all earlier bytes.
+ * calls, and a cancelled call's bytes stay queued. The sender inserts pings (`isMark` on the wire), which the receiver echoes to acknowledge all earlier bytes.
  */
 import { Queue } from "@rhea/common/admission";
 
 const KEYSPACE_BYTES = 1 << 20;
-/** A mark is sent after this many bytes in total, so a blocked keyspace always has a mark in flight. */
-const MARK_BYTES = KEYSPACE_BYTES / 4;
+/** A ping is sent after this many bytes in total, so a blocked keyspace always has a ping in flight. */
+const PING_BYTES = KEYSPACE_BYTES / 4;
 
-export class Transit {
-  readonly #sendMark: () => void;
-  /** By keyspace. Invariant: the sum of `#marked` and `#unmarked`. */
+export class InFlightLimiter {
+  readonly #sendPing: () => void;
+  /** By keyspace. Invariant: the sum of `#awaitingAck` and `#sincePing`. */
   readonly #bytes = new Map<string, number>();
-  readonly #marked = new Queue<Map<string, number>>();
-  #unmarked = new Map<string, number>();
-  #unmarkedBytes = 0;
+  readonly #awaitingAck = new Queue<Map<string, number>>();
+  #sincePing = new Map<string, number>();
+  #bytesSincePing = 0;
   readonly #waiting = new Map<string, Set<() => void>>();
 
-  constructor(sendMark: () => void) {
-    this.#sendMark = sendMark;
+  constructor(sendPing: () => void) {
+    this.#sendPing = sendPing;
   }
 
   /** Whether the keyspace may send. If not, the callback is invoked when it may. */
@@ -30,16 +30,16 @@ export class Transit {
 
   onSent(keyspace: string, bytes: number): void {
     add(this.#bytes, keyspace, bytes);
-    add(this.#unmarked, keyspace, bytes);
-    if ((this.#unmarkedBytes += bytes) < MARK_BYTES) return;
-    this.#marked.push(this.#unmarked);
-    [this.#unmarked, this.#unmarkedBytes] = [new Map<string, number>(), 0];
-    this.#sendMark();
+    add(this.#sincePing, keyspace, bytes);
+    if ((this.#bytesSincePing += bytes) < PING_BYTES) return;
+    this.#awaitingAck.push(this.#sincePing);
+    [this.#sincePing, this.#bytesSincePing] = [new Map<string, number>(), 0];
+    this.#sendPing();
   }
 
-  /** The oldest mark has come back. */
-  onMark(): void {
-    for (const [keyspace, bytes] of this.#marked.shift() ?? []) {
+  /** The oldest ping has come back. */
+  onPingAck(): void {
+    for (const [keyspace, bytes] of this.#awaitingAck.shift() ?? []) {
       add(this.#bytes, keyspace, -bytes);
       const waiting = this.#waiting.get(keyspace) ?? new Set();
       for (const onCapacity of waiting) {

@@ -53,7 +53,7 @@ export class FrameSender {
 }
 
 /** Flow control for one end of one call. */
-export class Pipe {
+export class FlowWindow {
   readonly call: number;
   readonly #sender: FrameSender;
   #unconfirmed = 0;
@@ -65,14 +65,14 @@ export class Pipe {
     this.#sender = sender;
   }
 
-  /** Returns false if the window is full. Wait until {@link Pipe.onTaken} returns true. */
+  /** Returns false if the window is full. Wait until {@link FlowWindow.onWindowUpdate} returns true. */
   send(data: Uint8Array): boolean {
     this.#sender.frameFor(this.call, data);
     return (this.#unconfirmed += FRAME_BYTES + data.length) < WINDOW_BYTES;
   }
 
   /** Handles a window update. Returns true if it reopened a full window. */
-  onTaken(bytes: number): boolean {
+  onWindowUpdate(bytes: number): boolean {
     const wasFull = this.#unconfirmed >= WINDOW_BYTES;
     return (this.#unconfirmed -= bytes) < WINDOW_BYTES && wasFull;
   }

@@ -8,7 +8,7 @@ export const FIRST_MEMBER = 1;
 
 /** The identity, already advanced for this start. */
 export interface MemberIdentity {
-  /** 0: that of the members which it joins, not known yet. */
+  /** 0 for a joining member that does not know its cluster yet. */
   readonly clusterId: number;
   /** 0: asked for and not known yet. */
   readonly memberId: number;
@@ -28,7 +28,7 @@ interface IdentityFile extends MemberIdentity {
 /**
  * Reads the identity and makes its next incarnation durable, or makes a new one. `isExpected`: an empty directory is then a lost disk.
  * `joins`: a new identity has no member id yet, else it is the first member. `clusterId` undefined: that of the directory; a first member draws
- * one. `copyOf`: clusters of which the directory may be a copy; it goes over to `clusterId`.
+ * one. `copyOf`: clusters of which the directory may be a copy; such a copy adopts `clusterId`.
  * Throws DISK_LOST, CLUSTER_MISMATCH (other cluster or member name), VERSION_UNSUPPORTED, CORRUPTION.
  */
 export async function openMemberIdentity(options: {

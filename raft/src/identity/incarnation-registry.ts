@@ -31,10 +31,10 @@ export interface Doubt {
 }
 
 /** An original disk that reported to PD until its process ended. */
-export const NO_DOUBT: Doubt = { isCopy: false, witnesses: [] };
+export const NO_REQUIREMENTS: Doubt = { isCopy: false, witnesses: [] };
 
 /** At least one store of each set must confirm the disk. */
-export function witnessSets({ witnesses, later = [] }: Doubt): (readonly number[])[] {
+export function requiredStoreSets({ witnesses, later = [] }: Doubt): (readonly number[])[] {
   return [witnesses, ...later].filter((set) => set.length > 0);
 }
 
@@ -55,8 +55,8 @@ export class LifeBook {
   readonly #logs = new Map<number, ReportedLog>();
   #hasUnsavedLogs = false;
   #hasBirthTime = false;
-  #requirements = NO_DOUBT;
-  #nextRequirements = NO_DOUBT;
+  #requirements = NO_REQUIREMENTS;
+  #nextRequirements = NO_REQUIREMENTS;
   /** Stores whose newest boot is not durable yet. */
   readonly #unsaved = new Set<number>();
   #writing: Promise<void> = Promise.resolve();
@@ -77,7 +77,7 @@ export class LifeBook {
     const registry = new LifeBook(place);
     const file = await place.disk.stat(path);
     if (file === undefined) return registry;
-    const { lives, bornMs, doubt = NO_DOUBT } = decode(path, await readWholeFile(place.disk, path));
+    const { lives, bornMs, doubt = NO_REQUIREMENTS } = decode(path, await readWholeFile(place.disk, path));
     const isCopy = doubt.isCopy || (bornMs !== undefined && bornMs !== file.bornMs);
     registry.#hasBirthTime = bornMs !== undefined;
     registry.#requirements = registry.#nextRequirements = { ...doubt, isCopy };
@@ -101,12 +101,12 @@ export class LifeBook {
 
   /** Called when the stale-disk check has finished. Persisted by the next {@link LifeBook.noteWitnesses}. */
   endDoubt(): void {
-    this.#requirements = NO_DOUBT;
+    this.#requirements = NO_REQUIREMENTS;
   }
 
   /** Persists the stores that the next start must probe, in addition to those that this start still waits for. */
   noteWitnesses(witnesses: readonly number[]): void {
-    const open = witnessSets(this.#requirements);
+    const open = requiredStoreSets(this.#requirements);
     const isNew = witnesses.length > 0 && !open.some((set) => set.join() === witnesses.join());
     const [first = [], ...later] = isNew ? [...open, witnesses] : open;
     const next = { isCopy: this.#requirements.isCopy, witnesses: first, ...(later.length > 0 && { later }) };
@@ -185,7 +185,7 @@ export class LifeBook {
     for (const [id, { incarnation }] of this.#newest) if (incarnation !== BANNED.incarnation) this.#newest.delete(id);
     for (const id of lost) this.#newest.set(id, BANNED);
     this.#logs.clear();
-    this.#requirements = this.#nextRequirements = NO_DOUBT;
+    this.#requirements = this.#nextRequirements = NO_REQUIREMENTS;
     return this.#save();
   }
 

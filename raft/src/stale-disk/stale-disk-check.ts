@@ -14,7 +14,12 @@ import {
 } from "@rhea/proto";
 import type { GroupLog } from "../log/api.js";
 import type { Life } from "../identity/boots.js";
-import { NO_DOUBT, witnessSets, type Doubt, type LifeBook } from "../identity/incarnation-registry.js";
+import {
+  NO_REQUIREMENTS,
+  requiredStoreSets,
+  type Doubt as ConfirmationRequirements,
+  type LifeBook as IncarnationRegistry,
+} from "../identity/incarnation-registry.js";
 import type { Handshaker } from "../transport/handshake.js";
 import { isLater, decideStart, type Authority, type KnownMembers, type StoreResponse } from "./start-decision.js";
 import { VoteFloors, type LogEnd } from "./vote-floors.js";
@@ -32,7 +37,7 @@ export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "schedu
   readonly settings:
     | {
         readonly authority: Authority;
-        readonly lives: LifeBook;
+        readonly lives: IncarnationRegistry;
         readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
       }
     | undefined;
@@ -68,7 +73,7 @@ interface Probe {
 }
 
 export class StaleDiskCheck {
-  /** Empty unless this disk is a copy. */
+  /** For each group, the log position that this store votes with until it has caught up. Empty unless this disk is a copy. */
   readonly floors = new VoteFloors((groupId) => {
     const group = this.#options.groups.get(groupId);
     return group && endOf(group.log);
@@ -124,7 +129,7 @@ export class StaleDiskCheck {
   start(): void {
     if (this.#state !== "new") return;
     this.#state = "probing";
-    this.#options.settings?.lives.stamp();
+    this.#options.settings?.lives.stamp(); // records the file's creation time, which exposes a later copy
     const { scheduler } = this.#options;
     this.#scheduleWarning();
     this.#majorityTimer = scheduler.setTimer(MAJORITY_AFTER_MS, () => {
@@ -147,6 +152,7 @@ export class StaleDiskCheck {
     for (const store of stores) {
       const { storeId } = store;
       this.#listed.add(storeId);
+      // Records the store's incarnation.
       if (storeId !== this.#storeId) this.#options.settings?.lives.meet(storeId, store);
       if (store.isLost) this.#lost.add(storeId);
     }
@@ -246,9 +252,9 @@ export class StaleDiskCheck {
     });
   }
 
-  get #requirements(): Doubt {
+  get #requirements(): ConfirmationRequirements {
     const { settings } = this.#options;
-    return settings?.authority === "pd" ? settings.lives.doubt : NO_DOUBT;
+    return settings?.authority === "pd" ? settings.lives.doubt : NO_REQUIREMENTS;
   }
 
   /** Starts the groups that may start, and probes the stores that the other groups wait for. */
@@ -468,10 +474,10 @@ export class StaleDiskCheck {
   }
 }
 
-function startAdvice(doubt: Doubt, isAccepted: boolean): string {
-  if (doubt.isCopy) return "its files are copies, so start all of these stores, and PD";
+function startAdvice(requirements: ConfirmationRequirements, isAccepted: boolean): string {
+  if (requirements.isCopy) return "its files are copies, so start all of these stores, and PD";
   if (!isAccepted) return "start PD or these stores";
-  return witnessSets(doubt).length > 0
+  return requiredStoreSets(requirements).length > 0
     ? "PD was unreachable when it last ran, so start these stores"
     : "start one of these stores";
 }

@@ -1,5 +1,5 @@
 import { deepEqual } from "node:assert/strict";
-import { NO_DOUBT } from "../identity/incarnation-registry.js";
+import { NO_REQUIREMENTS } from "../identity/incarnation-registry.js";
 import { decideStart, type StartInputs, type KnownMembers, type StoreResponse } from "./start-decision.js";
 
 /** A membership: its number, then the stores of its voters; 1 is the store that asks. */
@@ -131,7 +131,7 @@ describe("the start of a restarted peer", () => {
         responses: new Map(),
         isAccepted: false,
         hasTimedOut: false,
-        requirements: NO_DOUBT,
+        requirements: NO_REQUIREMENTS,
         lost: new Set<number>(),
         ...facts,
       });

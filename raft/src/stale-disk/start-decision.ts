@@ -2,7 +2,7 @@
  * The rule of the stale-disk check: whether a replica may rejoin its group after a restart, given who has confirmed that the disk was not rolled back. A
  * pure function, called by `StaleDiskCheck`. PD is the placement driver; an incarnation is one start of a process.
  */
-import { witnessSets, type Doubt } from "../identity/incarnation-registry.js";
+import { requiredStoreSets, type Doubt as ConfirmationRequirements } from "../identity/incarnation-registry.js";
 
 /** One store's view of a group's voters. */
 export interface KnownMembers {
@@ -39,7 +39,7 @@ export interface StartInputs {
   /** With `pd`: whether PD knew no newer incarnation and has durably recorded this one. */
   readonly isAccepted: boolean;
   /** With `pd`: what this disk records about further confirmations that it needs. */
-  readonly requirements: Doubt;
+  readonly requirements: ConfirmationRequirements;
   /** Stores whose disks are lost or stale. Waiting for them is pointless. */
   readonly lost: ReadonlySet<number>;
   /** With `members`: whether the timeout for responses has expired. */
@@ -82,7 +82,7 @@ function decideWithPd(
   const unresponsive = others.filter((id) => !responses.has(id));
   if (requirements.isCopy && present.some((id) => !responses.has(id))) return decision(false, unresponsive);
   // Every other voter knows an incarnation that ran without PD, but only its witnesses (the stores connected then) know how far its log got.
-  const sets = witnessSets(requirements).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
+  const sets = requiredStoreSets(requirements).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
   const hasResponded = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => responses.has(id));
   return decision([others, ...sets].every(hasResponded), unresponsive);
 }

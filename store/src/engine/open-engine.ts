@@ -1,7 +1,7 @@
 /** Opens a store engine: checks for lost write batches, loads the regions, reconciles them with the raft log, and starts their groups. */
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
-import { LifeBook, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
+import { LifeBook as IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { finishMerges } from "../merge/merges.js";
 import { Overlay } from "../overlay/overlay.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
@@ -121,9 +121,9 @@ async function openOwnLog(
   const { env, incarnation, onRecovering } = options;
   const place = { disk: env.disk, directory: options.logDirectory, onFailed };
   const { admission: authority, noteTakingPart, isPdAway } = options;
-  // In the raft library, `admission` is the stale-disk check and `LifeBook` the registry of incarnations.
+  // In the raft library, `admission` is the stale-disk check.
   const staleDiskCheck =
-    authority === undefined ? undefined : { authority, isPdAway, lives: await LifeBook.open(place) };
+    authority === undefined ? undefined : { authority, isPdAway, lives: await IncarnationRegistry.open(place) };
   const onSynced = (ms: number): void => counters.logSyncTimes.add(ms);
   const { clock, logger } = env;
   const log = await raft.openLog({ ...place, clock, logger, incarnation, onRecovering, onSynced });

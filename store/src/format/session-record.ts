@@ -1,5 +1,5 @@
 /**
- * One client's session as stored, after a checksum header: `floor | newest issuedAt | [oldest issuedAt | usedAt | use | user] | (seq | length u32 | result)*`, all
+ * One client's session as stored, after a checksum header: `floor | newest issuedAt | [oldest issuedAt | usedAt | lruRank | user] | (seq | length u32 | result)*`, all
  * f64. Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
  */
 import { withChecksum, verifyChecksum } from "./region-record.js";
@@ -14,7 +14,7 @@ export interface SessionRecord {
   /** Region time of its last command. */
   usedAt: number;
   /** Orders the sessions of a table by their last command; 0: that was below feature level 3. */
-  use: number;
+  lruRank: number;
   /** The owning user's id; 0 for an administrator, or below feature level 3. */
   user: number;
   /**
@@ -29,18 +29,18 @@ export const RESULT_HEAD_BYTES = 12;
 const DROPPED = 0xffff_ffff;
 const FIELDS = {
   1: ["floor", "newestIssuedAt"],
-  2: ["floor", "newestIssuedAt", "oldestIssuedAt", "usedAt", "use", "user"],
+  2: ["floor", "newestIssuedAt", "oldestIssuedAt", "usedAt", "lruRank", "user"],
 } as const;
 /** Up to this length a loop copies faster than a call into Node. */
 const SHORT = 32;
 
 /** A record of nothing. */
 export function emptySession(): SessionRecord {
-  return { floor: 0, newestIssuedAt: 0, oldestIssuedAt: 0, usedAt: 0, use: 0, user: 0, results: new Map() };
+  return { floor: 0, newestIssuedAt: 0, oldestIssuedAt: 0, usedAt: 0, lruRank: 0, user: 0, results: new Map() };
 }
 
 export function encodeSession(session: SessionRecord): Buffer {
-  const version = session.use === 0 ? 1 : 2;
+  const version = session.lruRank === 0 ? 1 : 2;
   let length = 8 * FIELDS[version].length;
   for (const result of session.results.values()) length += RESULT_HEAD_BYTES + (result?.length ?? 0);
   const bytes = Buffer.allocUnsafe(length);

@@ -40,7 +40,7 @@ const listing: Cost = (meter, call, self, args) => {
   return linear(meter, call, self, args);
 };
 
-/** A short text is soon looked for, so the search is charged afterwards, for as far as it has gone: a loop over the lines of a value stays cheap. */
+/** A search for a short string is charged afterwards, by the distance scanned, so that a loop over the lines of a value stays cheap. */
 const indexOf: Cost = (meter, call, self, args) => {
   const [wanted, from = 0] = args;
   if (typeof self !== "string" || typeof wanted !== "string" || wanted.length > SHORT_TEXT || typeof from !== "number")
@@ -49,7 +49,7 @@ const indexOf: Cost = (meter, call, self, args) => {
   meter.spend(((at < 0 ? self.length : at) - (from > 0 ? from : 0)) * (CHAR + wanted.length * 2 * PLAIN_CHAR));
   return at;
 };
-/** It goes through no more than it returns. */
+/** Charged by the size of the result, because it reads nothing else. */
 const slice: Cost = (meter, call, self, args) => {
   const result = quick(meter, call, self, args);
   meter.chargeScan(result);

@@ -18,7 +18,7 @@ import {
   type StoreReportInit,
   type StoreReportRequest,
 } from "@rhea/proto";
-import { LifeBook, noteTakingPart, type Identity, type IdentityDirectories } from "@rhea/raft";
+import { LifeBook as IncarnationRegistry, noteTakingPart, type Identity, type IdentityDirectories } from "@rhea/raft";
 import type { StoreEnvironment } from "../base/api.js";
 import { requireCluster } from "../base/protocol.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -186,10 +186,9 @@ export class RecoveryService {
     this.#restart();
   }
 
-  #openIncarnations(): Promise<LifeBook> {
+  #openIncarnations(): Promise<IncarnationRegistry> {
     const { directories, onFatal } = this.#dependencies;
-    // `LifeBook` is the raft library's registry of incarnations.
-    return LifeBook.open({ disk: directories.disk, directory: directories.logDirectory, onFailed: onFatal });
+    return IncarnationRegistry.open({ disk: directories.disk, directory: directories.logDirectory, onFailed: onFatal });
   }
 
   #restart(): void {

@@ -11,7 +11,7 @@ import { ruleOf } from "./commands/table.js";
 const BOUNDS_READS = 3;
 const MAX_BYTES = 2 << 20;
 
-const readKeysOf = (command: Command): readonly string[] => ruleOf(command).views(command);
+const readKeysOf = (command: Command): readonly string[] => ruleOf(command).readSet(command);
 
 export class EntryView {
   /** The lengths of all values that `get` has given, or found expired. */

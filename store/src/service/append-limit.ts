@@ -36,7 +36,7 @@ export function admitCopy<S extends ReplySink>(region: Region, command: Command,
 function storedBytes({ context }: Region, command: Command): number {
   try {
     return ruleOf(command)
-      .views(command)
+      .readSet(command)
       .reduce((sum, key) => sum + (context.overlay.get(key)?.length ?? 0), 0);
   } catch {
     // Applying the command reads the row too, and reports the damage.

@@ -6,11 +6,11 @@ import { SessionTable, isClientId } from "./session-table.js";
 export function shifted(table: SessionTable, shiftMs: number): SessionTable {
   const result = new SessionTable();
   for (const [id, record] of table.records())
-    result.load(id, record.use === 0 ? record : { ...record, usedAt: record.usedAt + shiftMs });
+    result.load(id, record.lruRank === 0 ? record : { ...record, usedAt: record.usedAt + shiftMs });
   return result;
 }
 
-/** The result has every command of either table, and the higher of their floors and watermarks. */
+/** The result has every command of either table, and the higher of their floors (the lowest retained sequence number) and watermarks (a user's eviction cutoff). */
 export function mergeTables(a: SessionTable, b: SessionTable): SessionTable {
   const [ofA, ofB] = [a.records(), b.records()];
   const united = [...new Set([...ofA.keys(), ...ofB.keys()])].flatMap((id) => {
@@ -26,7 +26,8 @@ export function mergeTables(a: SessionTable, b: SessionTable): SessionTable {
   });
   united.sort((x, y) => x.record.usedAt - y.record.usedAt || (x.id < y.id ? -1 : 1));
   const table = new SessionTable();
-  for (const [at, { id, record }] of united.entries()) table.load(id, { ...record, use: isClientId(id) ? at + 1 : 1 });
+  for (const [at, { id, record }] of united.entries())
+    table.load(id, { ...record, lruRank: isClientId(id) ? at + 1 : 1 });
   return table;
 }
 

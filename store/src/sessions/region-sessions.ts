@@ -220,7 +220,7 @@ const idIn = (position: number, id: string): string => `${String(position).padSt
 
 /** A part is stored like a session, so that it is included in splits, snapshots, retained data and digests. */
 function recordOf({ start, since, isMerged }: Part): SessionRecord {
-  return { ...emptySession(), use: 1, usedAt: since, floor: Number(isMerged), results: new Map([[0, start]]) };
+  return { ...emptySession(), lruRank: 1, usedAt: since, floor: Number(isMerged), results: new Map([[0, start]]) };
 }
 
 /** Merges `parts[at]` into its left neighbour. */

@@ -227,7 +227,7 @@ export class SessionTable {
   #watermarkRecord(user: number, timestamp: number): SessionRecord {
     let head = this.#watermarks.get(user);
     if (head !== undefined) return head;
-    this.#watermarks.set(user, (head = { ...emptySession(), usedAt: timestamp, use: 1, user }));
+    this.#watermarks.set(user, (head = { ...emptySession(), usedAt: timestamp, lruRank: 1, user }));
     this.#dirty.add(String(user));
     if (user === 0) this.#isInOrder = false;
     return head;
@@ -238,7 +238,7 @@ export class SessionTable {
     for (const result of record.results.values()) session.resultBytes += result?.length ?? 0;
     this.#sessions.set(clientId, session);
     this.#count(session, weightOf(session));
-    this.#lastUse = Math.max(this.#lastUse, session.use);
+    this.#lastUse = Math.max(this.#lastUse, session.lruRank);
     return session;
   }
 
@@ -249,8 +249,8 @@ export class SessionTable {
 
   #use(clientId: string, session: Session, timestamp: number): void {
     session.usedAt = timestamp;
-    if (session.use !== 0 && session.use === this.#lastUse) return;
-    session.use = ++this.#lastUse;
+    if (session.lruRank !== 0 && session.lruRank === this.#lastUse) return;
+    session.lruRank = ++this.#lastUse;
     this.#sessions.delete(clientId);
     this.#sessions.set(clientId, session);
   }
@@ -259,7 +259,7 @@ export class SessionTable {
   #inOrder(): Map<string, Session> {
     if (this.#isInOrder) return this.#sessions;
     this.#isInOrder = true;
-    const sorted = [...this.#sessions].sort((a, b) => a[1].use - b[1].use || (a[0] < b[0] ? -1 : 1));
+    const sorted = [...this.#sessions].sort((a, b) => a[1].lruRank - b[1].lruRank || (a[0] < b[0] ? -1 : 1));
     return (this.#sessions = new Map(sorted));
   }
 
@@ -269,7 +269,7 @@ export class SessionTable {
     let left = MAX_EVICTIONS;
     for (const [clientId, session] of this.#inOrder()) {
       if (session.user !== heaviest?.[0]) continue;
-      if (left-- === 0 || session.use === this.#lastUse || this.#bytes <= (TABLE_BYTES * 63) / 64) return;
+      if (left-- === 0 || session.lruRank === this.#lastUse || this.#bytes <= (TABLE_BYTES * 63) / 64) return;
       this.#drop(clientId, session, timestamp);
     }
   }

@@ -1,6 +1,6 @@
 import { deepEqual, ifError } from "node:assert/strict";
 import { TestDisk } from "@rhea/testkit";
-import { LifeBook, witnessSets } from "../../identity/incarnation-registry.js";
+import { LifeBook, requiredStoreSets } from "../../identity/incarnation-registry.js";
 import { LogPositionGossip } from "./log-position-gossip.js";
 
 describe("the witnesses of a disk", () => {
@@ -21,7 +21,7 @@ describe("the witnesses of a disk", () => {
       }).onTick(1, start);
       lives.meet(storeId, { incarnation: ++incarnation, bootNonce: Buffer.from("a") });
       await lives.whenDurable(storeId);
-      return witnessSets((await open()).doubt);
+      return requiredStoreSets((await open()).doubt);
     }
     deepEqual(await runBeside(2, { hasStarted: true, isSettled: true }), [[2]]);
     deepEqual(await runBeside(4, { hasStarted: false, isSettled: false }), [[2]]);

@@ -12,7 +12,7 @@ import type { Decision, ApplyContext, View } from "./decision.js";
 /** A step takes about as long as copying this many bytes. */
 const STEP_BYTES = 16;
 
-const views = ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(DATA, key));
+const readSet = ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(DATA, key));
 
 function check(command: Command): void {
   const { procedure, entries, value } = command;
@@ -37,7 +37,7 @@ function decide(view: View, command: Command, { timestamp, procedures }: ApplyCo
   const code = procedures?.find(({ name, version }) => name === procedure?.name && version === procedure.version)?.code;
   // A correct leader never writes such an entry.
   if (code === undefined) return failed(command, "its entry has no code for it", 0);
-  const keys = views(command);
+  const keys = readSet(command);
   // All is read before it runs: a damaged value must stop this replica, and never reach a `catch` of the procedure.
   const values = new Map<string, Buffer | undefined>();
   let readBytes = 0;
@@ -67,6 +67,6 @@ export const EXECUTE_RULE = {
   grows: true,
   viewedBytes: PROCEDURE_LIMITS.valueBytes,
   check,
-  views,
+  readSet,
   decide,
 } as const;

@@ -63,8 +63,8 @@ function ruleFor(outcome: Outcome, grows: boolean) {
     if (next !== "refused") return applied([{ key, value: encodeLock(next), expiresAt: next.endsAt }]);
     return { result: { applied: false, lockOwner: held && ownerOf(held, context.timestamp) }, changes: [] };
   };
-  const views = (command: Command): readonly string[] => [lockKey(command)];
-  return { level: 4, from: "client", keys: "key", grows, check, views, decide } as const;
+  const readSet = (command: Command): readonly string[] => [lockKey(command)];
+  return { level: 4, from: "client", keys: "key", grows, check, readSet, decide } as const;
 }
 
 /** The rows of the table of commands. */

@@ -53,8 +53,8 @@ export const RAISE_RULES = {
     keys: "range",
     grows: false,
     check: checkRaise,
-    views: (): string[] => [],
-    decide: "alone",
+    readSet: (): string[] => [],
+    decide: "unbatched",
   },
   [CommandKind.CMD_RAISE_SEQUENCES]: {
     level: RAISE_LEVEL,
@@ -62,7 +62,7 @@ export const RAISE_RULES = {
     keys: "entries",
     grows: true,
     check: checkSequences,
-    views: ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(SEQUENCES, key)),
+    readSet: ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(SEQUENCES, key)),
     decide: raiseSequences,
   },
 } as const;

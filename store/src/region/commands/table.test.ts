@@ -170,10 +170,10 @@ describe("commands", () => {
         const command = Command.decode(Command.encode(init).finish());
         if (command.kind === CommandKind.CMD_RAISE_SEQUENCES)
           for (const entry of command.entries) entry.value = Buffer.alloc(8);
-        const { from, views, grows } = ruleOf(command);
+        const { from, readSet, grows } = ruleOf(command);
         if (from === "nobody" || needsOwnEntry(command) || isKeyspaceCommand(command)) return;
         const view = (read: string): Buffer | undefined => {
-          assert.ok(views(command).includes(read), `kind ${command.kind} reads ${read}`);
+          assert.ok(readSet(command).includes(read), `kind ${command.kind} reads ${read}`);
           return stored;
         };
         const { changes } = decide(view, command, MOMENT);

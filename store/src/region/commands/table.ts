@@ -56,14 +56,14 @@ export interface CommandRule {
   /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
   readonly check: (command: Command) => void;
   /** The engine keys that `decide` reads. */
-  readonly views: (command: Command) => readonly string[];
+  readonly readSet: (command: Command) => readonly string[];
   /** It reads them in key order, and stops once it has more bytes than this. Default: than its entry has. */
   readonly viewedBytes?: number;
   /**
-   * Computes the result and the writes. `alone`: the command is slow or changes the epoch, so it gets its own entry and a handler in `apply.ts`.
+   * Computes the result and the writes. `unbatched`: the command is slow or changes the epoch, so it gets its own entry and a handler in `apply.ts`.
    * `keyspace`: the region's etcd keyspace applies it.
    */
-  readonly decide: ((view: View, command: Command, context: ApplyContext) => Decision) | "alone" | "keyspace";
+  readonly decide: ((view: View, command: Command, context: ApplyContext) => Decision) | "unbatched" | "keyspace";
 }
 
 const NO_KEYS: readonly string[] = [];
@@ -85,8 +85,8 @@ function refuseKind({ kind }: Command): never {
 
 const WRITES = { level: 1, from: "client", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
-const DELETES = { level: 1, from: "client", grows: false, views: nothing } as const;
-const OWN = { from: "store", keys: "none", grows: false, views: nothing, decide: "alone" } as const;
+const DELETES = { level: 1, from: "client", grows: false, readSet: nothing } as const;
+const OWN = { from: "store", keys: "none", grows: false, readSet: nothing, decide: "unbatched" } as const;
 const MERGES = { ...OWN, level: MERGE_LEVEL, check: nothing } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
 const RESERVED: CommandRule = {
@@ -94,7 +94,7 @@ const RESERVED: CommandRule = {
   from: "nobody",
   keys: "key",
   check: refuseKind,
-  views: nothing,
+  readSet: nothing,
   decide: (_, command) => refuseKind(command),
 };
 
@@ -103,7 +103,7 @@ function comparesAll(changeOf: (entry: KeyValue) => Change): CommandRule {
     ...PUTS,
     keys: "entries",
     check: (command) => checkEntries(command, "compareAndPutAll"),
-    views: ({ entries }) => entries.map(dataKey),
+    readSet: ({ entries }) => entries.map(dataKey),
     decide: (view, { entries }) =>
       inKeyOrder(entries).every((entry) => matches(view(dataKey(entry)), entry.expect))
         ? applied(entries.map(changeOf))
@@ -117,14 +117,14 @@ const RULES = {
     blindly: "puts",
     keys: "key",
     check: checkPut,
-    views: nothing,
+    readSet: nothing,
     decide: (_, command) => applied([put(command)]),
   },
   [CommandKind.CMD_PUT_IF_ABSENT]: {
     ...PUTS,
     keys: "key",
     check: checkPut,
-    views: (command) => [dataKey(command)],
+    readSet: (command) => [dataKey(command)],
     decide: (view, command) => {
       const value = view(dataKey(command));
       return value === undefined ? applied([put(command)]) : { result: { applied: false, value }, changes: [] };
@@ -134,7 +134,7 @@ const RULES = {
     ...PUTS,
     keys: "key",
     check: checkPut,
-    views: (command) => [dataKey(command)],
+    readSet: (command) => [dataKey(command)],
     decide: (view, command) => ({
       result: { applied: true, value: view(dataKey(command)) ?? null },
       changes: [put(command)],
@@ -147,7 +147,7 @@ const RULES = {
       checkKey(key);
       if (value !== null) checkValue(value, "compareAndPut");
     },
-    views: (command) => [dataKey(command)],
+    readSet: (command) => [dataKey(command)],
     decide: (view, command) => {
       const key = dataKey(command);
       return matches(view(key), command.expect) ? applied([{ key, value: command.value ?? undefined }]) : NOT_APPLIED;
@@ -169,7 +169,7 @@ const RULES = {
       checkKey(key);
       checkValue(value, "merge");
     },
-    views: (command) => [dataKey(command)],
+    readSet: (command) => [dataKey(command)],
     decide: (view, command) => append(view, dataKey(command), command.value ?? NO_VALUE),
   },
   [CommandKind.CMD_PUT_LIST]: {
@@ -177,7 +177,7 @@ const RULES = {
     blindly: "puts",
     keys: "entries",
     check: (command) => checkEntries(command, "putList"),
-    views: nothing,
+    readSet: nothing,
     decide: (_, { entries }) => applied(entries.map(put)),
   },
   [CommandKind.CMD_GET_SEQUENCE]: {
@@ -187,7 +187,7 @@ const RULES = {
       checkKey(key);
       if (step < 1) throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} is below 1`);
     },
-    views: (command) => [sequenceKey(command)],
+    readSet: (command) => [sequenceKey(command)],
     decide: (view, command, { sequenceFloor }) => takeSequence(view, sequenceKey(command), command.step, sequenceFloor),
   },
   [CommandKind.CMD_DELETE]: {
@@ -208,7 +208,7 @@ const RULES = {
     ...DELETES,
     keys: "range",
     check: ({ key, endKey }) => checkRange(key, endKey),
-    decide: "alone",
+    decide: "unbatched",
   },
   [CommandKind.CMD_RESET_SEQUENCE]: {
     ...DELETES,
@@ -252,7 +252,7 @@ const BY_STEP: Partial<Record<number, CommandRule>> = STEP_RULES;
 
 /** The kinds that get an entry of their own. */
 export type StandaloneKind = {
-  [K in CommandKind]: (typeof RULES)[K]["decide"] extends "alone" ? K : never;
+  [K in CommandKind]: (typeof RULES)[K]["decide"] extends "unbatched" ? K : never;
 }[CommandKind];
 
 export function ruleOf({ kind, txn }: Command): CommandRule {
@@ -274,7 +274,7 @@ export function levelOf(command: Command): number {
 }
 
 export function needsOwnEntry(command: Command): command is Command & { readonly kind: StandaloneKind } {
-  return ruleOf(command).decide === "alone";
+  return ruleOf(command).decide === "unbatched";
 }
 
 /** Such commands share an entry with no other kind. */

@@ -144,33 +144,33 @@ const SHARED = {
   viewedBytes: TRANSACTION_LIMITS.requestBytes + TRANSACTION_LIMITS.resultBytes,
 } as const;
 const STEP = { ...SHARED, from: "store", check: stepOf } as const;
-const RECORD_STEP = { ...STEP, views: (command: Command) => [recordKey(command)] } as const;
+const RECORD_STEP = { ...STEP, readSet: (command: Command) => [recordKey(command)] } as const;
 
 export const TRANSACTION_RULE = {
   ...SHARED,
   from: "client",
   blindly: "deletes",
   check: checkTransaction,
-  views: ({ entries }: Command) => readKeys(entries),
+  readSet: ({ entries }: Command) => readKeys(entries),
   decide: (view: View, { entries }: Command, context: ApplyContext) => evaluate(view, entries, context.timestamp),
 } as const;
 
 export const STEP_RULES = {
   [TxnStepKind.TXN_PREPARE]: {
     ...STEP,
-    views: ({ entries }: Command) => [...readKeys(entries), ...entries.map(intentKey)],
+    readSet: ({ entries }: Command) => [...readKeys(entries), ...entries.map(intentKey)],
     decide: prepare,
   },
   [TxnStepKind.TXN_COMMIT]: {
     ...STEP,
     blindly: "deletes",
-    views: (command: Command) => readKeys(localEntries(command, operationsOf(command))),
+    readSet: (command: Command) => readKeys(localEntries(command, operationsOf(command))),
     decide: commit,
   },
   [TxnStepKind.TXN_RESOLVE]: {
     ...STEP,
     blindly: "deletes",
-    views: ({ entries }: Command) => entries.map(intentKey),
+    readSet: ({ entries }: Command) => entries.map(intentKey),
     decide: resolve,
   },
   [TxnStepKind.TXN_QUERY]: { ...RECORD_STEP, decide: query },

@@ -17,8 +17,8 @@ assert(SECONDS > 0, "RHEA_TRANSACTION_SECONDS must be a positive number");
 const PREFIXES = ["a", "b", "c", "d", "e", "f", "g", "h"];
 /** This region border is never merged away, so a call with keys on both sides is known to span regions. */
 const BORDER = "e";
-const CALLERS = 5;
-const COMMITS_BETWEEN_KILLS = 5;
+const CALLERS = 8;
+const COMMITS_BETWEEN_KILLS = 20;
 const WAIT_MS = 120_000;
 
 /** Asks PD to split at `key`, or to merge the two regions that meet there. PD may refuse while it has other operations. */
@@ -81,14 +81,14 @@ describe("transactions on processes that are killed", function () {
     const workload = new TransactionWorkload({ prefixes: PREFIXES, clock, choose: random.int });
     const main = { name: "main", client: await cluster.client() };
     // This client resends requests early, and gives up on some whose outcome stays unknown.
-    const hasty = await connect({ pd, timeoutMs: 3_000, attemptTimeoutMs: 500 });
+    const hasty = await connect({ pd, timeoutMs: 3_000, attemptTimeoutMs: 100 });
     await workload.openAccounts(main);
     const counts = { crossRegionCommits: 0, kills: 0, borderChanges: 0 };
     const outcomes: Record<string, number> = {};
     const stop = new AbortController();
     const callers = Array.from({ length: CALLERS }, async (_, i) => {
       while (!stop.signal.aborted) {
-        const { keys, outcome } = await workload.call({ name: `c${i}`, client: i > 0 ? main.client : hasty });
+        const { keys, outcome } = await workload.call({ name: `c${i}`, client: i % 2 === 0 ? main.client : hasty });
         outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
         if (outcome === "ok" && new Set(keys.map((key) => key < BORDER)).size === 2) counts.crossRegionCommits++;
         await sleep(random.int(20));

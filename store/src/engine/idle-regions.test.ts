@@ -87,7 +87,7 @@ describe("a store with idle regions", () => {
     const uses = { raft: 0, chores: 0, leadership: 0 };
     for (const region of engine.internals()) {
       const { group } = region.node as unknown as { group: object };
-      watch(group, ["maintain", "passTick", "ready", "status"], () => uses.raft++);
+      watch(group, ["maintain", "onTick", "ready", "status"], () => uses.raft++);
       watch(region, ["sessions", "expiries"], () => uses.chores++);
       watch(region, ["isLeader"], () => uses.leadership++);
     }

@@ -22,11 +22,20 @@ class Simulation extends ScaleSimulation {
   async addReportingStore(limitMib = 1000): Promise<VirtualStore> {
     const store = await this.addStore();
     const noisy = (load: number) => Math.round(load * (1 + this.noise * (2 * this.random.fraction() - 1)));
+    // Like a real store, it reports a moving average, so reads do not vanish between two stores' reports of a leader transfer.
+    const averages = new Map<number, { load: number; atMs: number }>();
+    const averaged = (regionId: number, target: number) => {
+      const { nowMs } = this.time;
+      const { load, atMs } = averages.get(regionId) ?? { load: target, atMs: nowMs };
+      const next = target + (load - target) * Math.exp((atMs - nowMs) / 60_000);
+      averages.set(regionId, { load: next, atMs: nowMs });
+      return next;
+    };
     store.stats = () => ({
       pressure: { indexBytes: this.indexMibOn(store) * MIB, indexLimitBytes: limitMib * MIB },
       keyspaces: [...this.usage].flatMap(([{ regionId, peers, leaderPeerId }, { indexMib, read, write }]) => {
         const peer = peers.find(({ storeId }) => storeId === store.storeId);
-        const readLoad = peer?.peerId === leaderPeerId ? noisy(read) : 0;
+        const readLoad = noisy(averaged(regionId, peer?.peerId === leaderPeerId ? read : 0));
         return peer ? [{ regionId, indexBytes: indexMib * MIB, readLoad, writeLoad: noisy(write) }] : [];
       }),
     });

@@ -30,7 +30,9 @@ describe("stores whose indexes have more than their part of the heap", function 
 
   async function untilAllHave(value: string | undefined): Promise<void> {
     for (const store of cluster.stores) {
-      const has = async () => cluster.crashed.length > 0 || (await at(store, (one) => one.get("k/9"))) === value;
+      // Reads fail while the index loads, and during the elections that long garbage collections cause.
+      const read = () => at(store, (one) => one.get("k/9")).catch(String);
+      const has = async () => cluster.crashed.length > 0 || (await read()) === value;
       await until(`${store} reads ${value}`, has, 60_000);
     }
     assert.deepEqual(cluster.crashed, []);
@@ -45,8 +47,13 @@ describe("stores whose indexes have more than their part of the heap", function 
     await cluster.start(stores);
     await untilAllHave("v");
 
-    // On a busy machine it outlasts its call.
-    await at("store-0", (connection) => connection.send("LeaseRevoke", { id: LEASE })).catch(() => undefined);
+    // On a busy machine the call can find no leader, or time out although it takes effect.
+    const revoke = () => at("store-0", (connection) => connection.send("LeaseRevoke", { id: LEASE }));
+    const isRevoked = async () => {
+      const error = await revoke().then(() => "", String);
+      return cluster.crashed.length > 0 || error === "" || error.includes("lease not found");
+    };
+    await until("the lease is revoked", isRevoked, 60_000);
     await untilAllHave(undefined);
   });
 });

@@ -25,7 +25,7 @@ export interface ConnectOptions {
    * to fourfold over a call's attempts.
    */
   readonly attemptTimeoutMs?: number;
-  /** Whether the operations of one event-loop iteration are sent in one message per store; default true. */
+  /** Whether concurrent operations share one message per store; default true. With 64 or more outstanding, one may wait up to 20 ms for others. */
   readonly batching?: boolean;
   /** Bytes of operations per message; default 4 MiB, at most 8 MiB. One operation may be larger. */
   readonly maxMessageBytes?: number;

@@ -4,6 +4,7 @@ import type { ClientEnvironment } from "../environment.js";
 import type { ClientOptions } from "../options.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Router } from "../routing/router.js";
+import { SendBatcher } from "./send-batcher.js";
 import type { Sessions } from "./session.js";
 import { StoreConnection, addStats, type ConnectionOptions, type ConnectionStats } from "./store-connection.js";
 
@@ -18,11 +19,13 @@ interface Dependencies extends Pick<ConnectionOptions, "onResult" | "onLost"> {
 export class ConnectionPool {
   readonly #deps: Dependencies;
   readonly #connections = new Map<number, StoreConnection>();
+  readonly #batcher: SendBatcher;
   /** Totals of the connections that were replaced. */
   readonly #past: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#batcher = new SendBatcher(deps.env.scheduler, () => this.#connections.values());
   }
 
   /** Undefined if the store's address is unknown. A new address replaces the connection, unless the store still responds at the old one. */
@@ -36,14 +39,14 @@ export class ConnectionPool {
       addStats(this.#past, known.stats);
       known.close(new RheaError("UNAVAILABLE", `store ${storeId} moved from ${known.address} to ${address}`));
     }
-    const { net, clock, scheduler } = this.#deps.env;
+    const { net, clock } = this.#deps.env;
     const { maxMessageBytes, maxInflightPerStore, isBatching } = this.#deps.options;
     const connection = new StoreConnection({
       storeId,
       address,
       net,
       clock,
-      scheduler,
+      batcher: this.#batcher,
       maxMessageBytes,
       isBatching,
       cluster: this.#deps.cluster,
@@ -66,5 +69,6 @@ export class ConnectionPool {
   close(error: RheaError): void {
     for (const connection of this.#connections.values()) connection.close(error);
     this.#connections.clear();
+    this.#batcher.close();
   }
 }

@@ -14,8 +14,8 @@ describe("a store whose ping waits behind other bytes", () => {
       let traffic = { received: 0, sent: 0 };
       const stream = { queuedBytes, listen: () => undefined, send: () => true };
       const net = { connect: () => ({ stream: () => stream, traffic: () => traffic }) } as unknown as Net;
-      const { clock, scheduler } = time;
-      const options = { storeId: 1, address: "s:1", net, clock, scheduler, cluster: new KnownCluster(1) };
+      const { clock } = time;
+      const options = { storeId: 1, address: "s:1", net, clock, cluster: new KnownCluster(1) };
       const connection = new StoreConnection(options as ConnectionOptions);
       connection.markUnresponsive(0); // opens a stream
       let mostOwedMs = connection.ping();

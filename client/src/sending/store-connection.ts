@@ -1,5 +1,5 @@
 /**
- * The connection to one store: a channel, one bidirectional stream and a send queue. Operations queued in one event-loop iteration are sent in one
+ * The connection to one store: a channel, one bidirectional stream and a send queue. Queued operations are sent in one
  * message, grouped by region. It never retries: failures go to the sender. The hello message is both handshake and ping.
  */
 import {
@@ -24,6 +24,7 @@ import type { Route } from "../routing/route.js";
 import type { AttemptConnection, Operation } from "./operation.js";
 import { TransientMap } from "./transient-map.js";
 import { RoundTrip } from "./round-trip.js";
+import type { BatchedConnection, SendBatcher } from "./send-batcher.js";
 
 /** The protocol that this client supports on the stream. */
 const PROTOCOL_VERSION = 1;
@@ -50,7 +51,7 @@ const STREAM_CODES: ReadonlySet<string> = new Set([
   "UNAVAILABLE",
 ]);
 
-export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "scheduler"> {
+export interface ConnectionOptions extends Pick<Environment, "net" | "clock"> {
   readonly storeId: number;
   readonly address: string;
   readonly cluster: KnownCluster;
@@ -58,6 +59,7 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "
   readonly maxMessageBytes: number;
   readonly maxInflight: number;
   readonly isBatching: boolean;
+  readonly batcher: SendBatcher;
   readonly forRestore: boolean;
   /** A response arrived. The connection no longer tracks the operation. */
   readonly onResult: (operation: Operation, result: KvResult, connection: StoreConnection) => void;
@@ -83,7 +85,7 @@ interface Group {
   readonly message: RegionOperationsInit & { timeoutMs: number; readonly operations: KvOperationInit[] };
 }
 
-export class StoreConnection implements AttemptConnection {
+export class StoreConnection implements AttemptConnection, BatchedConnection {
   readonly storeId: number;
   readonly address: string;
   readonly stats: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
@@ -114,11 +116,9 @@ export class StoreConnection implements AttemptConnection {
   /** When the present stream was begun. */
   #openedMs = 0;
   #nextId = 1;
-  #isScheduled = false;
   #isFull = false;
   #pauseMs = MIN_PAUSE_MS;
   #isClosed = false;
-  readonly #flush = (): void => this.#sendQueued();
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -132,6 +132,14 @@ export class StoreConnection implements AttemptConnection {
     return this.#options.clock.monotonicMs() >= this.suspectUntilMs;
   }
 
+  get queuedCount(): number {
+    return this.#queue.length;
+  }
+
+  get inflightCount(): number {
+    return this.#inflight.size - this.#longPolls;
+  }
+
   get hasPendingPing(): boolean {
     return this.#pingedMs !== undefined && this.#stream !== undefined;
   }
@@ -143,7 +151,7 @@ export class StoreConnection implements AttemptConnection {
     else this.#sendHello(this.#stream);
   }
 
-  /** Queues one attempt, to be sent at the end of this event-loop iteration. */
+  /** Queues one attempt, to be sent with the next batch. */
   enqueue(operation: Operation, now: number): void {
     operation.connection = this;
     operation.requestId = this.#nextId++;
@@ -153,8 +161,8 @@ export class StoreConnection implements AttemptConnection {
     const insert = operation.priority === "urgent" ? "unshift" : "push";
     this.#queue[insert](operation);
     this.#queuedIds[insert](operation.requestId);
-    if (this.#options.isBatching) this.#schedule();
-    else this.#sendQueued();
+    if (this.#options.isBatching) this.#schedule(operation.priority === "urgent");
+    else this.sendQueued();
   }
 
   /** Forgets an attempt: its answer, if one still comes, is ignored. */
@@ -252,10 +260,8 @@ export class StoreConnection implements AttemptConnection {
     this.#options.onLost(operation, error, wasSent, this);
   }
 
-  #schedule(): void {
-    if (this.#isScheduled || this.#isFull) return;
-    this.#isScheduled = true;
-    this.#options.scheduler.nextTurn(this.#flush);
+  #schedule(isUrgent = !this.#options.isBatching): void {
+    if (!this.#isFull) this.#options.batcher.schedule(this, isUrgent);
   }
 
   #takeQueue(): Operation[] {
@@ -268,8 +274,7 @@ export class StoreConnection implements AttemptConnection {
     return queued;
   }
 
-  #sendQueued(): void {
-    this.#isScheduled = false;
+  sendQueued(): void {
     if (this.#isClosed || this.#isFull || this.#queue.length === 0) return;
     const stream = this.#stream ?? this.#open();
     if (this.#options.cluster.clusterId === 0) return; // wait for the store's hello to give the cluster id
@@ -288,7 +293,7 @@ export class StoreConnection implements AttemptConnection {
       const route = operation?.route;
       if (operation === undefined || route === undefined) continue;
       if (operation.connection !== this || operation.requestId !== ids[next]) continue;
-      if (this.#inflight.size - this.#longPolls >= maxInflight && operation.priority !== "urgent") break;
+      if (this.inflightCount >= maxInflight && operation.priority !== "urgent") break;
       const size = operation.bytes;
       if (bytes > 0 && bytes + size > maxMessageBytes) {
         const isWritable = this.#send(stream, groups, count);
@@ -381,6 +386,7 @@ export class StoreConnection implements AttemptConnection {
       this.#options.onResult(operation, result, this);
     }
     if (this.#queue.length > 0) this.#schedule();
+    this.#options.batcher.recheck();
   }
 
   #accept(hello: NonNullable<KvResponses["hello"]>): boolean {

@@ -56,6 +56,28 @@ describe("measuring a region", () => {
     );
   });
 
+  it("with many keys needs no scan for overwrites, and no second one for a split", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    const { env, engine, internal } = subject;
+    const write = async (count: number) => {
+      for (let from = 0; from < count; from += 1_000) {
+        const entries = Array.from({ length: 1_000 }, (_, n) => ({ key: bytes(keyOf(from + n)), value: bytes("v") }));
+        await env.time.finish(subject.region.execute({ kind: CommandKind.CMD_PUT_LIST, entries }));
+      }
+    };
+    await write(50_000);
+    engine.sizeChecker.limit = { bytes: Infinity, keys: 40_000 };
+    const isReusedAfter = async (change: () => unknown) => {
+      const scan = await env.time.finish(engine.sizeChecker.measure(internal));
+      await change();
+      return scan === (await env.time.finish(engine.sizeChecker.measureForSplit(internal)));
+    };
+    assert.equal(await isReusedAfter(() => write(8_000)), true);
+    assert.equal(await walksIn(subject, 30_000), 0);
+    assert.equal(await isReusedAfter(() => write(13_000)), false);
+    assert.equal(await isReusedAfter(() => internal.load.divide(2)), false);
+  }).timeout(60_000);
+
   it("notices that one short value has replaced a large one, also on a follower and over a restart", async () => {
     const subject = await filled(1, 4 << 20);
     assert.ok(subject.internal.load.approximateSize > 4 << 20);

@@ -9,6 +9,8 @@ import { createBackgroundYielder, createYielder, scanCostMs } from "../base/time
 const BEGIN_COST_MS = 0.3;
 /** A worker continues while its accumulated throttle delay is below one tick. */
 const MAX_THROTTLE_DEBT_MS = 1_000;
+/** Split keys are still even enough after this fraction of the rows has changed. */
+const MAX_CHANGED_RATIO = 1 / 4;
 
 /** Scans one region at a time, then pauses for `throttleRatio` times the scan's cost. */
 interface Worker {
@@ -37,6 +39,8 @@ export class SizeChecker {
       throttledUntilMs: 0,
     },
   ];
+  /** The last scan of each large region that it found over the limit. */
+  readonly #oversized = new WeakMap<Region, SizeScan>();
   #isClosed = false;
 
   constructor(env: StoreEnvironment) {
@@ -62,10 +66,21 @@ export class SizeChecker {
       load.sizeError === undefined || sizeScan.bytes !== load.approximateSize || sizeScan.keys !== load.approximateKeys;
     // Its records must not be written while a snapshot is being installed, nor after its end.
     if (this.#isClosed || !isSteady(region) || !take(sizeScan)) return sizeScan;
+    const isOversized = sizeScan.bytes > this.limit.bytes || sizeScan.keys > this.limit.keys;
+    if (isOversized && load.isLarge) this.#oversized.set(region, sizeScan);
+    else this.#oversized.delete(region);
     context.overlay.markDirty(region);
     context.overlay.scheduleFlush();
     if (hasChanged && region.isLeader) context.onChanged(region);
     return sizeScan;
+  }
+
+  /** Reuses the scan that made PD ask for the split, unless the range or much of the data has changed since. */
+  async measureForSplit(region: Region): Promise<SizeScan> {
+    const last = this.#oversized.get(region);
+    this.#oversized.delete(region);
+    const changedRows = region.load.sizeError?.rows ?? Infinity;
+    return last !== undefined && changedRows < last.keys * MAX_CHANGED_RATIO ? last : this.measure(region);
   }
 
   close(): void {

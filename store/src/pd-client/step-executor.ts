@@ -95,7 +95,7 @@ export class StepExecutor {
     const region = this.#engine.internal(step.regionId);
     if (step.splitKey.length > 0 || region === undefined) return children;
     const { sizeChecker } = this.#engine;
-    const sizeScan = await sizeChecker.measure(region);
+    const sizeScan = await sizeChecker.measureForSplit(region);
     const keys = chooseSplitKeys(
       sizeScan,
       Math.min(children.length, childrenFor(sizeScan, sizeChecker.limit)),

@@ -52,6 +52,52 @@ describe("the size of a region", () => {
     assert.deepEqual(after(140), [true, true]);
   });
 
+  describe("with many keys", () => {
+    /** Repeats a pattern of writes, each given by the row's bytes before and after, and counts the rounds until a scan is due. */
+    function roundsUntilDue(...pattern: (readonly [before: number, after: number])[]): number {
+      const load = measured(160_000, 100);
+      let rounds = 0;
+      for (; !load.isDue; rounds++) {
+        for (const [before, after] of pattern) {
+          if (load.wantsSample && before > 0) load.sampleReplaced(before);
+          if (after > 0) load.put(after);
+          else load.delete(1);
+        }
+      }
+      return Math.round(rounds / 1_000) * 1_000;
+    }
+
+    it("is scanned only after eight writes per key while it stays the same", () => {
+      assert.equal(roundsUntilDue([100, 100]), 1_280_000);
+      assert.equal(roundsUntilDue([0, 100], [100, 0]), 640_000);
+    });
+
+    it("is scanned once it has grown or shrunk by a sixteenth", () => {
+      assert.equal(roundsUntilDue([0, 100]), 10_000);
+      assert.equal(roundsUntilDue([100, 0]), 10_000);
+      assert.equal(roundsUntilDue([100, 200]), 10_000);
+      assert.equal(roundsUntilDue([100, 50]), 20_000);
+      assert.equal(roundsUntilDue([100, 100], [0, 100]), 10_000);
+    });
+
+    it("is scanned after changes that samples could miss", () => {
+      const stored = { approximateSize: 16e6, approximateKeys: 160_000, revision: 1 };
+      const restarted = new RegionLoad({ ...stored, sizeDoubt: { rows: 2_000, rowBytes: 1_000 } });
+      const withHugeRow = new RegionLoad({ ...stored, sizeDoubt: { rows: 0, rowBytes: 4 << 20 } });
+      const cleared = measured(160_000, 100);
+      withHugeRow.delete(1);
+      cleared.deleteUncounted();
+      assert.deepEqual([restarted.isDue, withHugeRow.isDue, cleared.isDue], [true, true, true]);
+    });
+
+    it("is urgent after a split only if it may still exceed the limit", () => {
+      const load = measured(400_000, 100);
+      load.divide(2);
+      const isUrgentAt = (keys: number) => load.isUrgent({ bytes: Infinity, keys });
+      assert.deepEqual([load.isDue, isUrgentAt(300_000), isUrgentAt(100_000)], [true, false, true]);
+    });
+  });
+
   it("is not taken from a scan that began before the range changed", () => {
     const load = measured(990, 10);
     const take = load.beginScan();

@@ -5,6 +5,7 @@
 const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   cluster: () => import("./cluster.js"),
   matrix: () => import("./matrix.js"),
+  datasets: () => import("./datasets.js"),
   failover: () => import("./failover.js"),
   locks: () => import("./locks.js"),
   commands: () => import("./commands.js"),

@@ -1,15 +1,8 @@
 /** Puts and gets through etcd's own Go client. */
-import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { promisify } from "node:util";
 import { hasGo } from "../../e2e/harness/go.js";
 import { number, row, say } from "../report.js";
-import { RHEA, type Subject, type System } from "./subjects.js";
-
-const SOURCE = new URL("load", import.meta.url);
-const run = promisify(execFile);
+import { withLoadProgram, type Cell, type LoadProgram } from "./load-program.js";
+import { RHEA, type System } from "./subjects.js";
 
 interface Settings {
   readonly seconds: number;
@@ -19,32 +12,8 @@ interface Settings {
   readonly outstanding: readonly number[];
 }
 
-/** A line of the load program. */
-interface Cell {
-  readonly op?: string;
-  readonly outstanding: number;
-  readonly opsPerSec: number;
-  readonly p50us: number;
-  readonly p99us: number;
-  readonly cpuUsPerOp: number;
-  readonly serverCpuUsPerOp: number;
-  readonly rssMiB: number;
-  readonly errors: number;
-  readonly otherCores: number;
-}
-
-async function load(program: string, { endpoints, pids }: Subject, settings: Settings): Promise<Cell[]> {
-  const flags = { ...settings, endpoints, "server-pids": [...pids.values()], ops: "put,get" };
-  const { stdout } = await run(
-    program,
-    Object.entries(flags).map(([flag, value]) => `-${flag}=${String(value)}`),
-  );
-  const lines = stdout.trim().split("\n");
-  return lines.map((line) => JSON.parse(line) as Cell).filter(({ op }) => op !== undefined);
-}
-
-async function measure(program: string, system: System, settings: Settings): Promise<Cell[]> {
-  const cells = await system.use((subject) => load(program, subject, settings));
+async function measure(load: LoadProgram, system: System, settings: Settings): Promise<Cell[]> {
+  const cells = await system.use((subject) => load(subject, { ...settings, ops: "put,get" }));
   for (const cell of cells) {
     const name = `${system.name}: ${cell.op ?? ""}, ${cell.outstanding} at a time`;
     if (cell.errors > 0) throw new Error(`${name}: ${cell.errors} calls failed`);
@@ -77,13 +46,8 @@ export async function speed(etcd: System | undefined, settings: Settings): Promi
     say("speed is skipped: it needs Go");
     return;
   }
-  const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
-  try {
-    const program = join(folder, "load");
-    await run("go", ["build", "-o", program, "."], { cwd: SOURCE });
-    const ours = await measure(program, RHEA, settings);
-    if (etcd !== undefined) compare(ours, await measure(program, etcd, settings));
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  await withLoadProgram(async (load) => {
+    const ours = await measure(load, RHEA, settings);
+    if (etcd !== undefined) compare(ours, await measure(load, etcd, settings));
+  });
 }

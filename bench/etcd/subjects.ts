@@ -1,4 +1,4 @@
-/** The two systems that are measured, each started anew for one measurement. They never run at the same time. */
+/** The two systems that are measured. Each use starts new servers. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,0 +1,45 @@
+/** Builds and runs load/main.go, which uses etcd's own Go client. */
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { Subject } from "./subjects.js";
+
+const SOURCE = new URL("load", import.meta.url);
+const run = promisify(execFile);
+
+/** A line of the load program. */
+export interface Cell {
+  readonly op?: string;
+  readonly outstanding: number;
+  readonly opsPerSec: number;
+  readonly p50us: number;
+  readonly p99us: number;
+  readonly cpuUsPerOp: number;
+  readonly serverCpuUsPerOp: number;
+  readonly rssMiB: number;
+  readonly errors: number;
+  readonly otherCores: number;
+}
+
+export type LoadProgram = (subject: Subject, flags: Readonly<Record<string, unknown>>) => Promise<Cell[]>;
+
+export async function withLoadProgram(use: (load: LoadProgram) => Promise<void>): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
+  const program = join(folder, "load");
+  try {
+    await run("go", ["build", "-o", program, "."], { cwd: SOURCE });
+    await use(async ({ endpoints, pids }, flags) => {
+      const all = Object.entries({ ...flags, endpoints, "server-pids": [...pids.values()] });
+      const { stdout } = await run(
+        program,
+        all.map(([flag, value]) => `-${flag}=${String(value)}`),
+      );
+      const lines = stdout.trim().split("\n");
+      return lines.map((line) => JSON.parse(line) as Cell).filter(({ op }) => op !== undefined);
+    });
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}

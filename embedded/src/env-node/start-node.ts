@@ -84,7 +84,9 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
 function configOf({ name, address, engine, fakePd, changelog }: NodePlan, { dataDir, logDir }: Folders): StoreConfig {
   // The defaults of rhea-store, but not its environment variables: those of this process are the application's.
   const defaults = loadConfig(STORE_CONFIG, { argv: ["--name", name, "--data-dir", dataDir], env: {} });
-  return { ...defaults, ...changelog, clusterId: fakePd.clusterId, address, engine, logDir };
+  // The heap limit is the application's too, so the cache does not follow it.
+  const cache = { "leveldb.cacheBytes": 32 << 20 };
+  return { ...defaults, ...cache, ...changelog, clusterId: fakePd.clusterId, address, engine, logDir };
 }
 
 async function netOf(plan: NodePlan, folders: Folders, local: LocalServer, logger: Logger): Promise<Net> {

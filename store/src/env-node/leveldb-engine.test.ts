@@ -88,8 +88,6 @@ describe("leveldb engine", () => {
     });
     afterEach(() => engine.close());
 
-    it("answers from memory", () => assert.equal(engine.get("a"), engine.get("a")));
-
     for (const [what, change, expected] of [
       ["a put", () => write({ a: "new" }), "new"],
       ["a put that is too large to keep", () => write({ a: "x".repeat(20_000) }), "x".repeat(20_000)],
@@ -104,11 +102,21 @@ describe("leveldb engine", () => {
       });
     }
 
-    it("keeps no row until the last of two writes has ended", async () => {
-      const writes = [write({ b: "1" }), write({ c: "1" })];
-      await Promise.race(writes);
-      assert.notEqual(engine.get("b") ?? engine.get("c"), engine.get("b") ?? engine.get("c"));
-      await Promise.all(writes);
+    it("agrees with LevelDB after overlapping writes of one key", async () => {
+      for (let round = 0; round < 10; round++) {
+        await Promise.all(["1", "2", "3", "4"].map((a) => write({ a }).then(() => read())));
+        const snapshot = engine.snapshot();
+        assert.deepEqual(engine.get("a"), snapshot.get("a"));
+        await snapshot.close();
+      }
+    });
+
+    it("shows a batch's cached and uncached rows together", async () => {
+      const written = write({ a: "new", b: "new" });
+      // Without yielding, so that LevelDB has the batch before its callback runs.
+      while (read("b") === undefined);
+      assert.equal(read(), "new");
+      await written;
     });
 
     it("tells keys of one length apart, short and long, within one batch", async () => {

@@ -4,12 +4,12 @@ import { readdir } from "node:fs/promises";
 import { ClassicLevel, type ChainedBatch, type Iterator } from "classic-level";
 import { RheaError, asBuffer, fromLatin1, toLatin1 } from "@rhea/common";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange, KvSnapshot } from "../kv/engine.js";
-import { RowCache } from "../kv/row-cache.js";
+import { MAX_ROW_CACHE_BYTES, RowCache } from "../kv/row-cache.js";
 
 /** How to open a directory. Sizes in bytes. */
 export interface LevelKvOptions {
   readonly directory: string;
-  /** Half of it for uncompressed blocks, half for rows that were read recently; default 64 MiB. */
+  /** Three quarters of it for recently used rows, the rest for uncompressed blocks; default 64 MiB. */
   readonly cacheBytes?: number;
   /** Writes kept in memory before a table file is written; default 64 MiB. */
   readonly writeBufferBytes?: number;
@@ -25,6 +25,8 @@ const MIB = 1 << 20;
 const CLEAR_SLICE = 2_000;
 /** A batch with this many keys empties the cache of rows. */
 const NOTED_KEYS = 32_768;
+/** Values up to this size are cached when they are written. Larger ones would evict many rows for little gain. */
+const WRITE_THROUGH_BYTES = 512;
 
 /**
  * Iterators that work at once. Each takes a thread of Node's pool for as long as it meets deleted keys, which no limit on rows bounds; the log's fsync needs
@@ -36,10 +38,11 @@ const READERS = Math.max(1, Math.floor(0.75 * (Number(process.env["UV_THREADPOOL
 export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   await refuseOrphanedTables(options.directory);
   const { cacheBytes = 64 * MIB } = options;
+  const rowCacheBytes = Math.min(Math.floor(0.75 * cacheBytes), MAX_ROW_CACHE_BYTES);
   const db: Db = new ClassicLevel<Buffer, Buffer>(options.directory, {
     keyEncoding: "buffer",
     valueEncoding: "buffer",
-    cacheSize: cacheBytes / 2,
+    cacheSize: cacheBytes - rowCacheBytes,
     writeBufferSize: options.writeBufferBytes ?? 64 * MIB,
     // A table is synced in one go, and the log's fsync waits for the disk meanwhile: 30 ms with 16 MiB.
     maxFileSize: 2 * MIB,
@@ -52,7 +55,7 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   } catch (error) {
     throw openError(options.directory, error);
   }
-  return new LevelKv(db, options.directory, new RowCache(cacheBytes / 2));
+  return new LevelKv(db, options.directory, new RowCache(rowCacheBytes));
 }
 
 /** LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and continue with what its log has. */
@@ -84,34 +87,36 @@ function scratchKey(key: string): Buffer {
 
 class LevelBatch implements KvBatch {
   readonly chained: ChainedBatch<Db, Buffer, Buffer>;
-  /** Undefined: too many to keep. */
-  keys: string[] | undefined = [];
+  /** The written keys, with the values that are worth caching. Undefined: too many to keep. */
+  rows: Map<string, Uint8Array | undefined> | undefined = new Map();
 
   constructor(chained: ChainedBatch<Db, Buffer, Buffer>) {
     this.chained = chained;
   }
 
   put(key: string, value: Uint8Array): void {
-    this.#note(key);
+    this.#note(key, value.length <= WRITE_THROUGH_BYTES ? value : undefined);
     this.chained.put(scratchKey(key), asBuffer(value));
   }
 
   delete(key: string): void {
-    this.#note(key);
+    this.#note(key, undefined);
     this.chained.del(scratchKey(key));
   }
 
-  #note(key: string): void {
-    if (this.keys?.push(key) === NOTED_KEYS) this.keys = undefined;
+  #note(key: string, value: Uint8Array | undefined): void {
+    if (this.rows?.set(key, value).size === NOTED_KEYS) this.rows = undefined;
   }
 }
 
 class LevelKv implements KvEngine {
   readonly #db: Db;
   readonly #directory: string;
-  /** Invariant: it has no key of a batch that is being written, and takes no row meanwhile. */
+  /** Invariant: it agrees with LevelDB, except for the keys of the batches that are being written. */
   readonly #rows: RowCache;
-  #writes = 0;
+  readonly #writing = new Set<LevelBatch>();
+  /** Whether batches have overlapped since none was being written. LevelDB may apply those in any order. */
+  #hasOverlap = false;
   #readers = 0;
   readonly #waitingReaders: (() => void)[] = [];
 
@@ -122,10 +127,11 @@ class LevelKv implements KvEngine {
   }
 
   get(key: string): Buffer | undefined {
-    const known = this.#rows.get(key);
+    const isCacheable = !this.#isBeingWritten(key);
+    const known = isCacheable ? this.#rows.get(key) : undefined;
     if (known !== undefined) return known;
     const value = this.#read(() => this.#db.getSync(scratchKey(key)));
-    if (value !== undefined && this.#writes === 0) this.#rows.put(key, value);
+    if (value !== undefined && isCacheable) this.#rows.put(key, value);
     return value;
   }
 
@@ -135,15 +141,16 @@ class LevelKv implements KvEngine {
 
   async write(batch: KvBatch): Promise<void> {
     if (!(batch instanceof LevelBatch)) throw new RheaError("INTERNAL", "a batch of another engine was written");
-    if (batch.keys === undefined) this.#rows.clear();
-    else if (!this.#rows.isEmpty) for (const key of batch.keys) this.#rows.forget(key);
-    this.#writes++;
+    this.#hasOverlap = this.#writing.size > 0;
+    this.#writing.add(batch);
     try {
       await batch.chained.write({ sync: true });
+      this.#updateCache(batch);
     } catch (error) {
+      this.#rows.clear();
       throw this.#failed("write a batch", error);
     } finally {
-      this.#writes--;
+      this.#writing.delete(batch);
     }
   }
 
@@ -190,6 +197,22 @@ class LevelKv implements KvEngine {
   async close(): Promise<void> {
     this.#rows.clear();
     await this.#db.close();
+  }
+
+  #isBeingWritten(key: string): boolean {
+    for (const { rows } of this.#writing) if (rows?.has(key) ?? true) return true;
+    return false;
+  }
+
+  #updateCache({ rows }: LevelBatch): void {
+    if (rows === undefined || this.#db.status !== "open") {
+      this.#rows.clear();
+      return;
+    }
+    rows.forEach((value, key) => {
+      if (value === undefined || this.#hasOverlap) this.#rows.forget(key);
+      else this.#rows.put(key, value);
+    });
   }
 
   #iterate(range: KvRange, snapshot: LevelSnapshot | undefined): KvIterator {

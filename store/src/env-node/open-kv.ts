@@ -1,8 +1,12 @@
+import { getHeapStatistics } from "node:v8";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import type { StoreConfig } from "../process/config.js";
 import { openLevelKv } from "./leveldb-engine.js";
+
+/** Like the other memory budgets it follows the heap limit, which the operator derives from the pod's memory. */
+const defaultCacheBytes = (): number => Math.max(32 << 20, Math.floor(getHeapStatistics().heap_size_limit / 16));
 
 /** Opens the engine that a store's configuration names, and locks its directory. */
 export async function openStoreKv(config: StoreConfig, directory: string): Promise<KvEngine> {
@@ -10,7 +14,7 @@ export async function openStoreKv(config: StoreConfig, directory: string): Promi
     const { totalBytes } = await nodeDisk.space(config.dataDir);
     return openLevelKv({
       directory,
-      cacheBytes: config["leveldb.cacheBytes"],
+      cacheBytes: config["leveldb.cacheBytes"] ?? defaultCacheBytes(),
       // A start writes up to two of them out before it deletes anything: they must fit into the ballast.
       writeBufferBytes: Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
       compression: config["leveldb.compression"],

@@ -21,6 +21,7 @@ import type { OpenEtcdPort } from "../process/etcd-port.js";
 import { parseFakePd } from "../process/fake-pd.js";
 import type { RunningStore } from "../process/start-store.js";
 import { superviseStore } from "../process/supervise.js";
+import { warmUp } from "../process/warm-up.js";
 import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { watchBackgroundThreads } from "./background-threads.js";
@@ -85,7 +86,9 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     shutdown: context.shutdown,
     onRunning: (store) => {
       served.store = store;
-      if (store !== undefined) printReady(config, store, status.address);
+      if (store === undefined) return;
+      printReady(config, store, status.address);
+      void warmUp(store.engine, nodeScheduler, config.warmUpEntries);
     },
   });
   await ballast.close();

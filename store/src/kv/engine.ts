@@ -16,6 +16,7 @@ export interface KvRange {
 
 /** Writes gathered to become durable together or not at all. */
 export interface KvBatch {
+  /** The value must not change until the batch is written. */
   put(key: string, value: Uint8Array): void;
   delete(key: string): void;
 }

@@ -2,49 +2,53 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { RowCache } from "./row-cache.js";
 
-const KIB = Buffer.alloc(1_024);
+/** Pairs with equal hashes, of equal and of different lengths. */
+const COLLIDING = ["declinate", "macallums", "costarring", "liquid"];
 
 describe("row cache", () => {
-  it("answers with the last value put, or with none", () => {
-    const anyStep = fc.tuple(fc.constantFrom("put", "get", "forget"), fc.constantFrom("a", "b", "c", "d", "e"));
-    const property = fc.property(fc.array(anyStep, { size: "medium" }), (steps) => {
-      const [cache, rows] = [new RowCache(1_200), new Map<string, Buffer>()];
-      for (const [i, [step, key]] of steps.entries()) {
-        if (step === "put") {
-          rows.set(key, Buffer.of(i));
-          cache.put(key, Buffer.of(i));
-        } else if (step === "forget") {
-          rows.delete(key);
-          cache.forget(key);
-        } else {
-          const [wasEmpty, found] = [cache.isEmpty, cache.get(key)];
-          if (found !== undefined) assert.deepEqual([found, wasEmpty], [rows.get(key), false]);
-        }
+  it("answers with the last value put, or with none, while its ring wraps around", () => {
+    const anyKey = fc.constantFrom("", "a", "ab", "\x00\xff", ...COLLIDING);
+    const anyStep = fc.tuple(anyKey, fc.constantFrom(undefined, 0, 1, 9, 15_000, 16_000, 20_000));
+    const anySize = fc.constantFrom(0, 150_000, 300_000);
+    const property = fc.property(anySize, fc.array(anyStep, { minLength: 150 }), (size, steps) => {
+      const [cache, rows] = [new RowCache(size), new Map<string, Buffer | undefined>()];
+      for (const [i, [key, length]] of steps.entries()) {
+        const value = length === undefined ? undefined : Buffer.alloc(length, i);
+        rows.set(key, value);
+        if (value === undefined) cache.forget(key);
+        else cache.put(key, value);
+        assert.equal(cache.get(key) !== undefined, size > 0 && length !== undefined && length < 20_000);
+        for (const [other, expected] of rows) assert.deepEqual(cache.get(other) ?? expected, expected);
       }
     });
-    fc.assert(property);
+    fc.assert(property, { numRuns: 20 });
   });
 
-  for (const [what, value, most] of [
-    ["large", KIB, 64],
-    ["empty", Buffer.alloc(0), 256],
-  ] as const) {
-    it(`holds a bounded number of ${what} rows, and among them one that is read often`, () => {
-      const cache = new RowCache(64 << 10);
-      const keys = Array.from({ length: 1_000 }, (_, i) => `k${i}`);
-      cache.put("often", value);
-      for (const key of keys) {
-        cache.put(key, value);
-        assert.equal(cache.get("often"), value);
-      }
-      const held = keys.filter((key) => cache.get(key) !== undefined).length;
-      assert.ok(held > 0 && held <= most, `${held} rows`);
-    });
-  }
-
-  it("takes no row over 16 KiB", () => {
+  it("fills its size with the newest rows, and forgets them when it is cleared", () => {
     const cache = new RowCache(1 << 20);
-    cache.put("a", Buffer.alloc((16 << 10) + 1));
-    assert.ok(cache.isEmpty);
+    const keys = Array.from({ length: 20_000 }, (_, i) => `k${i}`);
+    for (const key of keys) cache.put(key, Buffer.alloc(180, key));
+    const held = keys.filter((key) => cache.get(key) !== undefined);
+    assert.ok(held.length > 3_800 && keys.indexOf(held[0]!) > 15_000, `${held.length} rows from ${held[0]}`);
+    assert.ok(held.every((key) => cache.get(key)?.equals(Buffer.alloc(180, key))));
+    cache.clear();
+    assert.ok(held.every((key) => cache.get(key) === undefined));
+  });
+
+  it("does not mistake a value for the evicted row in its place", () => {
+    const cache = new RowCache(150_000);
+    cache.put("", Buffer.alloc(0));
+    cache.put("a", Buffer.from("real"));
+    // At each multiple of 8 bytes from a row's start, it looks like a row of "a".
+    for (let i = 0; i < 9; i++) cache.put("", Buffer.alloc(16_000 + i, "a\0\0\0\x01\0\x04\0"));
+    assert.equal(cache.get("a"), undefined);
+  });
+
+  it("overwrites in place, without evicting others or changing what it has returned", () => {
+    const cache = new RowCache(150_000);
+    for (const key of ["a", "b"]) cache.put(key, Buffer.alloc(10_000));
+    const before = cache.get("b");
+    for (let i = 1; i < 50; i++) cache.put("b", Buffer.alloc(10_000, i));
+    assert.deepEqual([cache.get("a")?.[0], before?.[0], cache.get("b")?.[0]], [0, 0, 49]);
   });
 });

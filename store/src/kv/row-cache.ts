@@ -1,49 +1,143 @@
-/** Rows that were read recently. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory. */
+/**
+ * Recently used rows. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory. Rows are packed into a ring of
+ * buffers with a set-associative index, because a million objects would slow every garbage collection. The oldest buffer is evicted first.
+ */
 
-/** What a row takes of memory beside its bytes, about. */
-const ROW_BYTES = 256;
 const LARGEST_BYTES = 16 << 10;
+const CHUNK_BYTES = 128 << 10;
+/** A row is `slot u32 | key length u16 | value length u16 | key | value`. */
+const HEADER_BYTES = 8;
+const KEY_LENGTH_AT = 4;
+const VALUE_LENGTH_AT = 6;
+/** Rows are addressed in these units, so that 32 bits cover {@link MAX_ROW_CACHE_BYTES}. */
+const UNIT_BYTES = 8;
+const CHUNK_UNITS = CHUNK_BYTES / UNIT_BYTES;
+export const MAX_ROW_CACHE_BYTES = UNIT_BYTES * 2 ** 32;
+/** A slot is two words: the key's hash (0 if free) and the row's address. A bucket of eight fills one CPU cache line. */
+const BUCKET_WORDS = 16;
+/** So there is a slot for every 128 bytes. */
+const BYTES_PER_BUCKET = 1_024;
 
-/** Two generations: a row that is not read while the newer one fills up goes with the older one. */
+interface Chunk {
+  readonly bytes: Buffer;
+  usedBytes: number;
+}
+
+/** FNV-1a, but never 0. */
+function hashOf(key: string): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  return hash >>> 0 || 1;
+}
+
+const rowBytes = (payloadBytes: number): number => Math.ceil((HEADER_BYTES + payloadBytes) / UNIT_BYTES) * UNIT_BYTES;
+
+/** Keys are Latin-1. Values are copied in and out. */
 export class RowCache {
-  readonly #generationBytes: number;
-  #newer = new Map<string, Buffer>();
-  #older = new Map<string, Buffer>();
-  #bytes = 0;
+  readonly #index: Uint32Array;
+  readonly #maxChunks: number;
+  /** Allocated as they are needed. */
+  #chunks: Chunk[] = [];
+  #newest = -1;
 
   constructor(maxBytes: number) {
-    this.#generationBytes = maxBytes / 2;
-  }
-
-  get isEmpty(): boolean {
-    return this.#newer.size + this.#older.size === 0;
+    this.#index = new Uint32Array(BUCKET_WORDS * Math.max(1, Math.floor(maxBytes / BYTES_PER_BUCKET)));
+    this.#maxChunks = Math.floor((maxBytes - this.#index.byteLength) / CHUNK_BYTES);
   }
 
   get(key: string): Buffer | undefined {
-    const fresh = this.#newer.get(key);
-    if (fresh !== undefined) return fresh;
-    const value = this.#older.get(key);
-    if (value !== undefined) this.put(key, value);
-    return value;
+    const slot = this.#slotOf(hashOf(key));
+    const value = slot === undefined ? undefined : this.#valueAt(slot, key);
+    if (value === undefined) return undefined;
+    const copy = Buffer.allocUnsafe(value.length);
+    copy.set(value);
+    return copy;
   }
 
-  put(key: string, value: Buffer): void {
-    if (value.length > LARGEST_BYTES) return;
-    this.#newer.set(key, value);
-    if ((this.#bytes += ROW_BYTES + key.length + value.length) <= this.#generationBytes) return;
-    this.#older = this.#newer;
-    this.#newer = new Map();
-    this.#bytes = 0;
+  /** Replaces the key's row. If the new one is too large to keep, the old one is forgotten. */
+  put(key: string, value: Uint8Array): void {
+    if (key.length + value.length > LARGEST_BYTES || this.#maxChunks < 1) {
+      this.forget(key);
+      return;
+    }
+    const hash = hashOf(key);
+    const slot = this.#slotOf(hash);
+    const old = slot === undefined ? undefined : this.#valueAt(slot, key);
+    if (old?.length === value.length) old.set(value);
+    else this.#append(slot ?? this.#slotToFill(hash), hash, key, value);
   }
 
   forget(key: string): void {
-    this.#newer.delete(key);
-    this.#older.delete(key);
+    const slot = this.#slotOf(hashOf(key));
+    if (slot !== undefined) this.#index[slot] = 0;
   }
 
   clear(): void {
-    this.#newer.clear();
-    this.#older.clear();
-    this.#bytes = 0;
+    if (this.#chunks.length > 0) this.#index.fill(0);
+    this.#chunks = [];
+    this.#newest = -1;
+  }
+
+  #bucketOf(hash: number): number {
+    return (hash % (this.#index.length / BUCKET_WORDS)) * BUCKET_WORDS;
+  }
+
+  /** Invariant: at most one slot has a given hash, so keys that collide evict each other. */
+  #slotOf(hash: number): number | undefined {
+    const first = this.#bucketOf(hash);
+    for (let slot = first; slot < first + BUCKET_WORDS; slot += 2) if (this.#index[slot] === hash) return slot;
+    return undefined;
+  }
+
+  /** A free slot of the bucket, or else an arbitrary one. */
+  #slotToFill(hash: number): number {
+    const first = this.#bucketOf(hash);
+    for (let slot = first; slot < first + BUCKET_WORDS; slot += 2) if (this.#index[slot] === 0) return slot;
+    return first + 2 * (hash >>> 29);
+  }
+
+  /** A view of the slot's value; undefined if the row has another key. */
+  #valueAt(slot: number, key: string): Buffer | undefined {
+    const address = this.#index[slot + 1] ?? 0;
+    const bytes = this.#chunks[Math.floor(address / CHUNK_UNITS)]?.bytes;
+    const at = (address % CHUNK_UNITS) * UNIT_BYTES;
+    if (bytes?.readUInt16LE(at + KEY_LENGTH_AT) !== key.length) return undefined;
+    for (let i = 0; i < key.length; i++) if (bytes[at + HEADER_BYTES + i] !== key.charCodeAt(i)) return undefined;
+    const valueAt = at + HEADER_BYTES + key.length;
+    return bytes.subarray(valueAt, valueAt + bytes.readUInt16LE(at + VALUE_LENGTH_AT));
+  }
+
+  #append(slot: number, hash: number, key: string, value: Uint8Array): void {
+    const size = rowBytes(key.length + value.length);
+    let chunk = this.#chunks[this.#newest];
+    if (chunk === undefined || chunk.usedBytes + size > CHUNK_BYTES) chunk = this.#nextChunk();
+    const { bytes, usedBytes: at } = chunk;
+    bytes.writeUInt32LE(slot, at);
+    bytes.writeUInt16LE(key.length, at + KEY_LENGTH_AT);
+    bytes.writeUInt16LE(value.length, at + VALUE_LENGTH_AT);
+    for (let i = 0; i < key.length; i++) bytes[at + HEADER_BYTES + i] = key.charCodeAt(i);
+    bytes.set(value, at + HEADER_BYTES + key.length);
+    chunk.usedBytes += size;
+    this.#index[slot] = hash;
+    this.#index[slot + 1] = this.#addressOf(at);
+  }
+
+  /** Advances the ring, and frees the slots that still point into the reused chunk. */
+  #nextChunk(): Chunk {
+    this.#newest = (this.#newest + 1) % this.#maxChunks;
+    const chunk = (this.#chunks[this.#newest] ??= { bytes: Buffer.allocUnsafeSlow(CHUNK_BYTES), usedBytes: 0 });
+    const { bytes, usedBytes } = chunk;
+    for (let at = 0; at < usedBytes;) {
+      const slot = bytes.readUInt32LE(at);
+      if (this.#index[slot + 1] === this.#addressOf(at)) this.#index[slot] = 0;
+      at += rowBytes(bytes.readUInt16LE(at + KEY_LENGTH_AT) + bytes.readUInt16LE(at + VALUE_LENGTH_AT));
+    }
+    chunk.usedBytes = 0;
+    return chunk;
+  }
+
+  /** Of an offset in the newest chunk. */
+  #addressOf(at: number): number {
+    return this.#newest * CHUNK_UNITS + at / UNIT_BYTES;
   }
 }

@@ -133,9 +133,8 @@ export const STORE_CONFIG = {
   },
   "leveldb.cacheBytes": {
     type: "integer",
-    default: 33_554_432,
     min: 0,
-    doc: "bytes of cache, half for LevelDB's blocks and half for rows",
+    doc: "bytes of cache, three quarters for rows and the rest for LevelDB's blocks; default: 1/16 of the heap limit, at least 32 MiB",
   },
   "leveldb.writeBufferBytes": {
     type: "integer",
@@ -144,6 +143,13 @@ export const STORE_CONFIG = {
     doc: "bytes of LevelDB's write buffer",
   },
   "leveldb.compression": { type: "boolean", default: true, doc: "whether LevelDB compresses blocks" },
+  warmUpEntries: {
+    type: "integer",
+    default: 0,
+    min: 0,
+    max: 100_000,
+    doc: "after a start, propose no-op entries until this many entries are applied, to speed up the first writes; try 2000",
+  },
   "shutdown.transferMs": {
     type: "integer",
     default: 3_000,

@@ -152,8 +152,14 @@ describe("the JSON gateway", function () {
       lease: (await call(follower, "lease/grant", { ID, TTL: 600 }))["ID"],
     });
     const queue = { key: base64("l/"), range_end: base64("l0") };
-    const untilQueued = (count: string) =>
-      until(`${count} keys`, async () => (await call(follower, "kv/range", queue))["count"] === count);
+    const queued = async () => {
+      const response = await post(follower, "kv/range", queue);
+      const body = await response.text();
+      if (response.status === 503) return undefined; // The read met an election.
+      assert.equal(response.status, 200, body);
+      return (JSON.parse(body) as { count?: string }).count;
+    };
+    const untilQueued = (count: string) => until(`${count} keys`, async () => (await queued()) === count);
     const { key } = await call(follower, "lock/lock", await lock(1));
     const abort = new AbortController();
     const aborted = assert.rejects(post(follower, "lock/lock", await lock(2), { signal: abort.signal }));

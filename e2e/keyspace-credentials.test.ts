@@ -145,7 +145,11 @@ describe("existing etcd credentials", function () {
       [shared, "direct"],
     ] as const) {
       await ctl(url, `${as(name)} put members ${name}`);
-      const urls = new Set((await ctl(url, `${as(name)} member list`)).match(/https:[^,]+/g));
+      // The list omits the dedicated port of a store that is slow to report it.
+      const urls = await until("every member has a URL", async () => {
+        const listed = new Set((await ctl(url, `${as(name)} member list`)).match(/https:[^,]+/g));
+        return listed.size >= 3 && listed;
+      });
       assert.equal(urls.size, 3);
       for (const one of urls) assert.equal(await ctl(one, `${as(name)} get members --print-value-only`), `${name}\n`);
     }

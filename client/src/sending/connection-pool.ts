@@ -25,7 +25,7 @@ export class ConnectionPool {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
-    this.#batcher = new SendBatcher(deps.env.scheduler, () => this.#connections.values());
+    this.#batcher = new SendBatcher(deps.env, () => this.#connections.values());
   }
 
   /** Undefined if the store's address is unknown. A new address replaces the connection, unless the store still responds at the old one. */

@@ -12,9 +12,10 @@ function start(stores: readonly Store[], isUrgent = false) {
     queuedCount,
     inflightCount,
     averageLatencyMs,
+    lastReceivedMs: time.clock.monotonicMs() - averageLatencyMs,
     sendQueued: () => void sentAtMs.push(time.nowMs - beganMs),
   }));
-  const batcher = new SendBatcher(time.scheduler, () => connections);
+  const batcher = new SendBatcher(time, () => connections);
   for (const connection of connections) if (connection.queuedCount > 0) batcher.schedule(connection, isUrgent);
   return { time, batcher, connections, sentAtMs };
 }
@@ -26,7 +27,8 @@ describe("a client's next batch", () => {
     ["leaves at once under light load", [1, 30, 10], [0, 30, 10], [0]],
     ["leaves at once if one store is in use", [10, 200, 10], [0, 0, 10], [0]],
     ["leaves at once when it is full", [512, 0, 10], [0, 5_000, 10], [0]],
-    ["waits for a stalled store no longer than a healthy one takes", [1, 0, 2], [0, 200, 900], [2]],
+    ["does not wait for a stalled store", [1, 0, 2], [0, 200, 900], [0]],
+    ["waits for a distant store no longer than a near one takes", [1, 0, 2], [0, 200, 90], [2]],
     ["waits 20 ms at most, and goes to all stores together", [9, 99, 80], [9, 99, 80], [20, 20]],
   ] as const) {
     it(what, async () => {

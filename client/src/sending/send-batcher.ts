@@ -3,7 +3,7 @@
  * waits for most of its responses, as in Nagle's algorithm, and then sends to all stores together. Otherwise each store's responses would start calls
  * for all stores, and batches would keep shrinking, although a raft round costs as much as dozens of operations.
  */
-import type { Scheduler, TimerHandle } from "@rhea/common";
+import type { Environment, TimerHandle } from "@rhea/common";
 
 /** Fewer outstanding operations never wait. */
 const MIN_OUTSTANDING = 64;
@@ -12,25 +12,28 @@ const FULL_BATCH = 512;
 /** The wait ends when this share of the outstanding operations is queued. */
 const QUEUED_RATIO = 3 / 4;
 const MAX_WAIT_MS = 20;
+/** Nothing waits for a store that has been silent this long. */
+const STALLED_MS = 200;
 
 export interface BatchedConnection {
   readonly queuedCount: number;
   /** Without long polls. */
   readonly inflightCount: number;
   readonly averageLatencyMs: number;
+  readonly lastReceivedMs: number;
   sendQueued(): void;
 }
 
 export class SendBatcher {
-  readonly #scheduler: Scheduler;
+  readonly #env: Pick<Environment, "clock" | "scheduler">;
   readonly #connections: () => Iterable<BatchedConnection>;
   #due = new Set<BatchedConnection>();
   #isScheduled = false;
   #isUrgent = false;
   #timer: TimerHandle | undefined;
 
-  constructor(scheduler: Scheduler, connections: () => Iterable<BatchedConnection>) {
-    this.#scheduler = scheduler;
+  constructor(env: Pick<Environment, "clock" | "scheduler">, connections: () => Iterable<BatchedConnection>) {
+    this.#env = env;
     this.#connections = connections;
   }
 
@@ -45,11 +48,11 @@ export class SendBatcher {
   recheck(): void {
     if (this.#isScheduled || this.#due.size === 0) return;
     this.#isScheduled = true;
-    this.#scheduler.nextTurn(() => {
+    this.#env.scheduler.nextTurn(() => {
       this.#isScheduled = false;
       const waitMs = this.#isUrgent ? 0 : this.#waitMs();
       if (waitMs === 0) this.#send();
-      else this.#timer ??= this.#scheduler.setTimer(waitMs, () => this.#send());
+      else this.#timer ??= this.#env.scheduler.setTimer(waitMs, () => this.#send());
     });
   }
 
@@ -57,11 +60,12 @@ export class SendBatcher {
     this.#timer?.cancel();
   }
 
-  /** At most the latency of the fastest store in use, so that a distant or stalled store does not set the pace for the others. */
+  /** At most the latency of the fastest store in use, so that a distant store does not set the pace for the others. */
   #waitMs(): number {
     let [stores, queued, outstanding, waitMs] = [0, 0, 0, MAX_WAIT_MS];
-    for (const { queuedCount, inflightCount, averageLatencyMs } of this.#connections()) {
-      if (queuedCount + inflightCount === 0) continue;
+    const nowMs = this.#env.clock.monotonicMs();
+    for (const { queuedCount, inflightCount, averageLatencyMs, lastReceivedMs } of this.#connections()) {
+      if (queuedCount + inflightCount === 0 || nowMs - lastReceivedMs > STALLED_MS) continue;
       stores++;
       queued += queuedCount;
       outstanding += queuedCount + inflightCount;

@@ -37,7 +37,7 @@ export class RowCache {
   readonly #index: Uint32Array;
   readonly #maxChunks: number;
   /** Allocated as they are needed. */
-  #chunks: Chunk[] = [];
+  readonly #chunks: Chunk[] = [];
   #newest = -1;
 
   constructor(maxBytes: number) {
@@ -74,7 +74,7 @@ export class RowCache {
 
   clear(): void {
     if (this.#chunks.length > 0) this.#index.fill(0);
-    this.#chunks = [];
+    for (const chunk of this.#chunks) chunk.usedBytes = 0;
     this.#newest = -1;
   }
 

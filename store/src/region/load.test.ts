@@ -90,11 +90,13 @@ describe("the size of a region", () => {
       assert.deepEqual([restarted.isDue, withHugeRow.isDue, cleared.isDue], [true, true, true]);
     });
 
-    it("is urgent after a split only if it may still exceed the limit", () => {
-      const load = measured(400_000, 100);
+    it("is scanned in the background after a restart, and urgently after a split", () => {
+      const sizeDoubt = { rows: 2e6, rowBytes: 100 };
+      const load = new RegionLoad({ approximateSize: 6e7, approximateKeys: 6e5, sizeDoubt, revision: 1 });
+      const limit = { ...LIMIT, keys: 960_000 };
+      assert.deepEqual([load.isDue, load.isUrgent(limit)], [true, false]);
       load.divide(2);
-      const isUrgentAt = (keys: number) => load.isUrgent({ bytes: Infinity, keys });
-      assert.deepEqual([load.isDue, isUrgentAt(300_000), isUrgentAt(100_000)], [true, false, true]);
+      assert.equal(load.isUrgent(limit), true);
     });
   });
 

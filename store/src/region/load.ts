@@ -64,6 +64,8 @@ export class RegionLoad {
     this.#isGuess = stored.sizeDoubt === undefined && stored.revision > 0;
     this.#rowBytes = stored.sizeDoubt?.rowBytes ?? 0;
     this.#puts = this.#unsampled = stored.sizeDoubt?.rows ?? 0;
+    // Samples are not stored. Counting these rows as growth would make every restart's scan urgent.
+    if (this.#isSampled) this.#replacedKeys = this.#puts;
   }
 
   get approximateSize(): number {
@@ -113,10 +115,8 @@ export class RegionLoad {
   isUrgent(limit: Extent): boolean {
     const mayHavePassed = (found: number, added: number, max: number): boolean =>
       found <= max && added > Math.max(max - found, max * GROWTH_RATIO);
-    // The parts of a large region's split are usually even, so their guesses can wait.
-    const isPlausible = this.isLarge && this.#bytes <= limit.bytes && this.#keys <= limit.keys;
     return (
-      (this.#isGuess && !isPlausible) ||
+      this.#isGuess ||
       this.#deletes > this.#keys / 2 ||
       this.#keys === 0 ||
       mayHavePassed(this.#bytes, this.#addedBytes, limit.bytes) ||

@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import fc from "fast-check";
 import { seededShuffle } from "./shuffle.mjs";
 
-const given = process.env.SEED;
+const given = process.env.SEED ?? process.env.DEFAULT_SEED; // SEED also narrows some campaigns to one case
 if (given !== undefined && !/^\d{1,15}$/.test(given)) {
   throw new Error(`SEED=${given}: a seed is a whole number of at most 15 digits`);
 }

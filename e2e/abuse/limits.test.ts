@@ -55,7 +55,8 @@ describe("a cluster under requests that are too much", function () {
   }
 
   before(async () => {
-    cluster = new TlsCluster([`--import=${TURN_PROBE}`]);
+    // A cache keeps its memory, so it must be well below BACK_WITHIN_MIB.
+    cluster = new TlsCluster([`--import=${TURN_PROBE}`], ["--leveldb.cache-bytes=32Mi"]);
     root = await cluster.open();
     await root.admin.setClusterConfig({
       users: { list: [{ name: "mallory", grants: [{ prefix: "open/", access: "write" }] }] },

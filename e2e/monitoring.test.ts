@@ -83,6 +83,8 @@ describe("monitoring a cluster", function () {
   });
 
   it("a store's histograms count each operation under its name", async () => {
+    // Another test's keyspace may have split the region, and an attempt with the old route would count too.
+    await kv?.get("other");
     for (let i = 0; i < 5; i++) await kv?.getAndPut("other", "v");
     await Promise.all(Array.from({ length: 7 }, async () => kv?.containsKey("k")));
     const text = await page(store.status);

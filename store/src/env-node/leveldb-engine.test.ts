@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
+import { ClassicLevel } from "classic-level";
 import { randomBytes } from "node:crypto";
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
@@ -87,6 +89,17 @@ describe("leveldb engine", () => {
       assert.equal(read(), "old");
     });
     afterEach(() => engine.close());
+
+    it("answers from memory: a small row once it is written, a larger one once it is read", async () => {
+      await write({ small: "x".repeat(512), large: "x".repeat(513) });
+      const lookups = mock.method(ClassicLevel.prototype, "getSync").mock;
+      try {
+        const seen = ["small", "large", "large"].map((key) => `${read(key)?.length} ${lookups.callCount()}`);
+        assert.deepEqual(seen, ["512 0", "513 1", "513 1"]);
+      } finally {
+        lookups.restore();
+      }
+    });
 
     for (const [what, change, expected] of [
       ["a put", () => write({ a: "new" }), "new"],

@@ -44,6 +44,12 @@ describe("row cache", () => {
     assert.equal(cache.get("a"), undefined);
   });
 
+  it("takes no row over 16 KiB", () => {
+    const cache = new RowCache(1 << 20);
+    for (const key of ["a", "bb"]) cache.put(key, Buffer.alloc(16_383));
+    assert.deepEqual([cache.get("a")?.length, cache.get("bb")], [16_383, undefined]);
+  });
+
   it("overwrites in place, without evicting others or changing what it has returned", () => {
     const cache = new RowCache(150_000);
     for (const key of ["a", "b"]) cache.put(key, Buffer.alloc(10_000));

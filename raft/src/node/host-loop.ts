@@ -1,11 +1,11 @@
 /** Runs the raft host's work on the event loop: schedules ticks and Ready cycles, caches the time, and turns any exception into a fatal error. */
 import { RheaError } from "@rhea/common";
 import type { RaftHostOptions } from "./api.js";
-import { Ticks } from "./ticks.js";
+import { Ticks, type TickTiming } from "./ticks.js";
 
 export interface HostLoopOptions extends Pick<RaftHostOptions, "clock" | "scheduler" | "onFatal"> {
   readonly tickMs: number;
-  onTick(isLate: boolean): void;
+  onTick(timing: TickTiming): void;
   /** Processes the Readies of all groups that have work. */
   onCycle(): void;
   /** Called before any work while a tick is overdue, as after a long GC pause. */
@@ -26,7 +26,7 @@ export class HostLoop {
     const { clock, scheduler, tickMs } = options;
     this.#options = options;
     this.nowMs = clock.monotonicMs();
-    this.#ticks = new Ticks({ clock, scheduler, tickMs, onTick: (isLate) => this.run(() => options.onTick(isLate)) });
+    this.#ticks = new Ticks({ clock, scheduler, tickMs, onTick: (timing) => this.run(() => options.onTick(timing)) });
   }
 
   get isNew(): boolean {

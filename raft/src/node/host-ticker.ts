@@ -10,6 +10,7 @@ import type { Links } from "./messages/links.js";
 import type { LogPositionGossip } from "./messages/log-position-gossip.js";
 import type { Quiescer } from "./quiesce/quiescer.js";
 import type { StoreConditions } from "./store-conditions.js";
+import type { TickTiming } from "./ticks.js";
 
 export interface HostTickerDependencies {
   readonly options: RaftHostOptions;
@@ -38,8 +39,8 @@ export class HostTicker {
     this.#disk = new DiskStallDetector(deps.limits.electionTicks, deps.limits.tickMs);
   }
 
-  /** `isLate`: the tick is overdue, because the process was paused or is overloaded. */
-  onTick(isLate: boolean): void {
+  onTick({ isLate, isStretched }: TickTiming): void {
+    const isLongInterval = isLate || isStretched;
     const { options, limits, loop, links, conditions, quiescer, failover, staleDisk, gossip } = this.#deps;
     this.tick++;
     this.#campaigns.onTick(this.tick, isLate);
@@ -47,7 +48,7 @@ export class HostTicker {
     const wasStalled = this.isDiskStalled;
     this.isDiskStalled = this.#disk.isStalled(options.log.stats());
     if (this.isDiskStalled && !wasStalled) options.logger.log("warn", "log writes are stalled: giving up leadership");
-    if (isLate || this.isDiskStalled) this.voidLeases();
+    if (isLongInterval || this.isDiskStalled) this.voidLeases();
     // Heartbeats are suppressed too, so a group whose transfer fails elects a new leader by timeout.
     if (this.isDiskStalled && (!wasStalled || this.tick % electionTicks === 0)) conditions.evictLeaders();
     const isHeartbeat = this.tick % heartbeatTicks === 0;
@@ -55,12 +56,12 @@ export class HostTicker {
     if (isHeartbeat) conditions.onHeartbeatTick();
     for (const group of quiescer.awake) {
       if (isHeartbeat) quiescer.prepare(group);
-      // After a late tick, the followers would time out before the next regular heartbeat.
-      else if (isLate) group.core?.sendHeartbeats();
+      // After a long interval, the followers would time out before the next regular heartbeat.
+      else if (isLongInterval) group.core?.sendHeartbeats();
       if (group.quiescence.quiesced === undefined) group.onTick();
     }
     quiescer.onTick(isLate);
-    if (isHeartbeat || isLate) {
+    if (isHeartbeat || isLongInterval) {
       this.#areDigestsDue = !this.isDiskStalled;
       links.onHeartbeatTick();
       loop.schedule();

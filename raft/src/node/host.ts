@@ -258,7 +258,7 @@ class Host implements RaftHost, GroupHost<Group> {
       clock,
       scheduler,
       tickMs: this.limits.tickMs,
-      onTick: (isLate) => this.#ticker.onTick(isLate),
+      onTick: (timing) => this.#ticker.onTick(timing),
       onCycle: () => this.#cycle.run(),
       onOverdue: () => this.#ticker.voidLeases(),
       onClose: () => {

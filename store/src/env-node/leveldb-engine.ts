@@ -5,6 +5,7 @@ import { ClassicLevel, type ChainedBatch, type Iterator } from "classic-level";
 import { RheaError, asBuffer, fromLatin1, toLatin1 } from "@rhea/common";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange, KvSnapshot } from "../kv/engine.js";
 import { MAX_ROW_CACHE_BYTES, RowCache } from "../kv/row-cache.js";
+import { FlushPacer } from "./flush-pacer.js";
 
 /** How to open a directory. Sizes in bytes. */
 export interface LevelKvOptions {
@@ -114,6 +115,7 @@ class LevelKv implements KvEngine {
   readonly #directory: string;
   /** Invariant: it agrees with LevelDB, except for the keys of the batches that are being written. */
   readonly #rows: RowCache;
+  readonly #pacer: FlushPacer;
   readonly #writing = new Set<LevelBatch>();
   /** Whether batches have overlapped since none was being written. LevelDB may apply those in any order. */
   #hasOverlap = false;
@@ -124,6 +126,7 @@ class LevelKv implements KvEngine {
     this.#rows = rows;
     this.#db = db;
     this.#directory = directory;
+    this.#pacer = new FlushPacer(directory);
   }
 
   get(key: string): Buffer | undefined {
@@ -146,6 +149,7 @@ class LevelKv implements KvEngine {
     try {
       await batch.chained.write({ sync: true });
       this.#updateCache(batch);
+      void this.#pacer.check();
     } catch (error) {
       this.#rows.clear();
       throw this.#failed("write a batch", error);
@@ -189,6 +193,7 @@ class LevelKv implements KvEngine {
   async reclaim(start: string, end: string): Promise<void> {
     try {
       await this.#db.compactRange(fromLatin1(start), lastOf(end));
+      await this.#pacer.check();
     } catch (error) {
       throw this.#failed("compact a range", error);
     }
@@ -196,7 +201,7 @@ class LevelKv implements KvEngine {
 
   async close(): Promise<void> {
     this.#rows.clear();
-    await this.#db.close();
+    await Promise.all([this.#db.close(), this.#pacer.close()]);
   }
 
   #isBeingWritten(key: string): boolean {

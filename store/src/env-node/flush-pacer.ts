@@ -1,0 +1,99 @@
+/**
+ * Spreads out the disk work of LevelDB's memtable flushes, like RocksDB's `bytes_per_sync` and delete scheduler. LevelDB syncs the new table in one go
+ * and then deletes its former log, and each can block the raft log's fsync for 100 ms. Only latency depends on this, so errors are ignored: Linux
+ * reports a failed write to LevelDB's own descriptor too.
+ */
+import { fstatSync } from "node:fs";
+import { open, readdir, type FileHandle } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const STEP = { ms: 20, freedBytes: 2 << 20 } as const;
+/** A flush that has failed never deletes its log. */
+const MAX_SYNC_STEPS = 500;
+
+interface Log {
+  readonly name: string;
+  /** Keeps the file's blocks allocated when LevelDB deletes it. */
+  readonly file: FileHandle;
+  bytes: number;
+}
+
+/** LevelDB numbers its files in order of creation. */
+function newest(names: readonly string[], extension: string): string | undefined {
+  let found: string | undefined;
+  for (const name of names)
+    if (name.endsWith(extension) && Number.parseInt(name) > Number.parseInt(found ?? "0")) found = name;
+  return found;
+}
+
+export class FlushPacer {
+  readonly #directory: string;
+  #log: Log | undefined;
+  #running: Promise<void> | undefined;
+  #isEnabled = process.platform === "linux";
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** Call it after anything that can start a flush. Resolves when the former log's space is free, and never rejects. */
+  check(): Promise<void> {
+    return (this.#running ??= this.#run()
+      .catch(() => this.#closeLog())
+      .finally(() => (this.#running = undefined)));
+  }
+
+  async close(): Promise<void> {
+    this.#isEnabled = false;
+    await this.#running;
+    await this.#closeLog();
+  }
+
+  async #run(): Promise<void> {
+    const log = this.#log;
+    if (!this.#isEnabled) return;
+    if (log !== undefined) {
+      const { size, nlink } = fstatSync(log.file.fd);
+      const isCurrent = size > log.bytes && nlink > 0;
+      log.bytes = size;
+      if (isCurrent) return;
+    }
+    const name = newest(await readdir(this.#directory), ".log");
+    if (name === undefined || name === log?.name) return;
+    if (log === undefined) {
+      this.#log = { name, file: await open(join(this.#directory, name), "r+"), bytes: 0 };
+      return;
+    }
+    await this.#syncTableUntilDeleted(log);
+    await this.#free(log);
+    await this.#closeLog();
+  }
+
+  async #syncTableUntilDeleted(log: Log): Promise<void> {
+    for (let step = 0; step < MAX_SYNC_STEPS && this.#isEnabled; step++) {
+      const names = await readdir(this.#directory);
+      if (!names.includes(log.name)) return;
+      const name = newest(names, ".ldb");
+      const table = name === undefined ? undefined : await open(join(this.#directory, name), "r");
+      await table?.datasync().finally(() => table.close());
+      await sleep(STEP.ms);
+    }
+  }
+
+  /** Only a file without any name is truncated. LevelDB deletes a log after its manifest has durably dropped it, so no recovery reads it. */
+  async #free({ file }: Log): Promise<void> {
+    const { size, nlink } = await file.stat();
+    if (nlink > 0) return;
+    for (let bytes = size - STEP.freedBytes; bytes > 0 && this.#isEnabled; bytes -= STEP.freedBytes) {
+      await file.truncate(bytes);
+      await sleep(STEP.ms);
+    }
+  }
+
+  async #closeLog(): Promise<void> {
+    const log = this.#log;
+    this.#log = undefined;
+    await log?.file.close().catch(() => undefined);
+  }
+}

@@ -118,4 +118,46 @@ describe("the admission controller", () => {
     nowMs += 1_000;
     assert.equal(job("a"), false);
   });
+
+  it("reads connections while a hundred tenants apply", () => {
+    shares(Array.from({ length: 100 }, (_, at) => busy(`busy-${at}`, "apply")));
+    let reads = 0;
+    for (let at = 0; at < 100; at++) tenant(`busy-${at}`).run(() => (reads++, false), "network");
+    turn();
+    assert.equal(reads, 100);
+  });
+
+  it("does not starve a tenant in debt behind many light ones", () => {
+    const callFromAll = () => {
+      for (let at = 0; at < 100; at++)
+        if (tenant(`light-${at}`).jobCount === 0) tenant(`light-${at}`).run(() => ((nowMs += STEP_MS), false), "calls");
+    };
+    callFromAll();
+    tenant("a").charge(100);
+    const job = busy("a");
+    while (job.ms === 0) {
+      nowMs += 100;
+      turn();
+      callFromAll();
+    }
+    assert.ok(nowMs < 1_000, `it waited ${nowMs} ms`);
+  });
+
+  it("tolerates no burst while four tenants are overloaded", () => {
+    const overload = (names: string[]) => {
+      for (const endMs = nowMs + 1_500; nowMs < endMs; nowMs += 250)
+        for (const name of names) tenant(name).shedder.observe(4_000);
+    };
+    const admits = (name: string, delayMs: number) => {
+      const { shedder } = tenant(name);
+      shedder.observe(delayMs);
+      return shedder.tryBeginCall(true) && shedder.tryBeginCall(true);
+    };
+    overload(["a", "b", "c"]);
+    assert.equal(admits("before", 500), true);
+    overload(["a", "b", "c", "d"]);
+    assert.deepEqual([admits("during", 500), admits("quiet", 300)], [false, true]);
+    nowMs += 2_000;
+    assert.equal(admits("after", 500), true);
+  });
 });

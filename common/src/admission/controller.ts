@@ -17,6 +17,7 @@ export class AdmissionController {
   readonly totals = { user: { rejected: 0 }, keyspace: { rejected: 0 } };
   readonly #dependencies: Dependencies;
   readonly #dispatcher: Dispatcher;
+  readonly #overloaded = new Set<LoadShedder>();
   /** Weak, because a client without TLS can name any keyspace. */
   readonly #tenants = new Map<string, WeakRef<Tenant>>();
   readonly #collected = new FinalizationRegistry<{ key: string; memory: MemoryBudget }>(({ key, memory }) => {
@@ -46,7 +47,7 @@ export class AdmissionController {
     let tenant = this.#tenants.get(key)?.deref();
     if (tenant === undefined) {
       const { memory, budgets } = createTenantBudgets(this.memory);
-      const shedder = new LoadShedder(this.#dependencies.clock, this.totals[kind]);
+      const shedder = new LoadShedder(this.#dependencies.clock, this.totals[kind], this.#overloaded);
       tenant = new Tenant({ kind, name, shedder, memory, budgets }, this.#dependencies.clock, this.#dispatcher);
       this.#tenants.set(key, new WeakRef(tenant));
       this.#collected.register(tenant, { key, memory });

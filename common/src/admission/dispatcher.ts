@@ -1,5 +1,5 @@
 /**
- * Runs tenants' jobs at two priority levels. It never idles while a job waits, but limits their time per event-loop iteration, so that raft and the
+ * Runs tenants' jobs at three priority levels. It never idles while a job waits, but limits their time per event-loop iteration, so that raft and the
  * network keep running.
  */
 import type { Environment } from "../env.js";
@@ -7,6 +7,7 @@ import { FairQueue, type JobQueue, type Step } from "./fair-queue.js";
 
 /** Time per iteration for all tenants and for one. Both grow by `stretch` times what the rest of the last iteration took, so that long iterations cannot starve a level. */
 const LEVELS = {
+  network: { iterationMs: 64, tenantMs: 8, stretch: 0.5 },
   high: { iterationMs: 48, tenantMs: 8, stretch: 0.5 },
   normal: { iterationMs: 8, tenantMs: 6, stretch: 0.1 },
 } as const;
@@ -14,6 +15,7 @@ const MAX_STRETCHED_ITERATION_MS = 50;
 const SHARED_FOR_MS = 1_000;
 
 export class Dispatcher {
+  readonly network: FairQueue;
   readonly high: FairQueue;
   readonly normal: FairQueue;
   /** Whether more than one tenant has been active recently, as of the last job. */
@@ -27,6 +29,7 @@ export class Dispatcher {
 
   constructor(env: Pick<Environment, "clock" | "scheduler">) {
     this.#env = env;
+    this.network = new FairQueue(env.clock);
     this.high = new FairQueue(env.clock);
     this.normal = new FairQueue(env.clock, this.high);
     this.#beginIteration(0);
@@ -43,13 +46,18 @@ export class Dispatcher {
   }
 
   #dispatch(beganMs: number): void {
-    const { high, normal } = this;
+    const { network, high, normal } = this;
     let nowMs = beganMs;
     this.#isRunning = true;
-    for (let endMs; (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;) nowMs = endMs;
+    for (let endMs; (endMs = network.runNext(nowMs) ?? high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;)
+      nowMs = endMs;
     this.#isRunning = false;
     // A lightly loaded store spreads one iteration's time over many, which saves it a callback in each.
-    if (this.#scheduledAtMs !== undefined || !(high.needsNewIteration || normal.needsNewIteration)) return;
+    if (
+      this.#scheduledAtMs !== undefined ||
+      !(network.needsNewIteration || high.needsNewIteration || normal.needsNewIteration)
+    )
+      return;
     this.#scheduledAtMs = nowMs;
     this.#env.scheduler.nextTurn(this.#onIteration);
   }
@@ -63,7 +71,7 @@ export class Dispatcher {
   #beginIteration(nowMs: number): void {
     const elapsedMs = Math.min(MAX_STRETCHED_ITERATION_MS, nowMs - (this.#scheduledAtMs ?? nowMs));
     this.#scheduledAtMs = undefined;
-    for (const level of ["high", "normal"] as const) {
+    for (const level of ["network", "high", "normal"] as const) {
       const { iterationMs, tenantMs, stretch } = LEVELS[level];
       this[level].beginIteration(iterationMs + stretch * elapsedMs, tenantMs + stretch * elapsedMs);
     }

@@ -13,6 +13,8 @@ const QUANTUM_MS = 0.25;
  * The limit on debt keeps one large request from blocking its tenant for minutes on a store with hundreds of busy tenants.
  */
 const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
+/** Virtual time hardly advances among many light flows. After this wait it skips ahead to a flow in debt, so that each other flow overtakes it only once more. */
+const MAX_WAIT_MS = 250;
 
 /** A flow keeps running for this long, so that its queued calls share raft rounds. Calls therefore get cheaper as queues grow. */
 const BATCH_MS = 3;
@@ -43,7 +45,9 @@ export class JobQueue {
 
   push(step: Step, nowMs: number): void {
     this.jobs.push({ step, queuedAtMs: nowMs });
-    if (this.flow.jobCount++ === 0) this.flow.level.backlogged.push(this.flow);
+    if (this.flow.jobCount++ > 0) return;
+    this.flow.waitingSinceMs = nowMs;
+    this.flow.level.backlogged.push(this.flow);
   }
 
   /** How long the oldest job has waited. */
@@ -62,6 +66,8 @@ export class Flow {
   /** Includes the job that is running. */
   jobCount = 0;
   virtualMs = 0;
+  /** When it last ran, or got its first job. */
+  waitingSinceMs = 0;
   /** Time used in this iteration, divided by the weight. */
   iterationMs = 0;
   /** All time that was ever counted. */
@@ -128,7 +134,7 @@ export class FairQueue {
   /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this iteration. */
   runNext(beganMs: number): number | undefined {
     if (this.#isSpent) return undefined;
-    const queue = this.#nextFlow()?.nextQueue();
+    const queue = this.#nextFlow(beganMs)?.nextQueue();
     const step = queue?.jobs.shift()?.step;
     if (queue === undefined || step === undefined) return undefined;
     const { flow } = queue;
@@ -139,10 +145,12 @@ export class FairQueue {
     } while (hasMore && nowMs - beganMs < QUANTUM_MS);
     // An isolated overrun is usually a garbage collection or a preemption, which the tenant did not cause.
     const costMs = Math.min(nowMs - beganMs, Math.max(QUANTUM_MS, queue.lastRunMs));
+    flow.waitingSinceMs = nowMs;
     queue.lastRunMs = nowMs - beganMs;
     this.charge(flow, nowMs - beganMs, costMs);
     for (const other of flow.queues) other.virtualMs = Math.max(other.virtualMs, queue.virtualMs);
-    queue.virtualMs += costMs / queue.weight;
+    // Capped, or one slow step would hold its queue back for hundreds of its siblings' jobs.
+    queue.virtualMs += Math.min(costMs, BATCH_MS) / queue.weight;
     if (hasMore) queue.overflow.push(step, nowMs);
     if (--flow.jobCount === 0) {
       this.backlogged.splice(this.backlogged.indexOf(flow), 1);
@@ -162,12 +170,15 @@ export class FairQueue {
     return (above !== undefined && above.jobCount > 0 ? MIN_ITERATION_MS : this.#limits.flowMs) - iterationMs;
   }
 
-  #nextFlow(): Flow | undefined {
+  #nextFlow(nowMs: number): Flow | undefined {
     let next = this.#current;
     if (next !== undefined && this.#leftMs(next) > 0 && next.virtualMs < this.#batchEndMs) return next;
     next = undefined;
-    for (const flow of this.backlogged)
+    for (const flow of this.backlogged) {
       if (flow.virtualMs < (next?.virtualMs ?? Infinity) && this.#leftMs(flow) > 0) next = flow;
+      if (nowMs - flow.waitingSinceMs > MAX_WAIT_MS)
+        this.#virtualMs = Math.max(this.#virtualMs, flow.virtualMs + MAX_LAG_MS.credit);
+    }
     this.#virtualMs = Math.max(this.#virtualMs, next?.virtualMs ?? 0);
     this.#batchEndMs = this.#virtualMs + BATCH_MS / (next?.weight ?? 1);
     return (this.#current = next);

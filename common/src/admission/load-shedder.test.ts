@@ -61,4 +61,13 @@ describe("the load shedder", () => {
     shedder.endCall(false, true);
     assert.deepEqual([admitted(5, false), admitted(5), shedder.rejected], [0, 1, 14]);
   });
+
+  it("tells frequent rejections from occasional ones", () => {
+    admitted(1);
+    observe(4_000, 1_500);
+    const isFrequent = (count: number) => (admitted(count), shedder.isRejectingOften);
+    assert.deepEqual([isFrequent(10), isFrequent(1)], [false, true]);
+    nowMs += 500;
+    assert.equal(isFrequent(1), false);
+  });
 });

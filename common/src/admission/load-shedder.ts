@@ -9,17 +9,23 @@ const TARGET_LATENCY_MS = 500;
 const BEGIN = { delayMs: 400, forMs: 1_000, growth: 1.4 } as const;
 /** A fixed number of workers slows down by itself, so a queue that does not grow is shed only beyond this delay. */
 const MAX_STEADY_DELAY_MS = 3_000;
+/** With this many overloaded tenants the store is short of capacity, and further queues are not taken for bursts. Small ones grow too unevenly to tell. */
+const OVERLOADED_STORE_TENANTS = 4;
 /** An overload ends when none has exceeded `delayMs` for `forMs`. */
 const END = { delayMs: 100, forMs: 2_000 } as const;
 /** The time constant of the throughput's moving average. */
 const AVERAGING_MS = 1_000;
 /** A client may send a read and its update to different stores, so credit must outlast a few calls. */
 const MIN_WRITE_CREDIT = 4;
+const FREQUENT_REJECTIONS = { count: 10, withinMs: 500 } as const;
 
 export class LoadShedder {
   rejected = 0;
+  /** Admitted writes that have not ended. */
+  openWrites = 0;
   readonly #clock: Clock;
   readonly #total: { rejected: number };
+  readonly #overloaded: Set<LoadShedder>;
   #firstAbove = { atMs: 0, openCalls: 0 };
   #lastAboveMs = -Infinity;
   #overloadedUntilMs = -Infinity;
@@ -29,11 +35,18 @@ export class LoadShedder {
   #servedAtMs = 0;
   /** Each served read lets one write exceed the limit, because rejecting an update would waste the read before it. */
   #writeCredit = 0;
+  #recentRejections = { count: 0, untilMs: -Infinity };
 
-  /** Rejections are also counted in `total`. */
-  constructor(clock: Clock, total: { rejected: number }) {
+  /** Rejections are also counted in `total`. A store's shedders share `overloaded`. */
+  constructor(clock: Clock, total: { rejected: number }, overloaded = new Set<LoadShedder>()) {
+    this.#overloaded = overloaded;
     this.#clock = clock;
     this.#total = total;
+  }
+
+  /** As of the last rejection. It suggests a client that retries without backoff. */
+  get isRejectingOften(): boolean {
+    return this.#recentRejections.count > FREQUENT_REJECTIONS.count;
   }
 
   /** Takes a sample of the tenant's queueing delay, on this store or another. */
@@ -45,7 +58,10 @@ export class LoadShedder {
     if (nowMs - this.#lastAboveMs > BEGIN.forMs) this.#firstAbove = { atMs: nowMs, openCalls: this.#openCalls };
     this.#lastAboveMs = nowMs;
     const isExcessive = delayMs > maxSteadyDelayMs || this.#openCalls > 1 + BEGIN.growth * this.#firstAbove.openCalls;
-    if (isExcessive && nowMs - this.#firstAbove.atMs >= BEGIN.forMs) this.#overloadedUntilMs = nowMs + END.forMs;
+    const isSustained = isExcessive && nowMs - this.#firstAbove.atMs >= BEGIN.forMs;
+    if (this.#isOverloaded || !(this.#isStoreOverloaded() || isSustained)) return;
+    this.#overloadedUntilMs = nowMs + END.forMs;
+    this.#overloaded.add(this);
   }
 
   /** For a call that is seen when it arrives. Unless it is rejected, {@link LoadShedder.endCall} must follow. */
@@ -55,12 +71,14 @@ export class LoadShedder {
       this.#writeCredit--;
     }
     this.#openCalls++;
+    if (isWrite) this.openWrites++;
     return true;
   }
 
   endCall(isWrite: boolean, wasServed: boolean): void {
     const nowMs = this.#clock.monotonicMs();
     this.#openCalls--;
+    if (isWrite) this.openWrites--;
     this.#served = this.#served * Math.exp((this.#servedAtMs - nowMs) / AVERAGING_MS) + Number(wasServed);
     this.#servedAtMs = nowMs;
     if (wasServed && !isWrite) this.#writeCredit = Math.min(this.#writeCredit + 1, this.#limit + MIN_WRITE_CREDIT);
@@ -77,12 +95,21 @@ export class LoadShedder {
     return this.#clock.monotonicMs() < this.#overloadedUntilMs;
   }
 
+  #isStoreOverloaded(): boolean {
+    for (const shedder of this.#overloaded) if (!shedder.#isOverloaded) this.#overloaded.delete(shedder);
+    return this.#overloaded.size >= OVERLOADED_STORE_TENANTS;
+  }
+
   /** By Little's law. */
   get #limit(): number {
     return Math.max(1, (this.#served / AVERAGING_MS) * TARGET_LATENCY_MS);
   }
 
   #reject(): false {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs >= this.#recentRejections.untilMs)
+      this.#recentRejections = { count: 0, untilMs: nowMs + FREQUENT_REJECTIONS.withinMs };
+    this.#recentRejections.count++;
     this.rejected++;
     this.#total.rejected++;
     return false;

@@ -5,14 +5,14 @@ import { Flow, JobQueue, type Step } from "./fair-queue.js";
 import type { LoadShedder } from "./load-shedder.js";
 import type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 
-function createQueues(high: Flow, normal: Flow) {
+function createQueues(network: Flow, high: Flow, normal: Flow) {
   const long = new JobQueue(normal);
   return {
     /** Proposing, applying, and loading an index. */
     apply: new JobQueue(high),
     leases: new JobQueue(high),
-    /** Reading and writing connections, and forwarding calls. */
-    network: new JobQueue(high),
+    /** Reading and writing connections, and forwarding calls. It has its own level, so that rejections do not wait behind accepted calls. */
+    network: new JobQueue(network),
     /** The next short step of a call that has started. */
     started: new JobQueue(high, { overflow: long }),
     /** New calls. */
@@ -38,6 +38,7 @@ export class Tenant {
   readonly shedder: LoadShedder;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
+  readonly #network: Flow;
   readonly #high: Flow;
   readonly #normal: Flow;
   readonly #queues: Readonly<Record<QueueName, JobQueue>>;
@@ -50,9 +51,10 @@ export class Tenant {
     ({ kind: this.kind, name: this.name, memory: this.memory, budgets: this.budgets, shedder: this.shedder } = id);
     this.#clock = clock;
     this.#dispatcher = dispatcher;
+    this.#network = new Flow(dispatcher.network);
     this.#high = new Flow(dispatcher.high);
     this.#normal = new Flow(dispatcher.normal, this.#high);
-    this.#queues = createQueues(this.#high, this.#normal);
+    this.#queues = createQueues(this.#network, this.#high, this.#normal);
   }
 
   /** Busy tenants get time in proportion to their weights. The default is 1. */
@@ -61,7 +63,7 @@ export class Tenant {
   }
 
   set weight(weight: number) {
-    this.#high.weight = this.#normal.weight = weight;
+    this.#network.weight = this.#high.weight = this.#normal.weight = weight;
   }
 
   /** Whether another tenant has been active on this store within the last second. */
@@ -70,12 +72,15 @@ export class Tenant {
   }
 
   get jobCount(): number {
-    return this.#high.jobCount + this.#normal.jobCount;
+    return this.#network.jobCount + this.#high.jobCount + this.#normal.jobCount;
   }
 
   /** For metrics: the time used, including estimates, and the calls that the load shedder has rejected. */
   get stats(): { readonly busyMs: number; readonly rejected: number } {
-    return { busyMs: this.#high.totalMs + this.#normal.totalMs, rejected: this.shedder.rejected };
+    return {
+      busyMs: this.#network.totalMs + this.#high.totalMs + this.#normal.totalMs,
+      rejected: this.shedder.rejected,
+    };
   }
 
   /** How long its oldest call has waited for its next step. */

@@ -44,6 +44,7 @@ import { ServiceCall, type ServiceMethod } from "./services/service-call.js";
 import type { Identity } from "./state/client-access.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
+import { TransientSet } from "./transient.js";
 
 const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
 const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyUrl: "" };
@@ -70,7 +71,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
     local: (name) => this.#replicas.get(name)?.state.record,
     current: (name) => this.#management.describeCached(name),
   });
-  readonly #calls = new Set<RoutedCall>();
+  readonly #calls = new TransientSet<RoutedCall>();
   readonly #streams = new Map<KeepAliveStream | WatchCall | ServiceCall, Tenant>();
   readonly #relays = new Set<RelayService>();
   /** Runs only while there is a replica or a call. */

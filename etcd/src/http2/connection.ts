@@ -4,6 +4,7 @@
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
+import { TransientMap } from "../transient.js";
 import { ByteSemaphore } from "./byte-semaphore.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
@@ -66,7 +67,7 @@ export class Connection implements StreamHost {
   readonly semaphore: ByteSemaphore;
   readonly pings: PingAcks;
   heldBytes = 0;
-  readonly streams = new Map<number, Stream>();
+  readonly streams = new TransientMap<number, Stream>();
   readonly #link: Link;
   readonly #session: Session;
   readonly #pages: Pages;

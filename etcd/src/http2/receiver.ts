@@ -22,7 +22,7 @@ import type { Stream } from "./stream.js";
 
 interface ReceiverHost {
   readonly sender: Sender;
-  readonly streams: ReadonlyMap<number, Stream>;
+  readonly streams: Pick<Map<number, Stream>, "get">;
   wake(): void;
   /** `isLast`: no requests follow the headers. */
   onRequest(streamId: number, fields: readonly Field[], isLast: boolean): void;

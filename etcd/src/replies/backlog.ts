@@ -4,6 +4,7 @@
  */
 import { deferred, type Deferred } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";
+import { TransientSet } from "../transient.js";
 
 /** Estimated memory. Above `soft`, reads wait. Writes cannot, so once the budget is exhausted, responses larger than `small` fail. */
 const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;
@@ -21,7 +22,7 @@ export interface QueuedCall {
 export class Backlog {
   /** Called when the backlog falls below its limit. */
   onCapacity: () => void = () => undefined;
-  readonly #waiting = new Set<QueuedCall>();
+  readonly #waiting = new TransientSet<QueuedCall>();
   readonly #queue = new Queue<Deferred>();
   #largeRanges = 0;
   #checkedAtMs = 0;

@@ -6,6 +6,7 @@ import { laterQueue } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
 import { unpooled } from "../unpooled.js";
+import type { TransientSet } from "../transient.js";
 import type { Backlog, QueuedCall } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
 
@@ -31,7 +32,7 @@ export interface Sender {
   readonly tenant: Tenant;
   readonly backlog: Backlog;
   /** The replica's open calls. */
-  readonly calls: Set<Outbox>;
+  readonly calls: TransientSet<Outbox>;
   readonly read: (version: Version) => Uint8Array;
   readonly leaderStoreId: number;
   /** Converts a thrown error to the status that the client receives. */

@@ -5,6 +5,7 @@ import type { CallListener } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
+import { TransientMap } from "../transient.js";
 import { FrameSender, FlowWindow } from "./flow-control.js";
 import { InFlightLimiter } from "./in-flight-limiter.js";
 
@@ -18,7 +19,7 @@ export class RelayService implements StreamListener<RelayFrames> {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #deps: Dependencies;
   readonly #sender: FrameSender;
-  readonly #calls = new Map<number, { readonly flow: FlowWindow; listener?: CallListener }>();
+  readonly #calls = new TransientMap<number, { readonly flow: FlowWindow; listener?: CallListener }>();
   readonly #inFlightLimiter = new InFlightLimiter(() => {
     this.#sender.flush();
     this.#stream.send({ isMark: true });

@@ -22,6 +22,7 @@ import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, WatchedReplica } from "../watch/stream.js";
 import { perform, waitFor, type Work } from "../work.js";
+import { TransientSet } from "../transient.js";
 import { FollowerCapacity } from "./follower-capacity.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
@@ -59,7 +60,7 @@ export class Replica implements WatchedReplica {
   readonly health: ReplicaHealth;
   readonly backlog: Backlog;
   readonly stats: ReplicaStats;
-  readonly calls = new Set<Outbox>();
+  readonly calls = new TransientSet<Outbox>();
   readonly streams = new Set<WatchStream>();
   readonly hub: WatchHub;
   readonly proposals: Proposals;

@@ -63,7 +63,7 @@ export class KeyspaceState {
   /** The size of the largest version that this replica has seen. */
   longestRowBytes = 0;
   readonly #rows: Pick<Rows, "get" | "put">;
-  readonly #recentRows = new Map<Version, Uint8Array>();
+  #recentRows = new Map<Version, Uint8Array>();
   #recentBytes = 0;
   #record = NO_RECORD;
   #authorities: ReadonlySet<string> = new Set();
@@ -231,7 +231,8 @@ export class KeyspaceState {
   }
 
   clearRecentRows(): void {
-    if (this.#recentBytes > 0) this.#recentRows.clear();
+    // `clear` would have all later rows promoted to the old generation: see transient.ts.
+    if (this.#recentBytes > 0) this.#recentRows = new Map();
     this.#recentBytes = 0;
   }
 

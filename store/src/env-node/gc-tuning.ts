@@ -49,6 +49,8 @@ export function keepHeapSmall({ servesKeyspaces }: { readonly servesKeyspaces: b
   // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it does not count.
   let percent = GROWING_PERCENT;
   setFlagsFromString(`--heap-growing-percent=${percent}`);
+  // After one backlog, V8 would allocate queue entries in the old generation for good. Dead ones there keep their calls alive until a full collection.
+  if (servesKeyspaces) setFlagsFromString("--no-allocation-site-pretenuring");
   const poll = idleCollector(MAX_HEAP_BYTES);
   let use = performance.eventLoopUtilization();
   setInterval(() => {

@@ -2,6 +2,7 @@
 import { KeyspaceMethods, type LocateKeyspaceResponseInit } from "@rhea/proto";
 import type { Host } from "../host.js";
 import type { Links } from "./link.js";
+import { QueryQueue } from "./query-queue.js";
 
 /** A store ID, "absent" if the keyspace provably has no region, or "unknown". */
 export type Location = number | "absent" | "unknown";
@@ -15,6 +16,8 @@ export class Locator {
   readonly #locateLocally: (keyspace: string) => Promise<LocateKeyspaceResponseInit>;
   readonly #hints = new Map<string, number>();
   readonly #searches = new Map<string, Promise<Location>>();
+  /** By store ID. */
+  readonly #leaderQueries = new Map<number, QueryQueue>();
 
   constructor(host: Host, links: Links, locateLocally: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
     this.#host = host;
@@ -72,7 +75,9 @@ export class Locator {
     return new Promise((resolve) => {
       let best: Location = "unknown";
       const responses = this.#host.stores().map(async ({ storeId }) => {
-        const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#query(storeId, keyspace);
+        const query = () => this.#query(storeId, keyspace);
+        const response = needsLeader ? this.#queueOf(storeId).run(query) : query();
+        const { hasReplica, leaderStoreId = 0, isAbsent } = await response;
         if (isAbsent === true) resolve("absent");
         else if (hasReplica === true && leaderStoreId === storeId) resolve(storeId);
         // A follower that knows a leader can serve reads, even if this store cannot reach that leader.
@@ -80,6 +85,12 @@ export class Locator {
       });
       void Promise.allSettled(responses).then(() => resolve(best));
     });
+  }
+
+  #queueOf(storeId: number): QueryQueue {
+    const queue = this.#leaderQueries.get(storeId) ?? new QueryQueue();
+    this.#leaderQueries.set(storeId, queue);
+    return queue;
   }
 
   async #query(storeId: number, name: string): Promise<LocateKeyspaceResponseInit> {

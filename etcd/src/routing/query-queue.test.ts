@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
+import { deferred, type Deferred } from "@rhea/common";
+import { QueryQueue } from "./query-queue.js";
+
+describe("the queries to one store", () => {
+  it("run four at a time, and those that wait fail with the first failure", async () => {
+    const [queue, sent] = [new QueryQueue(), [] as Deferred[]];
+    const run = (length: number) =>
+      Promise.allSettled(Array.from({ length }, () => queue.run(() => (sent[sent.length] = deferred()).promise)));
+    const results = run(100);
+    assert.equal(sent.length, 4);
+    sent[0]!.resolve();
+    await setImmediate();
+    assert.equal(sent.length, 5);
+    sent[1]!.reject(new Error("timed out"));
+    for (const query of sent) query.resolve();
+    assert.equal((await results).filter(({ status }) => status === "rejected").length, 96);
+    void run(100);
+    assert.equal(sent.length, 5 + 4);
+  });
+});

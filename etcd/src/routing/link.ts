@@ -5,6 +5,7 @@ import { WATCH_PATH, requestMemoryBytes, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
+import { TransientMap } from "../transient.js";
 import { FrameSender, FlowWindow } from "./flow-control.js";
 
 const HELLO_MS = 1_000;
@@ -29,7 +30,7 @@ class Link {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #clock: Clock;
   readonly #sender: FrameSender;
-  readonly #calls = new Map<number, { readonly call: ReplicaCall; readonly flow: FlowWindow }>();
+  readonly #calls = new TransientMap<number, { readonly call: ReplicaCall; readonly flow: FlowWindow }>();
   /** By keyspace: the bytes of watch requests since the link became congested. */
   readonly #congestedBytes = new Map<string, number>();
   readonly #timer: TimerHandle;
@@ -53,7 +54,8 @@ class Link {
     this.#stream.send({ clusterId: host.clusterId, isMark: true });
   }
 
-  serve(call: ReplicaCall): CallListener {
+  /** `batchSize`: see {@link FrameSender.open}. */
+  serve(call: ReplicaCall, batchSize = 1): CallListener {
     if (this.state !== "open" || this.#stream.queuedBytes > QUEUED_BYTES) {
       call.end(outcomeOf(ERRORS.misdirected));
       return NOOP_LISTENER;
@@ -62,7 +64,8 @@ class Link {
     const { keyspace, path, caller, requiresLeader } = call;
     this.#calls.set(flow.call, { call, flow });
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - this.#clock.monotonicMs()));
-    this.#sender.open(flow.call, { keyspace, path, caller, requiresLeader, timeoutMs: leftMs < 2 ** 32 ? leftMs : 0 });
+    const timeoutMs = leftMs < 2 ** 32 ? leftMs : 0;
+    this.#sender.open(flow.call, { keyspace, path, caller, requiresLeader, timeoutMs }, batchSize);
     const onCancel = (): void => {
       this.#sender.frameFor(flow.call).end = CANCELLED;
       this.#forget(flow.call);

@@ -20,10 +20,12 @@ const REQUEST_TIMEOUT_MS = 7_000;
 const LEADER_CHECK_MS = 500;
 /** Retry backoff. It is longer for watches, of which thousands may wait out an outage, and for lookups that are charged to no tenant. */
 const BACKOFF_MS = { first: 2, max: 100, maxForWatch: 500, maxWithoutTenant: 1_000 } as const;
-/** Otherwise clients that retry at once would keep the store busy with rejections. */
+/** For frequent rejections. Otherwise clients that retry at once would keep the store busy with rejections. */
 const REJECTION_DELAY_MS = 50;
 /** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
 const RELAY_MS = 5 / 2 ** 20;
+/** From this many open writes on, this fraction of them may wait to be forwarded together. */
+const BATCH = { fromWrites: 12, ratio: 1 / 3 } as const;
 
 /** What routing needs from the store. */
 export interface RoutingContext {
@@ -105,6 +107,14 @@ export class RoutedCall implements CallListener {
     return this.method.service === undefined;
   }
 
+  /** Beside other tenants, a busy keyspace's writes wait for its write window anyway, so they can be forwarded in fewer messages. */
+  get #batchSize(): number {
+    const openWrites = this.#shedder?.openWrites ?? 0;
+    const isQueued =
+      this.method.needsLeader && this.origin.tenant?.hasNeighbours === true && openWrites >= BATCH.fromWrites;
+    return isQueued ? BATCH.ratio * openWrites : 1;
+  }
+
   /** A watch sends its second request only after an answer. */
   onMessage(request: Uint8Array): void {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
@@ -112,7 +122,9 @@ export class RoutedCall implements CallListener {
     this.#beganMs = this.#routing.host.clock.monotonicMs();
     const shedder = this.method.isSheddable && this.origin.tenant?.shedder;
     if (shedder?.tryBeginCall(this.method.needsLeader) === false) {
-      this.#routing.host.scheduler.setTimer(REJECTION_DELAY_MS, () => this.end(ERRORS.tooManyRequests));
+      const reject = (): void => this.end(ERRORS.tooManyRequests);
+      if (shedder.isRejectingOften) this.#routing.host.scheduler.setTimer(REJECTION_DELAY_MS, reject);
+      else reject();
       return;
     }
     this.#shedder = shedder;
@@ -217,10 +229,11 @@ export class RoutedCall implements CallListener {
 
   /** In an overload all calls are slow, and a search for each keyspace would cost more than serving them. */
   #isSlowButAlive(storeId: number, nowMs: number): boolean {
-    const { host, links } = this.#routing;
-    const isAlive =
-      storeId === host.storeId || nowMs - (links.to(storeId)?.lastReceivedAtMs ?? -Infinity) < LEADER_CHECK_MS;
-    return isAlive && (this.#routing.replicaOf(this.origin.keyspace)?.leaderStoreId ?? storeId) === storeId;
+    const replica = this.#routing.replicaOf(this.origin.keyspace);
+    // Raft notices a dead leader by itself, and unlike the link's silence it allows for this store's own pauses.
+    if (replica?.isServing === true) return replica.leaderStoreId === storeId;
+    if (storeId === this.#routing.host.storeId) return false;
+    return nowMs - (this.#routing.links.to(storeId)?.lastReceivedAtMs ?? -Infinity) < LEADER_CHECK_MS;
   }
 
   /** Go's client cancels its watchers on "no leader", so only watches that require a leader get that error. */
@@ -285,7 +298,7 @@ export class RoutedCall implements CallListener {
       this.origin.tenant?.charge(RELAY_MS * (bytesToOpen(this.origin) + request.length), "network");
     const attempt = (this.#attempt = new Attempt(this, storeId, (this.#beganMs ?? 0) + this.call.timeoutMs));
     if (this.#attempts > 1) this.call.hold(false);
-    attempt.listener = link === undefined ? routing.serveLocally(attempt) : link.serve(attempt);
+    attempt.listener = link === undefined ? routing.serveLocally(attempt) : link.serve(attempt, this.#batchSize);
     if (this.#attempt === attempt) attempt.listener.onMessage(request);
   }
 

@@ -3,9 +3,11 @@
  * so smaller batches shorten the neighbours' waits. The window never falls below what keeps a slow network or disk busy.
  */
 
-const MIN_WRITES = 20;
+const MIN_WRITES = 16;
 /** Roughly what one thread can serve. Times the round trip, it is the bandwidth-delay product. */
 const WRITES_PER_MS = 5;
+/** The part of a round trip that is spent on the CPU, where more writes in flight gain nothing. */
+const PROCESSING_MS = 2;
 /** A deep queue gets larger batches, which are cheaper per write. */
 const QUEUED_RATIO = 1 / 4;
 /** The shortest round trip is forgotten at this rate, in case the replicas have moved. */
@@ -17,7 +19,8 @@ export class WriteWindow {
 
   /** `outstanding`: writes that are queued or in raft. */
   size(outstanding: number, weight: number): number {
-    return weight * Math.max(MIN_WRITES, WRITES_PER_MS * this.#roundTripMs, QUEUED_RATIO * outstanding);
+    const idleMs = this.#roundTripMs - PROCESSING_MS;
+    return weight * Math.max(MIN_WRITES, WRITES_PER_MS * idleMs, QUEUED_RATIO * outstanding);
   }
 
   onApplied(proposedAtMs: number, nowMs: number): void {

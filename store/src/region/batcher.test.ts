@@ -27,14 +27,14 @@ describe("batches", () => {
   it("batch a keyspace's writes apart from other tenants'", async () => {
     const [busy, quiet] = [batcher.forKeyspace(), batcher.forKeyspace()];
     ask(1_000);
-    ask(20, busy);
+    ask(64, busy);
     ask(1, quiet);
     await time.settle();
     const next = [ask(1, busy), ask(1, quiet)];
     await time.advance(100);
     assert.deepEqual(
       next.map(({ ranAt }) => ranAt),
-      [[10], [0]],
+      [[20], [0]],
     );
   });
 

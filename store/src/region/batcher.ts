@@ -5,11 +5,11 @@
  */
 import type { Scheduler, TimerHandle } from "@rhea/common";
 
-const COST_MS = { round: 0.5, operation: 0.05 } as const;
-/** etcd clients do not batch, so their writes trickle in, and only a longer wait makes large entries. One write stays below `WAIT_MS.least`, so nothing waits behind it. */
-const KEYSPACE_COST_MS = { round: 0, operation: 0.9 } as const;
+const COST_MS = { round: 0.5, operation: 0.05, max: 10 } as const;
+/** etcd clients do not batch, so their writes trickle in, and only a longer wait makes large entries. One write stays below `MIN_WAIT_MS`, so nothing waits behind it. */
+const KEYSPACE_COST_MS = { round: 0, operation: 0.9, max: 20 } as const;
 /** Timers cannot wait less than 1 ms. */
-const WAIT_MS = { least: 1, most: 10 } as const;
+const MIN_WAIT_MS = 1;
 
 /** Work that is done once per batch. */
 export interface BatchTask {
@@ -63,8 +63,8 @@ export class Batcher {
   /** Called by a task for each raft round that it starts. */
   beginRound(operations: number): Batch {
     this.#rounds++;
-    const { round, operation } = this.#parent === undefined ? COST_MS : KEYSPACE_COST_MS;
-    this.#costMs += round + operations * operation;
+    const { round, operation, max } = this.#parent === undefined ? COST_MS : KEYSPACE_COST_MS;
+    this.#costMs = Math.min(max, this.#costMs + round + operations * operation);
     return this.#batch;
   }
 
@@ -101,7 +101,7 @@ export class Batcher {
     this.#batch = this.#newBatch();
     this.#rounds = this.#costMs = 0;
     for (const task of tasks) task.runBatch();
-    if (this.#rounds === 0 || this.#costMs < WAIT_MS.least || this.#tasks.size > 0) return;
-    this.#timer = this.#scheduler.setTimer(Math.min(Math.floor(this.#costMs), WAIT_MS.most), () => this.#release());
+    if (this.#rounds === 0 || this.#costMs < MIN_WAIT_MS || this.#tasks.size > 0) return;
+    this.#timer = this.#scheduler.setTimer(Math.floor(this.#costMs), () => this.#release());
   }
 }

@@ -33,7 +33,7 @@ describe("an overloaded keyspace", () => {
       await rig.time.advance(1_000);
       queued.push(...flood(storeId));
       await rig.time.advance(1_000);
-      const searches = mock.method(rig.store(storeId).locator, "searchLeader");
+      const searches = mock.method(rig.store(storeId).locator, "recheckLeader");
       const [rejected, renewal] = [
         client.begin("Put", { key: "rejected" }),
         client.begin("LeaseKeepAlive", { id: 1n }),
@@ -63,6 +63,17 @@ describe("an overloaded keyspace", () => {
       assert.equal(rig.peer(1).replica.state.revision, 1 + 1_100);
     });
   }
+
+  it("searches for no leader while the one that its replica follows is briefly silent", async () => {
+    await rig.at(2).must("Put", { key: "k" });
+    const searches = mock.method(rig.store(2).locator, "recheckLeader");
+    rig.log.isHeld = true;
+    rig.at(2).begin("Put", { key: "k" });
+    await rig.time.advance(1_500);
+    assert.equal(searches.mock.callCount(), 0);
+    await rig.time.advance(1_000);
+    assert.ok(searches.mock.callCount() > 0);
+  });
 
   it("renews a lease ahead of the calls that wait to start", async () => {
     await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });

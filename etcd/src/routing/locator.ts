@@ -7,6 +7,9 @@ import { QueryQueue } from "./query-queue.js";
 /** A store ID, "absent" if the keyspace provably has no region, or "unknown". */
 export type Location = number | "absent" | "unknown";
 
+/** What a search accepts. A "recheck" is for a leader too, and its queries are queued. */
+type Search = "replica" | "leader" | "recheck";
+
 const LOCATE_TIMEOUT_MS = 500;
 const MAX_HINTS = 65_536;
 
@@ -41,12 +44,17 @@ export class Locator {
   async search(keyspace: string): Promise<Location> {
     const earlier = this.#searches.get(keyspace);
     const found = earlier === undefined ? "absent" : await earlier;
-    return found === "absent" ? this.#join(keyspace, false) : found;
+    return found === "absent" ? this.#join(keyspace, "replica") : found;
   }
 
   /** Accepts only a store that reports itself as leader. "absent" may be stale here. */
   searchLeader(keyspace: string): Promise<Location> {
-    return this.#join(keyspace, true);
+    return this.#join(keyspace, "leader");
+  }
+
+  /** Like {@link Locator.searchLeader}, for callers that ask periodically: it may return "unknown" without having asked a slow store. */
+  recheckLeader(keyspace: string): Promise<Location> {
+    return this.#join(keyspace, "recheck");
   }
 
   /** The size to which that store lets the keyspace's index grow, or 0 if it does not answer. */
@@ -64,24 +72,25 @@ export class Locator {
     return (await this.#query(storeId, keyspace).catch(() => undefined))?.portUrl ?? "";
   }
 
-  #join(keyspace: string, needsLeader: boolean): Promise<Location> {
-    const [searches, name] = [this.#searches, needsLeader ? `${keyspace}/leader` : keyspace];
-    const search = searches.get(name) ?? this.#queryAll(keyspace, needsLeader).finally(() => searches.delete(name));
+  #join(keyspace: string, kind: Search): Promise<Location> {
+    const [searches, name] = [this.#searches, kind === "replica" ? keyspace : `${keyspace}/${kind}`];
+    const search = searches.get(name) ?? this.#queryAll(keyspace, kind).finally(() => searches.delete(name));
     searches.set(name, search);
     return search;
   }
 
-  #queryAll(keyspace: string, needsLeader: boolean): Promise<Location> {
+  #queryAll(keyspace: string, kind: Search): Promise<Location> {
     return new Promise((resolve) => {
       let best: Location = "unknown";
       const responses = this.#host.stores().map(async ({ storeId }) => {
         const query = () => this.#query(storeId, keyspace);
-        const response = needsLeader ? this.#queueOf(storeId).run(query) : query();
+        const response = kind === "recheck" ? this.#queueOf(storeId).run(query) : query();
         const { hasReplica, leaderStoreId = 0, isAbsent } = await response;
         if (isAbsent === true) resolve("absent");
         else if (hasReplica === true && leaderStoreId === storeId) resolve(storeId);
         // A follower that knows a leader can serve reads, even if this store cannot reach that leader.
-        else if (hasReplica === true && !needsLeader && (leaderStoreId !== 0 || best === "unknown")) best = storeId;
+        else if (hasReplica === true && kind === "replica" && (leaderStoreId !== 0 || best === "unknown"))
+          best = storeId;
       });
       void Promise.allSettled(responses).then(() => resolve(best));
     });

@@ -18,6 +18,8 @@ import { bytesToOpen } from "./flow-control.js";
 const REQUEST_TIMEOUT_MS = 7_000;
 /** After this time, an unanswered renewal or forwarded call checks for a new leader. Detecting a dead link takes seconds, which could expire a lease. */
 const LEADER_CHECK_MS = 500;
+/** How long a link may be silent while the local replica still follows that store. Raft usually notices a dead leader sooner. */
+const FOLLOWED_SILENCE_MS = 2_000;
 /** Retry backoff. It is longer for watches, of which thousands may wait out an outage, and for lookups that are charged to no tenant. */
 const BACKOFF_MS = { first: 2, max: 100, maxForWatch: 500, maxWithoutTenant: 1_000 } as const;
 /** For frequent rejections. Otherwise clients that retry at once would keep the store busy with rejections. */
@@ -218,7 +220,7 @@ export class RoutedCall implements CallListener {
     const isRenewal = this.call.path === KEEP_ALIVE_PATH;
     if (attempt === undefined || (attempt.storeId === host.storeId && !isRenewal)) return;
     if (this.#isSlowButAlive(attempt.storeId, nowMs)) return;
-    const found = await locator.searchLeader(this.origin.keyspace);
+    const found = await locator.recheckLeader(this.origin.keyspace);
     const isWaiting = this.#attempt === attempt && this.#request !== undefined;
     if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
     locator.setHint(this.origin.keyspace, found);
@@ -230,10 +232,12 @@ export class RoutedCall implements CallListener {
   /** In an overload all calls are slow, and a search for each keyspace would cost more than serving them. */
   #isSlowButAlive(storeId: number, nowMs: number): boolean {
     const replica = this.#routing.replicaOf(this.origin.keyspace);
-    // Raft notices a dead leader by itself, and unlike the link's silence it allows for this store's own pauses.
-    if (replica?.isServing === true) return replica.leaderStoreId === storeId;
-    if (storeId === this.#routing.host.storeId) return false;
-    return nowMs - (this.#routing.links.to(storeId)?.lastReceivedAtMs ?? -Infinity) < LEADER_CHECK_MS;
+    const { host, links } = this.#routing;
+    if ((replica?.leaderStoreId ?? storeId) !== storeId) return false;
+    if (storeId === host.storeId) return true;
+    const isFollowing = replica?.isServing === true && !replica.health.isIsolated;
+    const silentMs = nowMs - (links.to(storeId)?.lastReceivedAtMs ?? -Infinity);
+    return silentMs < (isFollowing ? FOLLOWED_SILENCE_MS : LEADER_CHECK_MS);
   }
 
   /** Go's client cancels its watchers on "no leader", so only watches that require a leader get that error. */

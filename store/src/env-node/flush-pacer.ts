@@ -37,17 +37,22 @@ export class FlushPacer {
     this.#directory = directory;
   }
 
-  /** Call it after anything that can start a flush. Resolves when the former log's space is free, and never rejects. */
+  /** Call it after each write. Never rejects. */
   check(): Promise<void> {
     return (this.#running ??= this.#run()
       .catch(() => this.#closeLog())
       .finally(() => (this.#running = undefined)));
   }
 
-  async close(): Promise<void> {
-    this.#isEnabled = false;
+  /** Stops holding the log's disk space, until the next check. */
+  async release(): Promise<void> {
     await this.#running;
     await this.#closeLog();
+  }
+
+  close(): Promise<void> {
+    this.#isEnabled = false;
+    return this.release();
   }
 
   async #run(): Promise<void> {
@@ -81,7 +86,7 @@ export class FlushPacer {
     }
   }
 
-  /** Only a file without any name is truncated. LevelDB deletes a log after its manifest has durably dropped it, so no recovery reads it. */
+  /** Only a file without any name is truncated, although another program may have it open. LevelDB deletes a log after its manifest has durably dropped it, so no recovery reads it. */
   async #free({ file }: Log): Promise<void> {
     const { size, nlink } = await file.stat();
     if (nlink > 0) return;

@@ -192,10 +192,12 @@ class LevelKv implements KvEngine {
 
   async reclaim(start: string, end: string): Promise<void> {
     try {
+      await this.#pacer.release();
       await this.#db.compactRange(fromLatin1(start), lastOf(end));
-      await this.#pacer.check();
     } catch (error) {
       throw this.#failed("compact a range", error);
+    } finally {
+      await this.#pacer.release();
     }
   }
 

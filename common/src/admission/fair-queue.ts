@@ -14,7 +14,7 @@ const QUANTUM_MS = 0.25;
  */
 const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
 /** Virtual time hardly advances among many light flows. After this wait it skips ahead to a flow in debt, so that each other flow overtakes it only once more. */
-const MAX_WAIT_MS = 250;
+const AGING_MS = 250;
 
 /** A flow keeps running for this long, so that its queued calls share raft rounds. Calls therefore get cheaper as queues grow. */
 const BATCH_MS = 3;
@@ -176,7 +176,7 @@ export class FairQueue {
     next = undefined;
     for (const flow of this.backlogged) {
       if (flow.virtualMs < (next?.virtualMs ?? Infinity) && this.#leftMs(flow) > 0) next = flow;
-      if (nowMs - flow.waitingSinceMs > MAX_WAIT_MS)
+      if (nowMs - flow.waitingSinceMs > AGING_MS)
         this.#virtualMs = Math.max(this.#virtualMs, flow.virtualMs + MAX_LAG_MS.credit);
     }
     this.#virtualMs = Math.max(this.#virtualMs, next?.virtualMs ?? 0);

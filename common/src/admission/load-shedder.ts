@@ -9,7 +9,7 @@ const TARGET_LATENCY_MS = 500;
 const BEGIN = { delayMs: 400, forMs: 1_000, growth: 1.4 } as const;
 /** A fixed number of workers slows down by itself, so a queue that does not grow is shed only beyond this delay. */
 const MAX_STEADY_DELAY_MS = 3_000;
-/** With this many overloaded tenants the store is short of capacity, and further queues are not taken for bursts. Small ones grow too unevenly to tell. */
+/** While this many tenants are overloaded, others are shed at their first long delay. A queue of a few calls is too noisy for the test of growth. */
 const OVERLOADED_STORE_TENANTS = 4;
 /** An overload ends when none has exceeded `delayMs` for `forMs`. */
 const END = { delayMs: 100, forMs: 2_000 } as const;

@@ -39,8 +39,8 @@ export class HostTicker {
     this.#disk = new DiskStallDetector(deps.limits.electionTicks, deps.limits.tickMs);
   }
 
-  onTick({ isLate, isStretched }: TickTiming): void {
-    const isLongInterval = isLate || isStretched;
+  onTick({ isLate, isDoubled }: TickTiming): void {
+    const isLongInterval = isLate || isDoubled;
     const { options, limits, loop, links, conditions, quiescer, failover, staleDisk, gossip } = this.#deps;
     this.tick++;
     this.#campaigns.onTick(this.tick, isLate);

@@ -8,7 +8,7 @@ export interface TickTiming {
   /** The timer fired more than half a tick after its time. */
   readonly isLate: boolean;
   /** The interval before this tick was doubled. */
-  readonly isStretched: boolean;
+  readonly isDoubled: boolean;
 }
 
 export interface TicksOptions {
@@ -53,15 +53,15 @@ export class Ticks {
     const { clock, scheduler, tickMs } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#nextMs = Math.max(this.#nextMs + tickMs, nowMs + tickMs / 2);
-    const isStretched = this.#score >= SCORE.overloaded;
-    const dueMs = this.#nextMs + (isStretched ? tickMs : 0);
+    const isDoubled = this.#score >= SCORE.overloaded;
+    const dueMs = this.#nextMs + (isDoubled ? tickMs : 0);
     this.#timer = scheduler.setTimer(dueMs - nowMs, () => {
       if (this.#isClosed) return;
       this.#nextMs = dueMs;
       const isLate = this.isOverdue(clock.monotonicMs());
       this.#score = Math.min(SCORE.max, Math.max(0, this.#score + (isLate ? SCORE.late : SCORE.punctual)));
       this.#schedule();
-      this.#options.onTick({ isLate, isStretched });
+      this.#options.onTick({ isLate, isDoubled });
     });
   }
 }

@@ -3,6 +3,7 @@
  * makes one.
  */
 import { EMPTY_BYTES } from "@rhea/common";
+import type { TransientMap } from "../transient.js";
 import { FrameReader } from "./frame-reader.js";
 import { HeaderDecoder, type Field } from "./hpack.js";
 import { PER_CALL, PER_CONNECTION } from "./limits.js";
@@ -22,7 +23,7 @@ import type { Stream } from "./stream.js";
 
 interface ReceiverHost {
   readonly sender: Sender;
-  readonly streams: Pick<Map<number, Stream>, "get">;
+  readonly streams: Pick<TransientMap<number, Stream>, "get" | "values">;
   wake(): void;
   /** `isLast`: no requests follow the headers. */
   onRequest(streamId: number, fields: readonly Field[], isLast: boolean): void;

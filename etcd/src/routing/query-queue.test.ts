@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { deferred, type Deferred } from "@rhea/common";
+import { RheaError, deferred, type Deferred } from "@rhea/common";
 import { QueryQueue } from "./query-queue.js";
 
 describe("the queries to one store", () => {
@@ -13,7 +13,7 @@ describe("the queries to one store", () => {
     sent[0]!.resolve();
     await setImmediate();
     assert.equal(sent.length, 5);
-    sent[1]!.reject(new Error("timed out"));
+    sent[1]!.reject(new RheaError("DEADLINE_EXCEEDED", "timed out"));
     for (const query of sent) query.resolve();
     assert.equal((await results).filter(({ status }) => status === "rejected").length, 96);
     void run(100);

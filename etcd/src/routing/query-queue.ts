@@ -1,5 +1,5 @@
 /** Limits the concurrent queries to one store. When it is slow, all keyspaces search for their leaders at once, and their queries would keep it slow. */
-import { deferred, type Deferred } from "@rhea/common";
+import { RheaError, deferred, type Deferred } from "@rhea/common";
 import { Queue } from "@rhea/common/admission";
 
 const MAX_IN_FLIGHT = 4;
@@ -19,7 +19,7 @@ export class QueryQueue {
     try {
       return await query();
     } catch (error) {
-      for (const slot of this.#waiting.takeAll()) slot.reject(error);
+      for (const slot of this.#waiting.takeAll()) slot.reject(RheaError.from(error));
       throw error;
     } finally {
       const next = this.#waiting.shift();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { setImmediate } from "node:timers/promises";
 import { RheaError, deferred, type Deferred } from "@rhea/common";
+import { VirtualTime } from "@rhea/testkit";
 import { QueryQueue } from "./query-queue.js";
 
 describe("the queries to one store", () => {
@@ -11,7 +11,7 @@ describe("the queries to one store", () => {
     const results = run(100);
     assert.equal(sent.length, 4);
     sent[0]!.resolve();
-    await setImmediate();
+    await new VirtualTime().settle();
     assert.equal(sent.length, 5);
     sent[1]!.reject(new RheaError("DEADLINE_EXCEEDED", "timed out"));
     for (const query of sent) query.resolve();

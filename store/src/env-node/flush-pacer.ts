@@ -81,7 +81,11 @@ export class FlushPacer {
       if (!names.includes(log.name)) return;
       const name = newest(names, ".ldb");
       const table = name === undefined ? undefined : await open(join(this.#directory, name), "r");
-      await table?.datasync().finally(() => table.close());
+      try {
+        await table?.datasync();
+      } finally {
+        await table?.close();
+      }
       await sleep(STEP.ms);
     }
   }

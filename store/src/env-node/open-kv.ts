@@ -1,5 +1,5 @@
 import { getHeapStatistics } from "node:v8";
-import { nodeDisk } from "@rhea/common/env-node";
+import { nodeDisk, nodeRng } from "@rhea/common/env-node";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import type { StoreConfig } from "../process/config.js";
@@ -7,6 +7,9 @@ import { openLevelKv } from "./leveldb-engine.js";
 
 /** Like the other memory budgets it follows the heap limit, which the operator derives from the pod's memory. */
 const defaultCacheBytes = (): number => Math.max(32 << 20, Math.floor(getHeapStatistics().heap_size_limit / 16));
+
+/** Up to a quarter less. Replicas get the same writes, and with equal buffers they would all flush and compact at the same moment. */
+const withJitter = (bytes: number): number => bytes - nodeRng.int(Math.floor(bytes / 4));
 
 /** Opens the engine that a store's configuration names, and locks its directory. */
 export async function openStoreKv(config: StoreConfig, directory: string): Promise<KvEngine> {
@@ -16,7 +19,9 @@ export async function openStoreKv(config: StoreConfig, directory: string): Promi
       directory,
       cacheBytes: config["leveldb.cacheBytes"] ?? defaultCacheBytes(),
       // A start writes up to two of them out before it deletes anything: they must fit into the ballast.
-      writeBufferBytes: Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
+      writeBufferBytes: withJitter(
+        Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
+      ),
       compression: config["leveldb.compression"],
     });
   }

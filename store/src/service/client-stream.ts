@@ -16,6 +16,7 @@ import { admitCopy } from "./append-limit.js";
 import { ParkedReads } from "./parked-reads.js";
 import { RequestTimes } from "./request-times.js";
 import type { ServedEngine } from "./served-engine.js";
+import { StreamWindow } from "./stream-window.js";
 import type { User, Users } from "./users.js";
 
 /** A longer message waits for its user's semaphore. */
@@ -89,6 +90,7 @@ export class ClientStream {
   readonly #parked: ParkedReads;
   readonly #sink: CountingSink;
   readonly #times: RequestTimes;
+  readonly #window: StreamWindow;
   readonly #messages = new Queue<{ readonly bytes: Uint8Array; readonly arrivedMs: number }>();
   readonly #queued: MemoryBudget;
   #current: Message | undefined;
@@ -113,6 +115,11 @@ export class ClientStream {
     this.#isWakeDue = false;
     this.#wake();
   };
+  readonly #wakeSoon = (): void => {
+    if (this.#isWakeDue) return;
+    this.#isWakeDue = true;
+    void Promise.resolve().then(this.#wakeAsDue);
+  };
   readonly #charge = (ms: number): void => this.#user.tenant.charge(ms);
   readonly #onValuesRead = (bytes: number): void => this.#charge(bytes * COST_MS.byteRead);
 
@@ -133,8 +140,10 @@ export class ClientStream {
       { read: (id, result) => this.#responses.read(id, result), resume: (id, read) => this.#resume(id, read) },
       this.#user.parked,
     );
+    this.#window = new StreamWindow(this.#user.tenant, store.options.env.scheduler, this.#wakeSoon);
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
+      if (change < 0) this.#window.onAnswered();
       this.#user.open.reserve(change * OPERATION_BYTES);
     });
     store.engine.counters.clientStreams++;
@@ -163,7 +172,7 @@ export class ClientStream {
     const read = this.#reads[this.#served]?.read;
     const isTaken = this.#current === undefined && this.#messages.length === 0;
     if (isTaken) this.#stream.hold?.(false);
-    if (isTaken && read === undefined) return false;
+    if ((isTaken || this.#window.isFull) && read === undefined) return false;
     // A blocked stream must leave the semaphores' queues, or it would block those behind it.
     const hasCapacity = this.#responses.hasCapacity && (read !== undefined || this.#open < STREAM_OPEN);
     if (!hasCapacity) this.#user.longReads.cancel(this.#wake);
@@ -299,6 +308,7 @@ export class ClientStream {
     if (counted instanceof RheaError) return counted;
     const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
     const pending = { id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id };
+    this.#window.onWrite((this.#queued.usedBytes + message.length) / bytes.length);
     if (command.crossRegion) this.#store.engine.transactions.submit(region, pending, epoch);
     else region.proposals.submit(pending, epoch);
     return undefined;
@@ -356,9 +366,7 @@ export class ClientStream {
       if (this.#state === "closed") count(-1);
       else this.#reads.push({ read: ready, sink });
       // Reads become ready in batches, so one wakeup serves them all.
-      if (this.#isWakeDue) return;
-      this.#isWakeDue = true;
-      void Promise.resolve().then(this.#wakeAsDue);
+      this.#wakeSoon();
     };
     const [onValuesRead, onSlowWork] = [this.#onValuesRead, this.#charge];
     const park: CountingSink["park"] = (id, bytes, onGone) => {

@@ -6,3 +6,4 @@ export { AdmissionController } from "./controller.js";
 export type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 export { Queue } from "./queue.js";
 export type { QueueName, Tenant } from "./tenant.js";
+export { WriteWindow } from "./write-window.js";

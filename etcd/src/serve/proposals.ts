@@ -1,11 +1,10 @@
 /** A keyspace's proposal queue. It limits the writes in flight in raft; the rest wait here, where they delay no other tenant. */
 import type { Clock } from "@rhea/common";
-import { Queue, type Tenant } from "@rhea/common/admission";
+import { Queue, type Tenant, type WriteWindow } from "@rhea/common/admission";
 import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto";
 import type { Group, Proposer } from "../host.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS, type EtcdError } from "../status.js";
-import type { WriteWindow } from "./write-window.js";
 
 const MAX_IN_FLIGHT = { commands: 1_024, bytes: 2 << 20 } as const;
 /** The cost in bytes that makes one operation of a transaction count as one command. */

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { RheaError, deferred, rateLimitedLogger, type Deferred, type Logger } from "@rhea/common";
-import type { QueueName, Tenant } from "@rhea/common/admission";
+import { WriteWindow, type QueueName, type Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
@@ -29,7 +29,6 @@ import type { Passwords } from "./passwords.js";
 import { COST_MS, Proposal, Proposals } from "./proposals.js";
 import { LEADERLESS_MS, ReplicaHealth } from "./replica-health.js";
 import { LeaderTasks } from "./leader-tasks.js";
-import { WriteWindow } from "./write-window.js";
 
 /** The tick interval of a replica without calls, leases or new entries. */
 const IDLE_TICK_MS = 1_000;
@@ -106,7 +105,8 @@ export class Replica implements WatchedReplica {
     this.hub = new WatchHub({ ...deps, state: this.state, backlog: this.backlog, group, onError });
     this.#bookmarks = new Bookmarks(this.streams, this.tenant);
     this.backlog.onCapacity = () => this.hub.wake();
-    this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow());
+    const window = new WriteWindow({ minWrites: 16, queuedRatio: 1 / 4 });
+    this.proposals = new Proposals(group, this.tenant, this.host.clock, window);
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
     this.#leaderTasks = new LeaderTasks(this, this.host.clock.monotonicMs());
     // Loading ends only once the entries committed meanwhile are applied.

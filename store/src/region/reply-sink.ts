@@ -44,19 +44,19 @@ export interface PendingRead {
 }
 
 /** Passes outcomes on to `sink`, and calls `then` after each. */
-export function afterEachResponse(sink: ReplySink, then: () => void): ReplySink {
+export function afterEachResponse(sink: ReplySink, then: (id: number) => void): ReplySink {
   return {
     command: (id, result) => {
       sink.command(id, result);
-      then();
+      then(id);
     },
     read: (id, result) => {
       sink.read(id, result);
-      then();
+      then(id);
     },
     error: (id, error) => {
       sink.error(id, error);
-      then();
+      then(id);
     },
   };
 }

@@ -140,10 +140,9 @@ export class ClientStream {
       { read: (id, result) => this.#responses.read(id, result), resume: (id, read) => this.#resume(id, read) },
       this.#user.parked,
     );
-    this.#window = new StreamWindow(this.#user.tenant, store.options.env.scheduler, this.#wakeSoon);
+    this.#window = new StreamWindow(this.#user.tenant, store.options.env, this.#wakeSoon);
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
-      if (change < 0) this.#window.onAnswered();
       this.#user.open.reserve(change * OPERATION_BYTES);
     });
     store.engine.counters.clientStreams++;
@@ -308,7 +307,7 @@ export class ClientStream {
     if (counted instanceof RheaError) return counted;
     const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
     const pending = { id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id };
-    this.#window.onWrite((this.#queued.usedBytes + message.length) / bytes.length);
+    this.#window.onWrite(id, (this.#queued.usedBytes + message.length) / bytes.length);
     if (command.crossRegion) this.#store.engine.transactions.submit(region, pending, epoch);
     else region.proposals.submit(pending, epoch);
     return undefined;
@@ -361,7 +360,10 @@ export class ClientStream {
   }
 
   #sinkFor(count: CountingSink["count"]): CountingSink {
-    const { command, read, error } = afterEachResponse(this.#responses, () => count(-1));
+    const { command, read, error } = afterEachResponse(this.#responses, (id) => {
+      this.#window.onAnswered(id);
+      count(-1);
+    });
     const whenReady = (ready: ReadyRead): void => {
       if (this.#state === "closed") count(-1);
       else this.#reads.push({ read: ready, sink });

@@ -3,28 +3,48 @@ import { VirtualTime } from "@rhea/testkit";
 import { StreamWindow } from "./stream-window.js";
 
 describe("a native stream's write window", () => {
-  function filled({ hasNeighbours = true, weight = 1, queued = 0 } = {}) {
+  function open({ hasNeighbours = true, weight = 1, queued = 0 } = {}) {
     const [time, openedAtMs] = [new VirtualTime(), [] as number[]];
-    const window = new StreamWindow({ hasNeighbours, weight }, time.scheduler, () => openedAtMs.push(time.nowMs));
-    let writes = 0;
-    for (; !window.isFull && writes < 10_000; writes++) window.onWrite(queued);
-    return { time, window, writes, openedAtMs };
+    const window = new StreamWindow({ hasNeighbours, weight }, time, () => openedAtMs.push(time.nowMs));
+    let lastId = 0;
+    const fill = () => {
+      const ids: number[] = [];
+      for (; !window.isFull && ids.length < 10_000; ids.push(lastId)) window.onWrite(++lastId, queued);
+      return ids;
+    };
+    const answer = (ids: number[]) => {
+      for (const id of ids) window.onAnswered(id);
+    };
+    return { time, window, fill, answer, openedAtMs };
   }
 
   it("grows with the weight and the queue, and has no limit without neighbours", () => {
-    const sizes = [{}, { weight: 2 }, { queued: 8_000 }, { hasNeighbours: false }].map((one) => filled(one).writes);
-    assert.deepEqual(sizes, [48, 96, 1_000, 10_000]);
+    const sizes = [{}, { weight: 2 }, { queued: 8_000 }, { hasNeighbours: false }].map(
+      (one) => open(one).fill().length,
+    );
+    assert.deepEqual(sizes, [32, 64, 1_000, 10_000]);
   });
 
-  for (const [answered, atMs] of [
-    [48, 0],
-    [47, 20],
-  ] as const)
-    it(`opens after ${atMs} ms when ${answered} writes are answered`, async () => {
-      const { time, window, openedAtMs } = filled();
-      for (let count = 0; count < answered; count++) window.onAnswered();
-      await time.advance(100);
-      window.onWrite(0);
-      assert.deepEqual([openedAtMs, window.isFull], [[atMs], false]);
-    });
+  it("grows on a slow network, but not after one slow batch", async () => {
+    const { time, fill, answer } = open();
+    const sizes = [];
+    for (const roundTripMs of [30, 30, 4, 40, 4]) {
+      const ids = fill();
+      sizes.push(ids.length);
+      await time.advance(roundTripMs);
+      answer(ids);
+    }
+    assert.deepEqual(sizes, [32, 140, 140, 32, 32]);
+  });
+
+  it("opens after 50 ms without a response, which then does not count for the next batch", async () => {
+    const { time, window, fill, answer, openedAtMs } = open();
+    const late = fill();
+    await time.advance(100);
+    const next = fill();
+    answer([...late, ...next.slice(1)]);
+    assert.ok(window.isFull);
+    answer(next.slice(0, 1));
+    assert.deepEqual(openedAtMs, [50, 100]);
+  });
 });

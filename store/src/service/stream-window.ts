@@ -1,28 +1,30 @@
-/**
- * The write window of a native stream. Each replica replicates and applies a batch without a pause, so while other tenants are active, a stream's writes
- * start in small batches, each when the last has been answered.
- */
-import type { Scheduler, TimerHandle } from "@rhea/common";
-import type { Tenant } from "@rhea/common/admission";
+/** Applies a write window to a native stream: while other tenants are active, its writes start in batches, each when the last has been answered. */
+import type { Environment, TimerHandle } from "@rhea/common";
+import { WriteWindow, type Tenant } from "@rhea/common/admission";
 
-/** About the work of a keyspace's write window, whose writes cost more. */
-const MIN_WRITES = 48;
-/** A deep queue gets larger batches, which are cheaper per write. */
-const QUEUED_RATIO = 1 / 8;
-/** So that a slow network or an unavailable region does not block the stream. */
-const MAX_WAIT_MS = 20;
+/** Native writes cost less than a keyspace's. */
+const SIZE = { minWrites: 32, queuedRatio: 1 / 8 } as const;
+/** So that an unavailable region does not block the stream. If it were shorter, batches would pile up whenever the store is briefly slow. */
+const MAX_WAIT_MS = 50;
 
 export class StreamWindow {
   readonly #tenant: Pick<Tenant, "hasNeighbours" | "weight">;
-  readonly #scheduler: Scheduler;
+  readonly #env: Pick<Environment, "clock" | "scheduler">;
   readonly #onOpen: () => void;
-  #writes = 0;
+  readonly #window = new WriteWindow(SIZE);
+  /** The ids of the batch's unanswered writes. */
+  #writes = new Set<number>();
+  #filledAtMs = 0;
   /** Runs while the window is full. */
   #timer: TimerHandle | undefined;
 
-  constructor(tenant: Pick<Tenant, "hasNeighbours" | "weight">, scheduler: Scheduler, onOpen: () => void) {
+  constructor(
+    tenant: Pick<Tenant, "hasNeighbours" | "weight">,
+    env: Pick<Environment, "clock" | "scheduler">,
+    onOpen: () => void,
+  ) {
     this.#tenant = tenant;
-    this.#scheduler = scheduler;
+    this.#env = env;
     this.#onOpen = onOpen;
   }
 
@@ -31,21 +33,22 @@ export class StreamWindow {
   }
 
   /** `queued`: an estimate of the writes that wait behind this one. */
-  onWrite(queued: number): void {
+  onWrite(id: number, queued: number): void {
     const { hasNeighbours, weight } = this.#tenant;
-    if (hasNeighbours && ++this.#writes >= weight * Math.max(MIN_WRITES, QUEUED_RATIO * queued))
-      this.#timer ??= this.#scheduler.setTimer(MAX_WAIT_MS, this.#open);
+    if (!hasNeighbours || this.#writes.add(id).size < this.#window.size(queued, weight)) return;
+    this.#filledAtMs = this.#env.clock.monotonicMs();
+    this.#timer ??= this.#env.scheduler.setTimer(MAX_WAIT_MS, this.#open);
   }
 
-  /** Any operation counts, which can only open the window early. */
-  onAnswered(): void {
-    if (this.#writes > 0 && --this.#writes === 0 && this.isFull) this.#open();
+  onAnswered(id: number): void {
+    if (this.#writes.delete(id) && this.#writes.size === 0 && this.isFull) this.#open();
   }
 
   readonly #open = (): void => {
+    this.#window.onApplied(this.#filledAtMs, this.#env.clock.monotonicMs());
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#writes = 0;
+    this.#writes = new Set();
     this.#onOpen();
   };
 }

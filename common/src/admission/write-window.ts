@@ -1,26 +1,34 @@
 /**
- * How many of a keyspace's writes may be in raft at once while other tenants are active. Each replica replicates and applies a batch without a pause,
+ * How many of a tenant's writes may be in raft at once while other tenants are active. Each replica replicates and applies a batch without a pause,
  * so smaller batches shorten the neighbours' waits. The window never falls below what keeps a slow network or disk busy.
  */
 
-const MIN_WRITES = 16;
 /** Roughly what one thread can serve. Times the round trip, it is the bandwidth-delay product. */
 const WRITES_PER_MS = 5;
 /** The part of a round trip that is spent on the CPU, where more writes in flight gain nothing. */
 const PROCESSING_MS = 2;
-/** A deep queue gets larger batches, which are cheaper per write. */
-const QUEUED_RATIO = 1 / 4;
 /** The shortest round trip is forgotten at this rate, in case the replicas have moved. */
 const DRIFT_MS_PER_MS = 1 / 2_000;
 
+interface WindowSize {
+  readonly minWrites: number;
+  /** A deep queue gets larger batches, which are cheaper per write. */
+  readonly queuedRatio: number;
+}
+
 export class WriteWindow {
+  readonly #size: WindowSize;
   #roundTripMs = 0;
   #sampledAtMs = -Infinity;
+
+  constructor(size: WindowSize) {
+    this.#size = size;
+  }
 
   /** `outstanding`: writes that are queued or in raft. */
   size(outstanding: number, weight: number): number {
     const idleMs = this.#roundTripMs - PROCESSING_MS;
-    return weight * Math.max(MIN_WRITES, WRITES_PER_MS * idleMs, QUEUED_RATIO * outstanding);
+    return weight * Math.max(this.#size.minWrites, WRITES_PER_MS * idleMs, this.#size.queuedRatio * outstanding);
   }
 
   onApplied(proposedAtMs: number, nowMs: number): void {

@@ -3,12 +3,12 @@ import { WriteWindow } from "./write-window.js";
 
 describe("a keyspace's write window", () => {
   it("grows with the queue and the weight", () => {
-    const window = new WriteWindow();
+    const window = new WriteWindow({ minWrites: 16, queuedRatio: 1 / 4 });
     assert.deepEqual([window.size(64, 1), window.size(1_000, 1), window.size(64, 3)], [16, 250, 48]);
   });
 
   it("follows a slow network, but not one slow round", () => {
-    const window = new WriteWindow();
+    const window = new WriteWindow({ minWrites: 16, queuedRatio: 1 / 4 });
     window.onApplied(0, 1);
     window.onApplied(1, 100);
     assert.equal(window.size(64, 1), 16);

@@ -30,6 +30,8 @@ export interface History {
 /** Neighbouring keys. Invariant: at least one. */
 interface Leaf {
   histories: History[];
+  /** The key of its last history. Reading it from there would cost each step of a search three more CPU cache misses. */
+  lastKey: string;
   /** The number of keys whose newest version is a put. */
   live: number;
   /** No version in it is of a later revision. */
@@ -40,6 +42,7 @@ const LEAF_KEYS = 128;
 /** Leaves that a scan may skip before it yields. */
 const STEP_LEAVES = 256;
 
+const lastKeyOf = ({ histories }: Leaf): string => histories.at(-1)?.key ?? "";
 const isLive = ({ versions }: History): boolean => (versions.at(-1)?.count ?? 0) > 0;
 
 /** Avoids `push` on short arrays: it allocates 16 spare slots, which most keys never use. */
@@ -84,19 +87,21 @@ export class KeyIndex {
   add(key: string, version: Version): History {
     const at = Math.min(this.#leafAt(key), this.#leaves.length - 1);
     let leaf = this.#leaves[at];
-    if (leaf === undefined) this.#leaves.push((leaf = { histories: [], live: 0, newest: 0 }));
+    if (leaf === undefined) this.#leaves.push((leaf = { histories: [], lastKey: key, live: 0, newest: 0 }));
     const position = lowerBound(leaf.histories, key);
     let history = leaf.histories[position];
     const wasLive = history?.key === key && isLive(history);
     if (history?.key === key) append(history, version);
     else leaf.histories.splice(position, 0, (history = { key, versions: [version] }));
+    if (position === leaf.histories.length - 1) leaf.lastKey = history.key;
     this.#countLive(leaf, Number(version.count > 0) - Number(wasLive));
     leaf.newest = Math.max(leaf.newest, version.revision);
     if (leaf.histories.length > LEAF_KEYS) {
       const histories = leaf.histories.splice(LEAF_KEYS / 2);
       const live = histories.filter(isLive).length;
       leaf.live -= live;
-      this.#leaves.splice(at + 1, 0, { histories, live, newest: leaf.newest });
+      this.#leaves.splice(at + 1, 0, { histories, lastKey: leaf.lastKey, live, newest: leaf.newest });
+      leaf.lastKey = lastKeyOf(leaf);
     }
     return history;
   }
@@ -113,6 +118,7 @@ export class KeyIndex {
     const leaf = this.#leaves[at];
     if (leaf === undefined) return removed;
     leaf.histories = leaf.histories.toSpliced(lowerBound(leaf.histories, history.key), 1);
+    leaf.lastKey = lastKeyOf(leaf);
     this.#countLive(leaf, -Number(wasLive));
     if (leaf.histories.length === 0) this.#leaves.splice(at, 1);
     return removed;
@@ -152,8 +158,8 @@ export class KeyIndex {
       for (const last = at + STEP_LEAVES; at < last; at++) {
         const leaf = this.#leaves[at];
         if (leaf === undefined) return;
-        const { histories } = leaf;
-        const [firstKey, lastKey] = [histories[0]?.key ?? "", histories.at(-1)?.key ?? ""];
+        const { histories, lastKey } = leaf;
+        const firstKey = histories[0]?.key ?? "";
         const isPassed = isFrom(firstKey, from, isPast) && lastKey < end && passes(leaf);
         const visited = isPassed
           ? []
@@ -178,7 +184,7 @@ export class KeyIndex {
 
   /** The first leaf with a key from this one on. */
   #leafAt(key: string, isPast = false): number {
-    return firstWhere(this.#leaves, ({ histories }) => isFrom(histories.at(-1)?.key ?? "", key, isPast));
+    return firstWhere(this.#leaves, ({ lastKey }) => isFrom(lastKey, key, isPast));
   }
 }
 

@@ -8,6 +8,7 @@ import { withEtcdClusters, withKeyspaces, type Servers } from "./tenants/cluster
 import { runLoader, withLoader, type Result, type Settings } from "./tenants/loader.js";
 import { mixed } from "./tenants/mixed.js";
 import { overload } from "./tenants/overload.js";
+import { watchStealTime } from "./tenants/steal-time.js";
 import { ratios, summarize } from "./tenants/summary.js";
 
 const DEFAULTS = ["rhea:100", "etcd:10", "rhea:1:burst", "rhea:5:burst", "etcd:5:burst", "overload", "mixed"];
@@ -31,13 +32,15 @@ const times = { warmup: read("warmup"), seconds: read("seconds") };
 const [rounds, rate, quietRate] = [read("rounds"), read("rate"), read("quiet-rate")];
 const scenarios = positionals.length > 0 ? positionals : DEFAULTS;
 const runs = new Map<string, Result[]>();
+const stealPercent = watchStealTime();
 
 function exitWith(message: string): never {
   process.stderr.write(`tenants: ${message}\n`);
   process.exit(2);
 }
 
-function record(name: string, result: Result): void {
+function record(name: string, measured: Result): void {
+  const result = { ...measured, stealPercent: stealPercent() };
   runs.set(name, [...(runs.get(name) ?? []), result]);
   const rounded = (_: string, value: unknown) => (typeof value === "number" ? Number(value.toFixed(2)) : value);
   say(JSON.stringify({ name, ...result }, rounded));

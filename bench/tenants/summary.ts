@@ -30,6 +30,7 @@ const FIELDS = {
   recoverySeconds: less("recovery", "s", 5),
   cores: less("CPU", "cores"),
   mib: less("memory", "MiB"),
+  stealPercent: less("steal time", "%"),
 };
 
 /** `null` stands for a time that never came. */

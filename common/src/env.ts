@@ -93,8 +93,8 @@ export interface Disk {
   mkdir(path: string): Promise<void>;
   /** Renames atomically, replacing a file at `to`. Durable after {@link Disk.syncDir} of both parents. */
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file; fine if absent. */
-  remove(path: string): Promise<void>;
+  /** Removes a file; fine if absent. `gradually` is a hint to free its space in steps, so that other files' syncs do not stall. */
+  remove(path: string, options?: { readonly gradually: boolean }): Promise<void>;
   /** Removes a directory tree; fine if absent. */
   removeTree(path: string): Promise<void>;
   /** Makes the names in a directory durable. */

@@ -3,6 +3,7 @@ import { constants, readSync, statSync, writeSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm, stat, statfs, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Disk, DiskFile } from "../env.js";
+import { freeGradually } from "./free-gradually.js";
 
 function isAbsent(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "ENOENT";
@@ -169,8 +170,18 @@ export const nodeDisk: Disk = {
   },
   mkdir: makeDirectory,
   rename,
-  async remove(path) {
-    await rm(path, { force: true });
+  async remove(path, options) {
+    // Only latency depends on opening and truncating, so their errors are ignored.
+    const file = options?.gradually === true ? await open(path, "r+").catch(() => undefined) : undefined;
+    try {
+      await rm(path, { force: true });
+      if (file === undefined) return;
+      // A crash must not bring back the name of a truncated file.
+      await nodeDisk.syncDir(dirname(path));
+      await freeGradually(file).catch(() => undefined);
+    } finally {
+      await file?.close();
+    }
   },
   async removeTree(path) {
     await rm(path, { recursive: true, force: true });

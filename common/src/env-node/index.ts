@@ -10,3 +10,4 @@ export type { MainContext } from "./run-main.js";
 export { withDualStack } from "./dual-stack.js";
 export { listenOn } from "./listen.js";
 export { expandHome, readTextFile, readUserFile } from "./user-files.js";
+export { freeGradually } from "./free-gradually.js";

@@ -97,7 +97,8 @@ export class Purger {
     for (let oldest = this.#removable(); oldest !== undefined && this.#isActive(); oldest = this.#removable()) {
       segments.removeOldest();
       await oldest.file?.close();
-      await disk.remove(oldest.path);
+      const hasBacklog = this.#removable() !== undefined || this.#toRewrite() !== undefined;
+      await disk.remove(oldest.path, { gradually: !hasBacklog });
       // Before the next is removed: names must vanish oldest first, a gap would refuse the log.
       await disk.syncDir(directory);
       this.removedSegments++;

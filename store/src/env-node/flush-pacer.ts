@@ -7,8 +7,9 @@ import { fstatSync } from "node:fs";
 import { open, readdir, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { freeGradually } from "@rhea/common/env-node";
 
-const STEP = { ms: 20, freedBytes: 2 << 20 } as const;
+const SYNC_STEP_MS = 20;
 /** A flush that has failed never deletes its log. */
 const MAX_SYNC_STEPS = 500;
 
@@ -29,12 +30,14 @@ function newest(names: readonly string[], extension: string): string | undefined
 
 export class FlushPacer {
   readonly #directory: string;
+  readonly #onFlush: (() => void) | undefined;
   #log: Log | undefined;
   #running: Promise<void> | undefined;
   #isEnabled = process.platform === "linux";
 
-  constructor(directory: string) {
+  constructor(directory: string, onFlush?: () => void) {
     this.#directory = directory;
+    this.#onFlush = onFlush;
   }
 
   /** Call it after each write. Never rejects. */
@@ -70,8 +73,10 @@ export class FlushPacer {
       this.#log = { name, file: await open(join(this.#directory, name), "r+"), bytes: 0 };
       return;
     }
+    this.#onFlush?.();
     await this.#syncTableUntilDeleted(log);
-    await this.#free(log);
+    // LevelDB deletes a log after its manifest has durably dropped it, so no recovery reads it.
+    await freeGradually(log.file);
     await this.#closeLog();
   }
 
@@ -86,17 +91,7 @@ export class FlushPacer {
       } finally {
         await table?.close();
       }
-      await sleep(STEP.ms);
-    }
-  }
-
-  /** Only a file without any name is truncated, although another program may have it open. LevelDB deletes a log after its manifest has durably dropped it, so no recovery reads it. */
-  async #free({ file }: Log): Promise<void> {
-    const { size, nlink } = await file.stat();
-    if (nlink > 0) return;
-    for (let bytes = size - STEP.freedBytes; bytes > 0 && this.#isEnabled; bytes -= STEP.freedBytes) {
-      await file.truncate(bytes);
-      await sleep(STEP.ms);
+      await sleep(SYNC_STEP_MS);
     }
   }
 

@@ -16,6 +16,8 @@ export interface LevelKvOptions {
   readonly writeBufferBytes?: number;
   /** Default true (snappy). */
   readonly compression?: boolean;
+  /** Called soon after a memtable flush has started; only on Linux. */
+  readonly onFlush?: (() => void) | undefined;
 }
 
 type Db = ClassicLevel<Buffer, Buffer>;
@@ -56,7 +58,7 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   } catch (error) {
     throw openError(options.directory, error);
   }
-  return new LevelKv(db, options.directory, new RowCache(rowCacheBytes));
+  return new LevelKv(db, options, new RowCache(rowCacheBytes));
 }
 
 /** LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and continue with what its log has. */
@@ -122,11 +124,11 @@ class LevelKv implements KvEngine {
   #readers = 0;
   readonly #waitingReaders: (() => void)[] = [];
 
-  constructor(db: Db, directory: string, rows: RowCache) {
+  constructor(db: Db, { directory, onFlush }: LevelKvOptions, rows: RowCache) {
     this.#rows = rows;
     this.#db = db;
     this.#directory = directory;
-    this.#pacer = new FlushPacer(directory);
+    this.#pacer = new FlushPacer(directory, onFlush);
   }
 
   get(key: string): Buffer | undefined {

@@ -12,7 +12,7 @@ const defaultCacheBytes = (): number => Math.max(32 << 20, Math.floor(getHeapSta
 const withJitter = (bytes: number): number => bytes - nodeRng.int(Math.floor(bytes / 4));
 
 /** Opens the engine that a store's configuration names, and locks its directory. */
-export async function openStoreKv(config: StoreConfig, directory: string): Promise<KvEngine> {
+export async function openStoreKv(config: StoreConfig, directory: string, onFlush?: () => void): Promise<KvEngine> {
   if (config.engine === "leveldb") {
     const { totalBytes } = await nodeDisk.space(config.dataDir);
     return openLevelKv({
@@ -23,6 +23,7 @@ export async function openStoreKv(config: StoreConfig, directory: string): Promi
         Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
       ),
       compression: config["leveldb.compression"],
+      onFlush,
     });
   }
   // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.

@@ -75,7 +75,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     bcrypt: bcryptInWorker(threads.exemptNew),
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,
-    openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),
+    openKv: (directory) => ballast.during(() => openStoreKv(config, directory, () => void threads.lowerNew())),
     openEtcdPort: etcdPortOf(config, logger),
     onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
     onPhase,

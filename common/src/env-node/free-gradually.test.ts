@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { closeSync, existsSync, fstatSync, linkSync, openSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { folderPerTest } from "@rhea/testkit";
+import { nodeDisk } from "./disk.js";
+
+describe("removing a file gradually", () => {
+  const inFolder = folderPerTest();
+
+  for (const hasLink of [false, true])
+    it(hasLink ? "leaves another hard link whole" : "frees it in steps, and accepts an absent one", async () => {
+      const path = join(inFolder(), "segment");
+      writeFileSync(path, Buffer.alloc(5 << 20));
+      if (hasLink) linkSync(path, `${path}.copy`);
+      const fd = openSync(path, "r");
+      try {
+        for (let count = 0; count < 2; count++) await nodeDisk.remove(path, { gradually: true });
+        assert.deepEqual([existsSync(path), fstatSync(fd).size >> 20], [false, hasLink ? 5 : 1]);
+      } finally {
+        closeSync(fd);
+      }
+    });
+});

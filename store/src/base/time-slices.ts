@@ -3,7 +3,7 @@ import { yieldBeforeLongStep, sleep, type Clock, type Scheduler } from "@rhea/co
 
 /** Work may keep the loop this long. */
 export const SLICE_MS = 4;
-/** Background work sleeps for this multiple of the event-loop lag, and at least as long as it ran. */
+/** Background work sleeps for this multiple of the event-loop lag. */
 const SLEEP_PER_DELAY = 10;
 const MAX_SLEEP_MS = 100;
 /** An idle loop's timers are late by about as much. */
@@ -53,17 +53,17 @@ export function createYielder(clock: Clock, scheduler: Scheduler): () => Promise
 }
 
 /**
- * Like {@link createYielder}, for work that nobody waits for: on an idle loop it takes half of the time, on a busy one, where its timers come late, a
- * twentieth.
+ * Like {@link createYielder}, for work that nobody waits for: it sleeps at least `sleepRatio` times as long as it ran. On a busy loop, where its timers
+ * come late, it takes a twentieth of the time.
  */
-export function createBackgroundYielder(clock: Clock, scheduler: Scheduler): () => Promise<void> {
+export function createBackgroundYielder(clock: Clock, scheduler: Scheduler, sleepRatio = 1): () => Promise<void> {
   let began = clock.monotonicMs();
   let delayMs = 0;
   return async () => {
     const now = clock.monotonicMs();
     const workedMs = now - began;
     if (workedMs < SLICE_MS) return;
-    const sleepMs = Math.min(MAX_SLEEP_MS, Math.max(workedMs, SLEEP_PER_DELAY * delayMs));
+    const sleepMs = Math.min(MAX_SLEEP_MS, Math.max(sleepRatio * workedMs, SLEEP_PER_DELAY * delayMs));
     await sleep(scheduler, sleepMs);
     began = clock.monotonicMs();
     // One quick event-loop iteration does not make a loop idle.

@@ -9,6 +9,8 @@ import { createBackgroundYielder, createYielder, scanCostMs } from "../base/time
 const BEGIN_COST_MS = 0.3;
 /** A worker continues while its accumulated throttle delay is below one tick. */
 const MAX_THROTTLE_DEBT_MS = 1_000;
+/** All replicas rescan at about the same time, so a quorum cannot avoid a scan that runs at full speed. */
+const ROUTINE_SLEEP_RATIO = 7;
 /** Split keys are still even enough after this fraction of the rows has changed. */
 const MAX_CHANGED_RATIO = 1 / 4;
 
@@ -34,7 +36,7 @@ export class SizeChecker {
     {
       isUrgent: false,
       throttleRatio: 100,
-      createYielder: createBackgroundYielder,
+      createYielder: (clock, scheduler) => createBackgroundYielder(clock, scheduler, ROUTINE_SLEEP_RATIO),
       current: undefined,
       throttledUntilMs: 0,
     },

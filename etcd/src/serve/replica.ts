@@ -105,7 +105,7 @@ export class Replica implements WatchedReplica {
     this.hub = new WatchHub({ ...deps, state: this.state, backlog: this.backlog, group, onError });
     this.#bookmarks = new Bookmarks(this.streams, this.tenant);
     this.backlog.onCapacity = () => this.hub.wake();
-    const window = new WriteWindow({ minWrites: 16, queuedRatio: 1 / 4 });
+    const window = new WriteWindow({ minWrites: 20, queuedRatio: 1 / 4 });
     this.proposals = new Proposals(group, this.tenant, this.host.clock, window);
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
     this.#leaderTasks = new LeaderTasks(this, this.host.clock.monotonicMs());

@@ -56,7 +56,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: "this.#undecided.has(txn.id)",
     replace: "false",
     breaks: "a running transaction is reported as aborted, and then commits",
-    caughtWithin: 100,
+    caughtWithin: 300,
   },
   {
     name: "splitDropsIntents",

@@ -9,9 +9,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freeGradually } from "@rhea/common/env-node";
 
-const SYNC_STEP_MS = 20;
+/** The raft log's fsync waits for whatever LevelDB has written since the last step. Listing a large store's tables costs too much for every step. */
+const SYNC = { stepMs: 2, stepsPerListing: 8 } as const;
 /** A flush that has failed never deletes its log. */
-const MAX_SYNC_STEPS = 500;
+const MAX_LISTINGS = 500;
 
 interface Log {
   readonly name: string;
@@ -26,6 +27,20 @@ function newest(names: readonly string[], extension: string): string | undefined
   for (const name of names)
     if (name.endsWith(extension) && Number.parseInt(name) > Number.parseInt(found ?? "0")) found = name;
   return found;
+}
+
+async function syncInSteps(path: string): Promise<void> {
+  const table = await open(path, "r");
+  try {
+    for (let step = 0, syncedBytes = 0; step < SYNC.stepsPerListing; step++) {
+      const { size } = fstatSync(table.fd);
+      if (size > syncedBytes) await table.datasync();
+      syncedBytes = size;
+      await sleep(SYNC.stepMs);
+    }
+  } finally {
+    await table.close();
+  }
 }
 
 export class FlushPacer {
@@ -81,17 +96,12 @@ export class FlushPacer {
   }
 
   async #syncTableUntilDeleted(log: Log): Promise<void> {
-    for (let step = 0; step < MAX_SYNC_STEPS && this.#isEnabled; step++) {
+    for (let listing = 0; listing < MAX_LISTINGS && this.#isEnabled; listing++) {
       const names = await readdir(this.#directory);
       if (!names.includes(log.name)) return;
       const name = newest(names, ".ldb");
-      const table = name === undefined ? undefined : await open(join(this.#directory, name), "r");
-      try {
-        await table?.datasync();
-      } finally {
-        await table?.close();
-      }
-      await sleep(SYNC_STEP_MS);
+      if (name === undefined) await sleep(SYNC.stepMs * SYNC.stepsPerListing);
+      else await syncInSteps(join(this.#directory, name));
     }
   }
 

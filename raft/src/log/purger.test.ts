@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { deferred } from "@rhea/common";
 import { settle, TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
@@ -57,6 +58,17 @@ describe("Purger", () => {
     assert.ok(expected.length >= 6);
     const start = disk.journal.findIndex((line) => line.startsWith("remove"));
     assert.deepEqual(disk.journal.slice(start, start + expected.length), expected);
+  });
+
+  it("removes a segment gradually only if no other is waiting", async () => {
+    const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
+    await log.append([created(1)]);
+    await churn(log, 1, 1, 60, 1000);
+    const remove = mock.method(disk, "remove");
+    await log.append([truncate(1, 60)]);
+    await settle();
+    const options = remove.mock.calls.map((call) => JSON.stringify(call.arguments.at(1)));
+    assert.deepEqual(options.slice(-2), ['{"gradually":false}', '{"gradually":true}']);
   });
 
   it("removes nothing before the truncation that allows it is durable", async () => {

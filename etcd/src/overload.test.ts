@@ -94,7 +94,7 @@ describe("an overloaded keyspace", () => {
       await rig.time.advance(2_000);
       return length;
     };
-    assert.deepEqual([await batch(), await batch()], [20, 64]);
+    assert.deepEqual([await batch(), await batch()], [24, 64]);
   });
 
   it("forwards a busy keyspace's writes in batches, and a neighbour's at once", async () => {

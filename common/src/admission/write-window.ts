@@ -3,6 +3,8 @@
  * so smaller batches shorten the neighbours' waits. The window never falls below what keeps a slow network or disk busy.
  */
 
+/** A raft round costs about as much CPU as 20 writes. Smaller batches therefore lose more throughput than the neighbours gain in latency. */
+const MIN_WRITES = 24;
 /** Roughly what one thread can serve. Times the round trip, it is the bandwidth-delay product. */
 const WRITES_PER_MS = 5;
 /** The part of a round trip that is spent on the CPU, where more writes in flight gain nothing. */
@@ -10,25 +12,20 @@ const PROCESSING_MS = 2;
 /** The shortest round trip is forgotten at this rate, in case the replicas have moved. */
 const DRIFT_MS_PER_MS = 1 / 2_000;
 
-interface WindowSize {
-  readonly minWrites: number;
-  /** A deep queue gets larger batches, which are cheaper per write. */
-  readonly queuedRatio: number;
-}
-
 export class WriteWindow {
-  readonly #size: WindowSize;
+  readonly #queuedRatio: number;
   #roundTripMs = 0;
   #sampledAtMs = -Infinity;
 
-  constructor(size: WindowSize) {
-    this.#size = size;
+  /** `queuedRatio`: the fraction of a deep queue that may be in raft, since larger batches are cheaper per write. */
+  constructor(queuedRatio: number) {
+    this.#queuedRatio = queuedRatio;
   }
 
   /** `outstanding`: writes that are queued or in raft. */
   size(outstanding: number, weight: number): number {
     const idleMs = this.#roundTripMs - PROCESSING_MS;
-    return weight * Math.max(this.#size.minWrites, WRITES_PER_MS * idleMs, this.#size.queuedRatio * outstanding);
+    return weight * Math.max(MIN_WRITES, WRITES_PER_MS * idleMs, this.#queuedRatio * outstanding);
   }
 
   onApplied(proposedAtMs: number, nowMs: number): void {

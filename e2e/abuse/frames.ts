@@ -130,11 +130,15 @@ export async function floodWithFrames(address: string, tls: TlsFiles, connection
   const goodbye = frame(TYPE.goAway, 0, 0, Buffer.alloc(8));
   const flood = Buffer.alloc(goodbye.length << 17, goodbye);
   const sockets: TLSSocket[] = [];
+  const closed: Promise<unknown>[] = [];
   while (sockets.length < connections) {
     const socket = dial(address, tls).on("error", () => undefined);
+    // On a slow machine, the store closes the first connections before the last is open.
+    closed.push(new Promise((resolve) => socket.on("close", resolve)));
     socket.write(Buffer.concat([OPENING, call, frame(TYPE.data, 0, 1, HELLO)]));
     await once(socket, "data");
     sockets.push(socket);
   }
-  await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.on("close", resolve).end(flood))));
+  for (const socket of sockets) socket.end(flood);
+  await Promise.all(closed);
 }

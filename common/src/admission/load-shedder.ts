@@ -21,8 +21,6 @@ const FREQUENT_REJECTIONS = { count: 10, withinMs: 500 } as const;
 
 export class LoadShedder {
   rejected = 0;
-  /** Admitted writes that have not ended. */
-  openWrites = 0;
   readonly #clock: Clock;
   readonly #total: { rejected: number };
   readonly #overloaded: Set<LoadShedder>;
@@ -71,14 +69,12 @@ export class LoadShedder {
       this.#writeCredit--;
     }
     this.#openCalls++;
-    if (isWrite) this.openWrites++;
     return true;
   }
 
   endCall(isWrite: boolean, wasServed: boolean): void {
     const nowMs = this.#clock.monotonicMs();
     this.#openCalls--;
-    if (isWrite) this.openWrites--;
     this.#served = this.#served * Math.exp((this.#servedAtMs - nowMs) / AVERAGING_MS) + Number(wasServed);
     this.#servedAtMs = nowMs;
     if (wasServed && !isWrite) this.#writeCredit = Math.min(this.#writeCredit + 1, this.#limit + MIN_WRITE_CREDIT);

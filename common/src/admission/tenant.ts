@@ -4,6 +4,7 @@ import type { Dispatcher } from "./dispatcher.js";
 import { Flow, JobQueue, type Step } from "./fair-queue.js";
 import type { LoadShedder } from "./load-shedder.js";
 import type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
+import { ThrottleState } from "./throttle.js";
 
 function createQueues(network: Flow, high: Flow, normal: Flow) {
   const long = new JobQueue(normal);
@@ -19,6 +20,8 @@ function createQueues(network: Flow, high: Flow, normal: Flow) {
     calls: new JobQueue(normal, { overflow: long }),
     /** New calls with large requests. */
     large: new JobQueue(normal, { overflow: long }),
+    /** Proposing that waits for a pause to end. In `calls`, it would also wait for the whole backlog. */
+    proposals: new JobQueue(normal),
     /** Calls that take many steps. */
     long,
     /** Watch events and large responses. The high weight lets watchers keep up with writers. */
@@ -38,6 +41,7 @@ export class Tenant {
   readonly shedder: LoadShedder;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
+  readonly #throttle = new ThrottleState();
   readonly #network: Flow;
   readonly #high: Flow;
   readonly #normal: Flow;
@@ -51,9 +55,10 @@ export class Tenant {
     ({ kind: this.kind, name: this.name, memory: this.memory, budgets: this.budgets, shedder: this.shedder } = id);
     this.#clock = clock;
     this.#dispatcher = dispatcher;
-    this.#network = new Flow(dispatcher.network);
+    this.#network = new Flow(dispatcher.network, this.#throttle);
+    // Never paused, because apply lag delays failover.
     this.#high = new Flow(dispatcher.high);
-    this.#normal = new Flow(dispatcher.normal, this.#high);
+    this.#normal = new Flow(dispatcher.normal, this.#throttle, this.#high);
     this.#queues = createQueues(this.#network, this.#high, this.#normal);
   }
 
@@ -69,6 +74,11 @@ export class Tenant {
   /** Whether another tenant has been active on this store within the last second. */
   get hasNeighbours(): boolean {
     return this.#dispatcher.isShared;
+  }
+
+  /** Whether the throttle has paused its new work. */
+  get isPaused(): boolean {
+    return this.#throttle.isPaused;
   }
 
   get jobCount(): number {
@@ -88,6 +98,11 @@ export class Tenant {
     const nowMs = this.#clock.monotonicMs();
     const { calls, large, started, long } = this.#queues;
     return Math.max(calls.delayMs(nowMs), large.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs));
+  }
+
+  /** Counts a client's call, once on each store that handles it. `nowMs` is monotonic. */
+  onCall(nowMs: number): void {
+    this.#dispatcher.throttle.onCall(this.#throttle, this.weight, nowMs);
   }
 
   /** Calls `step` until it returns false, starting now or in a later iteration. A step should take under 0.2 ms, and must not throw. */

@@ -4,7 +4,9 @@
  */
 
 /** A raft round costs about as much CPU as 20 writes. Smaller batches therefore lose more throughput than the neighbours gain in latency. */
-const MIN_WRITES = 24;
+const MIN_WRITES = 32;
+/** The fraction of a deep queue that may be in raft, since larger batches are cheaper per write. */
+const QUEUED_RATIO = 1 / 4;
 /** Roughly what one thread can serve. Times the round trip, it is the bandwidth-delay product. */
 const WRITES_PER_MS = 5;
 /** The part of a round trip that is spent on the CPU, where more writes in flight gain nothing. */
@@ -13,19 +15,13 @@ const PROCESSING_MS = 2;
 const DRIFT_MS_PER_MS = 1 / 2_000;
 
 export class WriteWindow {
-  readonly #queuedRatio: number;
   #roundTripMs = 0;
   #sampledAtMs = -Infinity;
-
-  /** `queuedRatio`: the fraction of a deep queue that may be in raft, since larger batches are cheaper per write. */
-  constructor(queuedRatio: number) {
-    this.#queuedRatio = queuedRatio;
-  }
 
   /** `outstanding`: writes that are queued or in raft. */
   size(outstanding: number, weight: number): number {
     const idleMs = this.#roundTripMs - PROCESSING_MS;
-    return weight * Math.max(MIN_WRITES, WRITES_PER_MS * idleMs, this.#queuedRatio * outstanding);
+    return weight * Math.max(MIN_WRITES, WRITES_PER_MS * idleMs, QUEUED_RATIO * outstanding);
   }
 
   onApplied(proposedAtMs: number, nowMs: number): void {

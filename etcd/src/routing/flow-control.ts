@@ -2,15 +2,13 @@
  * Multiplexes forwarded calls over one relay stream between two stores. Each call has its own flow-control window in both directions, so a slow reader
  * blocks no other call.
  */
-import type { RpcStream, Scheduler, TimerHandle } from "@rhea/common";
+import type { RpcStream, Scheduler } from "@rhea/common";
 import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 
 const WINDOW_BYTES = 128 << 10;
 /** The overhead that each frame adds to the window. */
 const FRAME_BYTES = 64;
 const MESSAGE_BYTES = 1 << 20;
-/** The longest that a call waits for its batch to fill. */
-const LINGER_MS = 10;
 
 type Frame = { -readonly [Field in keyof RelayFrame]?: RelayFrame[Field] };
 
@@ -24,10 +22,6 @@ export class FrameSender {
   readonly #scheduler: Scheduler;
   #frames: Frame[] = [];
   #bytes = 0;
-  #isFlushDue = false;
-  /** The call opened last, and the number of frames that it waits for. */
-  #lingering = { call: 0, batchSize: 0 };
-  #timer: TimerHandle | undefined;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, scheduler: Scheduler) {
     this.#stream = stream;
@@ -38,22 +32,15 @@ export class FrameSender {
   frameFor(call: number, data?: Uint8Array): Frame {
     if (this.#bytes >= MESSAGE_BYTES) this.flush();
     let frame = this.#frames.at(-1);
+    if (frame === undefined) this.#scheduler.nextTurn(this.flush);
     if (frame?.call !== call || (data !== undefined && frame.data !== null))
       this.#frames.push((frame = { call, open: null, data: null, end: null, taken: 0 }));
     if (data !== undefined) frame.data = data;
     this.#bytes += FRAME_BYTES + (data?.length ?? 0);
-    if (call === this.#lingering.call && this.#frames.length < this.#lingering.batchSize)
-      this.#timer ??= this.#scheduler.setTimer(LINGER_MS, this.flush);
-    else if (!this.#isFlushDue) {
-      this.#isFlushDue = true;
-      this.#scheduler.nextTurn(this.flush);
-    }
     return frame;
   }
 
-  /** The call may wait until `batchSize` frames are queued, or one that cannot wait. */
-  open(call: number, open: RelayOpen, batchSize: number): void {
-    this.#lingering = { call, batchSize };
+  open(call: number, open: RelayOpen): void {
     this.frameFor(call).open = open;
     this.#bytes += bytesToOpen(open);
   }
@@ -61,10 +48,6 @@ export class FrameSender {
   readonly flush = (): void => {
     const frames = this.#frames;
     [this.#frames, this.#bytes] = [[], 0];
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    this.#isFlushDue = false;
-    this.#lingering.batchSize = 0;
     if (frames.length > 0) this.#stream.send({ frames });
   };
 }

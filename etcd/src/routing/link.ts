@@ -54,8 +54,7 @@ class Link {
     this.#stream.send({ clusterId: host.clusterId, isMark: true });
   }
 
-  /** `batchSize`: see {@link FrameSender.open}. */
-  serve(call: ReplicaCall, batchSize = 1): CallListener {
+  serve(call: ReplicaCall): CallListener {
     if (this.state !== "open" || this.#stream.queuedBytes > QUEUED_BYTES) {
       call.end(outcomeOf(ERRORS.misdirected));
       return NOOP_LISTENER;
@@ -65,7 +64,7 @@ class Link {
     this.#calls.set(flow.call, { call, flow });
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - this.#clock.monotonicMs()));
     const timeoutMs = leftMs < 2 ** 32 ? leftMs : 0;
-    this.#sender.open(flow.call, { keyspace, path, caller, requiresLeader, timeoutMs }, batchSize);
+    this.#sender.open(flow.call, { keyspace, path, caller, requiresLeader, timeoutMs });
     const onCancel = (): void => {
       this.#sender.frameFor(flow.call).end = CANCELLED;
       this.#forget(flow.call);

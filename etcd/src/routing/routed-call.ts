@@ -26,8 +26,6 @@ const BACKOFF_MS = { first: 2, max: 100, maxForWatch: 500, maxWithoutTenant: 1_0
 const REJECTION_DELAY_MS = 50;
 /** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
 const RELAY_MS = 5 / 2 ** 20;
-/** From this many open writes on, this fraction of them may wait to be forwarded together. */
-const BATCH = { fromWrites: 12, ratio: 1 / 3 } as const;
 
 /** What routing needs from the store. */
 export interface RoutingContext {
@@ -109,19 +107,12 @@ export class RoutedCall implements CallListener {
     return this.method.service === undefined;
   }
 
-  /** Beside other tenants, a busy keyspace's writes wait for its write window anyway, so they can be forwarded in fewer messages. */
-  get #batchSize(): number {
-    const openWrites = this.#shedder?.openWrites ?? 0;
-    const isQueued =
-      this.method.needsLeader && this.origin.tenant?.hasNeighbours === true && openWrites >= BATCH.fromWrites;
-    return isQueued ? BATCH.ratio * openWrites : 1;
-  }
-
   /** A watch sends its second request only after an answer. */
   onMessage(request: Uint8Array): void {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;
     this.#beganMs = this.#routing.host.clock.monotonicMs();
+    this.origin.tenant?.onCall(this.#beganMs);
     const shedder = this.method.isSheddable && this.origin.tenant?.shedder;
     if (shedder?.tryBeginCall(this.method.needsLeader) === false) {
       const reject = (): void => this.end(ERRORS.tooManyRequests);
@@ -302,7 +293,7 @@ export class RoutedCall implements CallListener {
       this.origin.tenant?.charge(RELAY_MS * (bytesToOpen(this.origin) + request.length), "network");
     const attempt = (this.#attempt = new Attempt(this, storeId, (this.#beganMs ?? 0) + this.call.timeoutMs));
     if (this.#attempts > 1) this.call.hold(false);
-    attempt.listener = link === undefined ? routing.serveLocally(attempt) : link.serve(attempt, this.#batchSize);
+    attempt.listener = link === undefined ? routing.serveLocally(attempt) : link.serve(attempt);
     if (this.#attempt === attempt) attempt.listener.onMessage(request);
   }
 

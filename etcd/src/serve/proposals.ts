@@ -157,7 +157,8 @@ export class Proposals {
   #feed(): void {
     if (this.#isFeeding || this.#waiting.length === 0 || !this.#mayPropose) return;
     this.#isFeeding = true;
-    this.#tenant.run(this.#step, "apply");
+    // Clients' writes wait out a pause, like new calls. Renewals have no window, and never wait.
+    this.#tenant.run(this.#step, this.#window !== undefined && this.#tenant.isPaused ? "proposals" : "apply");
   }
 
   readonly #step = (): boolean => {

@@ -37,7 +37,6 @@ const SCAN_COST_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
 /** A replica that loads more batches than this avoids leadership meanwhile. */
 const LONG_LOAD_SLICES = 16;
-const WINDOW_QUEUED_RATIO = 1 / 4;
 
 interface Dependencies extends Pick<Replica, "host" | "tenant" | "passwords" | "heap" | "portUrlAt"> {
   readonly hasRemoteLeader: () => Promise<boolean>;
@@ -106,7 +105,7 @@ export class Replica implements WatchedReplica {
     this.hub = new WatchHub({ ...deps, state: this.state, backlog: this.backlog, group, onError });
     this.#bookmarks = new Bookmarks(this.streams, this.tenant);
     this.backlog.onCapacity = () => this.hub.wake();
-    this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow(WINDOW_QUEUED_RATIO));
+    this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow());
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
     this.#leaderTasks = new LeaderTasks(this, this.host.clock.monotonicMs());
     // Loading ends only once the entries committed meanwhile are applied.

@@ -34,6 +34,8 @@ export class Rig {
   readonly net = new TestNet(this.time, 0.5);
   /** Each look at the clock takes so long. Above 0, work is cut into slices, between which other calls run. */
   tickMs = 0;
+  /** The fraction of time that the stores report waiting for a core. */
+  cpuWaitRatio = 0;
   /** As the store that receives a call knows it. Each peer has its own. */
   featureLevel: number = FEATURE_LEVEL;
   /** The fields of each that a store has logged. */
@@ -45,7 +47,8 @@ export class Rig {
     const rig = new Rig();
     for (const { storeId, address } of STORES) {
       const host = rig.#hostOf(storeId, address);
-      const store = new Keyspaces(host, new AdmissionController(host));
+      const cpuWaitMs = (): number => rig.cpuWaitRatio * rig.time.nowMs;
+      const store = new Keyspaces(host, new AdmissionController({ ...host, cpuWaitMs }));
       const server = store.host.net.createServer();
       store.addService(server);
       await rig.time.finish(server.listen(address));

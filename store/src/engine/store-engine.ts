@@ -62,7 +62,8 @@ export class StoreEngineCore implements StoreEngine {
     const { options, overlay, limits } = parts;
     this.#parts = parts;
     this.counters = parts.counters;
-    this.admission = new AdmissionController({ ...options.env, heapLimitBytes: options.heapLimitBytes ?? Infinity });
+    const { heapLimitBytes = Infinity, cpuWaitMs } = options;
+    this.admission = new AdmissionController({ ...options.env, heapLimitBytes, cpuWaitMs });
     this.logEnd = this.durableFrame() + 1;
     const isClosing = (): boolean => this.#isClosing;
     this.#tasks = new BackgroundTasks(parts, this.#table, {

@@ -50,6 +50,7 @@ export interface StoreDependencies {
   /** The modules that the configuration names, compiled. */
   readonly procedures?: StoreEngineOptions["procedures"];
   readonly heapLimitBytes?: StoreEngineOptions["heapLimitBytes"];
+  readonly cpuWaitMs?: StoreEngineOptions["cpuWaitMs"];
   /** The total time that the event loop has been busy. */
   readonly activeMs?: () => number;
   readonly bcrypt?: StoreEngineOptions["bcrypt"];
@@ -263,6 +264,7 @@ function engineOptions(
     env,
     procedures: dependencies.procedures,
     heapLimitBytes: dependencies.heapLimitBytes,
+    cpuWaitMs: dependencies.cpuWaitMs,
     bcrypt: dependencies.bcrypt,
     clusterId: identity.clusterId,
     storeId: identity.storeId,

@@ -19,10 +19,10 @@ describe("a native stream's write window", () => {
   }
 
   it("grows with the weight and the queue, and has no limit without neighbours", () => {
-    const sizes = [{}, { weight: 2 }, { queued: 8_000 }, { hasNeighbours: false }].map(
+    const sizes = [{}, { weight: 2 }, { queued: 4_000 }, { hasNeighbours: false }].map(
       (one) => open(one).fill().length,
     );
-    assert.deepEqual(sizes, [24, 48, 1_000, 10_000]);
+    assert.deepEqual(sizes, [32, 64, 1_000, 10_000]);
   });
 
   it("grows on a slow network, but not after one slow batch", async () => {
@@ -34,7 +34,7 @@ describe("a native stream's write window", () => {
       await time.advance(roundTripMs);
       answer(ids);
     }
-    assert.deepEqual(sizes, [24, 140, 140, 24, 24]);
+    assert.deepEqual(sizes, [32, 140, 140, 32, 32]);
   });
 
   it("opens after 50 ms without a response, which then does not count for the next batch", async () => {

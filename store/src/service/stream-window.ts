@@ -2,8 +2,6 @@
 import type { Environment, TimerHandle } from "@rhea/common";
 import { WriteWindow, type Tenant } from "@rhea/common/admission";
 
-/** Lower than a keyspace's, because the native client batches and so keeps a deeper queue. */
-const QUEUED_RATIO = 1 / 8;
 /** So that an unavailable region does not block the stream. If it were shorter, batches would pile up whenever the store is briefly slow. */
 const MAX_WAIT_MS = 50;
 
@@ -11,7 +9,7 @@ export class StreamWindow {
   readonly #tenant: Pick<Tenant, "hasNeighbours" | "weight">;
   readonly #env: Pick<Environment, "clock" | "scheduler">;
   readonly #onOpen: () => void;
-  readonly #window = new WriteWindow(QUEUED_RATIO);
+  readonly #window = new WriteWindow();
   /** The ids of the batch's unanswered writes. */
   #writes = new Set<number>();
   #filledAtMs = 0;

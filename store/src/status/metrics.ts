@@ -211,6 +211,11 @@ export const STORE_METRICS = [
     ({ engine }) => Object.entries(engine.admission.totals).map(([kind, { rejected }]) => [kind, rejected] as const),
     "kind",
   ),
+  counter(
+    "admission_throttled_seconds_total",
+    "Time for which busy tenants were paused in favour of quiet ones, because the store was short of CPU",
+    ({ engine }) => engine.admission.throttledMs / 1_000,
+  ),
   gauge(
     "admission_memory_bytes",
     "Estimated memory of all tenants' requests, responses and watchers",

@@ -16,7 +16,7 @@ describe("a busy keyspace on stores that are short of CPU", () => {
     ["its leader", 1],
     ["a follower", 2],
   ] as const) {
-    it(`pauses writes but not renewals for a neighbour's call at ${where}`, async () => {
+    it(`proposes renewals but no writes during a neighbour's call at ${where}`, async () => {
       rig.log.isHeld = true;
       rig.at(1, "quiet").begin("Range", { key: "k" });
       const puts = keysUpTo(500).map((key) => rig.at(storeId).begin("Put", { key }));

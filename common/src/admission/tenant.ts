@@ -76,7 +76,7 @@ export class Tenant {
     return this.#dispatcher.isShared;
   }
 
-  /** Whether the throttle has paused its new work. */
+  /** Whether the throttle has paused its network and normal priorities. */
   get isPaused(): boolean {
     return this.#throttle.isPaused;
   }
@@ -87,10 +87,11 @@ export class Tenant {
 
   /** For metrics: the time used, including estimates, and the calls that the load shedder has rejected. */
   get stats(): { readonly busyMs: number; readonly rejected: number } {
-    return {
-      busyMs: this.#network.totalMs + this.#high.totalMs + this.#normal.totalMs,
-      rejected: this.shedder.rejected,
-    };
+    return { busyMs: this.#busyMs, rejected: this.shedder.rejected };
+  }
+
+  get #busyMs(): number {
+    return this.#network.totalMs + this.#high.totalMs + this.#normal.totalMs;
   }
 
   /** How long its oldest call has waited for its next step. */
@@ -102,7 +103,7 @@ export class Tenant {
 
   /** Counts a client's call, once on each store that handles it. `nowMs` is monotonic. */
   onCall(nowMs: number): void {
-    this.#dispatcher.throttle.onCall(this.#throttle, this.weight, nowMs);
+    this.#dispatcher.throttle.onCall(this.#throttle, this.weight, this.#busyMs, nowMs);
   }
 
   /** Calls `step` until it returns false, starting now or in a later iteration. A step should take under 0.2 ms, and must not throw. */

@@ -47,7 +47,7 @@ describe("the throttle", () => {
     assert.equal(admission.throttledMs, 3 * 16);
   });
 
-  it("never pauses apply, renewals or calls that have started", () => {
+  it("never pauses the high priority", () => {
     const { busy, delayOf } = openStore();
     assert.deepEqual([delayOf(busy, "apply"), delayOf(busy, "leases"), delayOf(busy, "started")], [0, 0, 0]);
   });
@@ -77,6 +77,34 @@ describe("the throttle", () => {
     const { busy, quiet, pass, delayOf } = openStore();
     pass(2_000, [busy, quiet]);
     assert.equal(delayOf(busy), 0);
+  });
+
+  it("does not pause for a tenant whose few calls are expensive", () => {
+    const { busy, quiet } = openStore();
+    quiet.charge(300);
+    quiet.onCall(3_000);
+    assert.equal(busy.isPaused, false);
+  });
+
+  it("never pauses a lone tenant, also when it becomes quiet", () => {
+    const { admission, pass } = openStore();
+    pass(3_000, []);
+    pass(1_000);
+    assert.equal(admission.throttledMs, 0);
+  });
+
+  it("counts a late timer against the limit", () => {
+    const { admission, cpu, busy, quiet, pass } = openStore();
+    let pausedMs = 0;
+    for (let iteration = 0; iteration < 200; iteration++) {
+      quiet.onCall(cpu.nowMs);
+      if (busy.isPaused) pausedMs += 50;
+      cpu.nowMs += 49;
+      cpu.waitMs += 20;
+      pass(1, new Array<Tenant>(50).fill(busy));
+    }
+    assert.ok(pausedMs > 4_900 && pausedMs < 5_200, `${pausedMs} ms of 10,000`);
+    assert.equal(admission.throttledMs, pausedMs);
   });
 
   it("limits pauses to half the time, and each to 150 ms", () => {

@@ -1,12 +1,14 @@
 /**
- * Pauses busy tenants' new work during a quiet tenant's call, but only while the store's thread has to wait for a CPU core. The call then spends most of
+ * Pauses busy tenants during a quiet tenant's call, but only while the store's thread has to wait for a CPU core. The call then spends most of
  * its time in the kernel's run queue, which the fair queue cannot reorder.
  */
 import type { Environment, TimerHandle } from "../env.js";
 
 /** On this store, per unit of weight. A tenant in between neither causes a pause nor is paused. */
 const CALLS_PER_SECOND = { quiet: 150, busy: 300 } as const;
-/** The time constant of the call rates, and the shortest interval over which CPU contention is measured. */
+/** A tenant whose few calls take more of the thread than this is not quiet. */
+const QUIET_MS_PER_SECOND = 250;
+/** The time constant of the rates, and the shortest interval over which CPU contention is measured. */
 const AVERAGING_MS = 1_000;
 /** The CPU is contended if the thread spends this fraction of the time in the run queue. */
 const CONTENDED_RATIO = 0.1;
@@ -20,18 +22,26 @@ export interface ThrottleDependencies extends Pick<Environment, "clock" | "sched
   readonly cpuWaitMs?: (() => number) | undefined;
 }
 
+/** An exponentially weighted moving average. */
+class Rate {
+  #perSecond = 0;
+  #updatedAtMs = -Infinity;
+
+  /** Adds `amount`, and returns the rate per second. */
+  update(nowMs: number, amount = 0): number {
+    const decay = Math.exp((this.#updatedAtMs - nowMs) / AVERAGING_MS);
+    this.#updatedAtMs = nowMs;
+    return (this.#perSecond = this.#perSecond * decay + (amount * 1_000) / AVERAGING_MS);
+  }
+}
+
 /** One tenant's state. */
 export class ThrottleState {
   isPaused = false;
-  #rate = 0;
-  #updatedAtMs = -Infinity;
-
-  /** Adds `calls`, and returns the moving average in calls per second. */
-  callRate(nowMs: number, calls = 0): number {
-    this.#rate = this.#rate * Math.exp((this.#updatedAtMs - nowMs) / AVERAGING_MS) + (calls * 1_000) / AVERAGING_MS;
-    this.#updatedAtMs = nowMs;
-    return this.#rate;
-  }
+  readonly calls = new Rate();
+  readonly time = new Rate();
+  /** The tenant's total time at its last call. */
+  busyMs = 0;
 }
 
 export class Throttle {
@@ -51,13 +61,16 @@ export class Throttle {
     this.#onResume = onResume;
   }
 
-  onCall(tenant: ThrottleState, weight: number, nowMs: number): void {
-    const rate = tenant.callRate(nowMs, 1 / weight);
+  /** `busyMs`: all time that the tenant has used. */
+  onCall(tenant: ThrottleState, weight: number, busyMs: number, nowMs: number): void {
+    const rate = tenant.calls.update(nowMs, 1 / weight);
+    const msPerSecond = tenant.time.update(nowMs, busyMs - tenant.busyMs);
+    tenant.busyMs = busyMs;
     if (nowMs - this.#cpu.atMs >= AVERAGING_MS) this.#measureCpu(nowMs);
     if (rate > CALLS_PER_SECOND.busy) this.#busy.add(tenant);
-    if (rate > CALLS_PER_SECOND.quiet) return;
+    if (rate > CALLS_PER_SECOND.quiet || msPerSecond > QUIET_MS_PER_SECOND) return;
     for (const other of this.#busy)
-      if (!other.isPaused && other.callRate(nowMs) <= CALLS_PER_SECOND.busy) this.#busy.delete(other);
+      if (!other.isPaused && other.calls.update(nowMs) <= CALLS_PER_SECOND.busy) this.#busy.delete(other);
     if (this.#cpu.isContended && this.#busy.size > 0) this.#pause(nowMs);
   }
 
@@ -77,10 +90,15 @@ export class Throttle {
     this.totalMs += addedMs;
     for (const tenant of this.#busy) tenant.isPaused = true;
     this.#timer?.cancel();
-    this.#timer = this.#deps.scheduler.setTimer(PAUSE_MS, () => {
-      this.#timer = undefined;
-      for (const tenant of this.#busy) tenant.isPaused = false;
-      this.#onResume();
-    });
+    this.#timer = this.#deps.scheduler.setTimer(PAUSE_MS, this.#resume);
   }
+
+  readonly #resume = (): void => {
+    const overrunMs = Math.max(0, this.#deps.clock.monotonicMs() - this.#pausedUntilMs);
+    this.#budget.leftMs -= overrunMs;
+    this.totalMs += overrunMs;
+    this.#timer = undefined;
+    for (const tenant of this.#busy) tenant.isPaused = false;
+    this.#onResume();
+  };
 }

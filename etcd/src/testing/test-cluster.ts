@@ -48,7 +48,8 @@ export class Rig {
     for (const { storeId, address } of STORES) {
       const host = rig.#hostOf(storeId, address);
       const cpuWaitMs = (): number => rig.cpuWaitRatio * rig.time.nowMs;
-      const store = new Keyspaces(host, new AdmissionController({ ...host, cpuWaitMs }));
+      // Not a copy: tests change the host's heap limit.
+      const store = new Keyspaces(host, new AdmissionController(Object.assign(host, { cpuWaitMs })));
       const server = store.host.net.createServer();
       store.addService(server);
       await rig.time.finish(server.listen(address));

@@ -5,7 +5,7 @@ import { NODE } from "./node-layer.mjs";
 import { neededPackages, packageFiles } from "./packages.mjs";
 
 /** Where the code is in the image. */
-const APP = "opt/rhea";
+export const APP = "opt/rhea";
 
 /** The programs, each from the main of a package. */
 const PROGRAMS = [
@@ -25,8 +25,8 @@ const WEB_BUNDLES = ["web/main.js", "web/main.css"];
 
 /**
  * @param {string} root a built checkout
- * @returns {{ dependencies: Entries, programs: Entries, native: string[], names: string[] }} `native`: the installed native modules that
- *   are in the layer; `names`: the programs
+ * @returns {{ dependencies: Entries, programs: Entries, native: string[], launchers: { name: string, main: string }[] }} `native`: the
+ *   installed native modules that are in the layer; `launchers`: each program, and its module in the image
  * @throws {Error} if a program has no build, or a package is not installed
  */
 export function appLayers(root) {
@@ -58,12 +58,14 @@ export function appLayers(root) {
     }
   }
   own.set(`${APP}/LICENSE`, { type: "file", mode: 0o644, data: readFileSync(join(root, "LICENSE")) });
+  const launchers = [];
   for (const { name, folder, main } of programs) {
     const path = `${APP}/${folder}/dist/${main}.js`;
     if (!own.has(path)) throw new Error(`${folder}/dist/${main}.js is missing: run \`npm run build\`, then try again`);
     own.set(`usr/local/bin/${name}`, { type: "file", mode: 0o755, data: Buffer.from(launcher(`/${path}`)) });
+    launchers.push({ name, main: path });
   }
-  return { dependencies, programs: own, native, names: programs.map(({ name }) => name) };
+  return { dependencies, programs: own, native, launchers };
 }
 
 /**

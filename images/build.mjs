@@ -1,4 +1,4 @@
-// `npm run image`: the container image of Rhea without a Docker daemon: this machine's Node, the packages that the programs need, and
+// `npm run image`: the container image of Rhea without a Docker daemon: a pinned Node, the packages that the programs need, and
 // our build. Equal input gives an equal digest. images/README.md says what is in it.
 import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -7,15 +7,19 @@ import { ROOT, setupOrExit } from "../scripts/setup.mjs";
 import { SetupError } from "../scripts/setup/setup-error.mjs";
 import { appLayers } from "./app-layers.mjs";
 import { writeArchive } from "./archive.mjs";
-import { nodeLayer, USER } from "./node-layer.mjs";
+import { chooseNode } from "./choose-node.mjs";
+import { CA_BUNDLE, nodeLayer, USER } from "./node-layer.mjs";
+import { PINNED_VERSION } from "./pinned-node.mjs";
 import { builtRevision, git } from "./revision.mjs";
 import { billOfMaterials } from "./sbom.mjs";
+import { checkStart } from "./start-check.mjs";
 
 const USAGE = `usage: npm run image -- [options]
   --name NAME       name of the image, with a registry if it is to be pushed to one (default: rhea)
   --tag TAG         its tag (default: the version in package.json)
   --out FILE        the archive to write (default: rhea.tar); FILE.cdx.json lists what is in it
   --format FORMAT   docker: for docker, containerd, kind, k3s, minikube, podman (default); oci: an OCI layout alone
+  --node PATH       the Node executable to include (default: Node ${PINNED_VERSION}, which micromamba downloads; else the running one)
   --no-build        take the build as it is
   --rev COMMIT      the image of another commit of this repository, HEAD~1 for example
 `;
@@ -26,6 +30,10 @@ function refuse(/** @type {string} */ message) {
   process.exit(2);
 }
 
+function warn(/** @type {string} */ message) {
+  process.stderr.write(`image: warning: ${message}\n`);
+}
+
 function options() {
   try {
     const { values } = parseArgs({
@@ -34,6 +42,7 @@ function options() {
         tag: { type: "string" },
         out: { type: "string", default: "rhea.tar" },
         format: { type: "string", default: "docker" },
+        node: { type: "string" },
         rev: { type: "string" },
         "no-build": { type: "boolean", default: false },
         help: { type: "boolean", short: "h", default: false },
@@ -47,11 +56,12 @@ function options() {
 
 /**
  * @param {string} root a built checkout
+ * @param {ReturnType<typeof chooseNode>} node
  * @param {{ version: string, revision: string, created: string, name: string, out: string, format: "docker" | "oci" }} options
  */
-async function buildImage(root, { version, revision, created, name, out, format }) {
+async function buildImage(root, node, { version, revision, created, name, out, format }) {
   const started = performance.now();
-  const { dependencies, programs, native, names } = appLayers(root);
+  const { dependencies, programs, native, launchers } = appLayers(root);
   const { description, license, repository } = JSON.parse(readFileSync(resolve(root, "package.json"), "utf8"));
   const label = "org.opencontainers.image";
   const config = {
@@ -59,6 +69,7 @@ async function buildImage(root, { version, revision, created, name, out, format 
     Env: [
       "PATH=/usr/local/bin",
       "NODE_ENV=production",
+      `SSL_CERT_FILE=/${CA_BUNDLE}`, // OpenSSL's default path depends on who built Node
       "UV_THREADPOOL_SIZE=16",
       "GLIBC_TUNABLES=glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
     ],
@@ -73,26 +84,32 @@ async function buildImage(root, { version, revision, created, name, out, format 
     },
   };
   const layers = [
-    { comment: `Node.js ${process.version} and its libraries`, entries: nodeLayer(native) },
+    { comment: `Node.js v${node.version} and its libraries`, entries: nodeLayer(node.path, native) },
     { comment: "production dependencies of package-lock.json", entries: dependencies },
-    { comment: `rhea ${version}: ${names.join(", ")}`, entries: programs },
+    { comment: `rhea ${version}: ${launchers.map((each) => each.name).join(", ")}`, entries: programs },
   ];
+  if (!checkStart(new Map(layers.flatMap(({ entries }) => [...entries])), launchers).isIsolated)
+    warn(
+      "the programs start, but were not isolated from this machine's files: for the full check, run as root or allow user namespaces",
+    );
   const { digest, size, layers: written } = await writeArchive({ created, config, layers }, { out, name, format });
-  writeFileSync(`${out}.cdx.json`, `${JSON.stringify(billOfMaterials({ name, digest, created }, layers), null, 2)}\n`);
+  const sbom = billOfMaterials({ name, digest, created, nodeVersion: node.version }, layers);
+  writeFileSync(`${out}.cdx.json`, `${JSON.stringify(sbom, null, 2)}\n`);
   const megabytes = (/** @type {number} */ bytes) => `${(bytes / 1e6).toFixed(1)} MB`;
   for (const layer of written) console.log(`  ${megabytes(layer.size).padStart(9)}  ${layer.comment}`);
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
   console.log(`${name}: ${megabytes(size)} in ${out}, digest ${digest}, ${seconds} s`);
 }
 
-const { name, tag, out, format, rev, help, "no-build": isBuilt } = options();
+const { name, tag, out, format, node, rev, help, "no-build": isBuilt } = options();
 if (help) {
   console.log(USAGE.trimEnd());
   process.exit(0);
 }
 if (process.platform !== "linux")
-  refuse("the image is made of this machine's own Node, so it needs Linux: use images/Dockerfile");
+  refuse("the image contains this machine's C library, so it needs Linux: use images/Dockerfile");
 if (format !== "docker" && format !== "oci") refuse(`--format ${format}: docker or oci is needed`);
+if (node === "") refuse("--node needs the path of a Node executable");
 const commit = git(ROOT, ["rev-parse", "--verify", "--quiet", `${rev ?? "HEAD"}^{commit}`]);
 if (rev !== undefined && commit === undefined) refuse(`--rev ${rev}: this repository has no such commit`);
 const isDirty = rev === undefined && git(ROOT, ["status", "--porcelain"]) !== "";
@@ -105,7 +122,9 @@ const build = async (root) => {
   const revision = commit === undefined ? "unknown" : `${commit}${isDirty ? "-dirty" : ""}`;
   const time = commit === undefined ? 0 : Number(git(ROOT, ["show", "--no-patch", "--format=%ct", commit])) * 1000;
   const created = new Date(time).toISOString();
-  await buildImage(root, { version, revision, created, name: reference, out: resolve(out), format });
+  // npm runs scripts in the root, and passes the user's directory in INIT_CWD.
+  const chosen = chooseNode(node && resolve(process.env.INIT_CWD ?? ".", node), { warn });
+  await buildImage(root, chosen, { version, revision, created, name: reference, out: resolve(out), format });
 };
 try {
   if (rev === undefined || commit === undefined) {

@@ -131,13 +131,16 @@ describe("bill of materials", () => {
     const entries = new Map([
       ["app/node_modules/@a/b/package.json", file('{"name":"@a/b","version":"1.0.0"}')],
       ["app/node_modules/@a/b/esm/package.json", file('{"type":"module"}')],
+      ["usr/share/doc/openssl/conda.json", file('{"name":"openssl","version":"3.0.0"}')],
       ["app/x/node_modules/@a/b/package.json", file('{"name":"@a/b","version":"1.0.0"}')],
       ["app/y/node_modules/@a/b/package.json", file('{"name":"@a/b","version":"2.0.0"}')],
     ]);
-    const { components } = billOfMaterials({ name: "rhea", digest: "", created: "" }, [{ entries }]);
+    const { components } = billOfMaterials({ name: "rhea", digest: "", created: "", nodeVersion: "1.2.3" }, [
+      { entries },
+    ]);
     assert.deepEqual(
       components.map(({ purl }) => purl),
-      [`pkg:generic/node@${process.versions.node}`, "pkg:npm/%40a/b@1.0.0", "pkg:npm/%40a/b@2.0.0"],
+      ["pkg:conda/openssl@3.0.0", "pkg:generic/node@1.2.3", "pkg:npm/%40a/b@1.0.0", "pkg:npm/%40a/b@2.0.0"],
     );
   });
 });

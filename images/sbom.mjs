@@ -2,19 +2,18 @@
 import { spawnSync } from "node:child_process";
 
 const PACKAGE = /node_modules\/(?:@[^/]+\/)?[^/]+\/package\.json$/;
+const CONDA_PACKAGE = /^usr\/share\/doc\/[^/]+\/conda\.json$/;
 const DEBIAN_LICENCE = /^usr\/share\/doc\/([^/]+)\/copyright$/;
 
 /**
- * @param {{ name: string, digest: string, created: string }} image
+ * @param {{ name: string, digest: string, created: string, nodeVersion: string }} image
  * @param {readonly { entries: ReadonlyMap<string, import("./tar.mjs").Entry> }[]} layers
  */
-export function billOfMaterials({ name, digest, created }, layers) {
+export function billOfMaterials({ name, digest, created, nodeVersion }, layers) {
   const found = layers.flatMap(({ entries }) =>
     [...entries].flatMap(([path, entry]) => (entry.type === "file" ? componentAt(path, entry.data) : [])),
   );
-  const byUrl = new Map(
-    [component("generic", "node", process.versions.node), ...found].map((each) => [each.purl, each]),
-  );
+  const byUrl = new Map([component("generic", "node", nodeVersion), ...found].map((each) => [each.purl, each]));
   return {
     bomFormat: "CycloneDX",
     specVersion: "1.5",
@@ -29,11 +28,11 @@ export function billOfMaterials({ name, digest, created }, layers) {
  * @param {Buffer} data
  */
 function componentAt(path, data) {
-  if (PACKAGE.test(path)) {
+  if (PACKAGE.test(path) || CONDA_PACKAGE.test(path)) {
     const { name, version, license } = JSON.parse(data.toString());
     return [
       {
-        ...component("npm", name, version),
+        ...component(PACKAGE.test(path) ? "npm" : "conda", name, version),
         ...(typeof license === "string" ? { licenses: [{ expression: license }] } : {}),
       },
     ];

@@ -14,12 +14,15 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { NAME_A_NODE } from "../images/choose-node.mjs";
+import { PINNED_VERSION, pinnedNode } from "../images/pinned-node.mjs";
 import { commonVersion, declaredVersions } from "./release/versions.mjs";
 import { ROOT, setupOrExit } from "./setup.mjs";
 
 const USAGE = `usage: npm run release -- FOLDER [options]
   FOLDER                    a new or empty folder
   --image-repository NAME   the image's name without a tag, such as registry.example/team/rhea (default: rhea)
+  --node PATH               the Node executable for the image (default: Node ${PINNED_VERSION}, which micromamba downloads)
   --expect-version VERSION  fail unless this is the version; a leading v is allowed, as in a Git tag`;
 const PATH_COMPONENT = "[a-z0-9]+(?:(?:\\.|__?|-+)[a-z0-9]+)*";
 const REPOSITORY = new RegExp(`^(?:[a-z0-9][a-z0-9.-]*:\\d+/)?${PATH_COMPONENT}(?:/${PATH_COMPONENT})*$`);
@@ -31,6 +34,7 @@ function readOptions() {
     options: {
       "image-repository": { type: "string", default: "rhea" },
       "expect-version": { type: "string" },
+      node: { type: "string" },
       help: { type: "boolean", short: "h" },
     },
   });
@@ -48,7 +52,15 @@ function readOptions() {
     throw new Error(`${folder} is not empty: name a new or empty folder`);
   const versions = declaredVersions(ROOT);
   if (expected !== undefined) versions.push({ place: "--expect-version", version: expected.replace(/^v/, "") });
-  return { folder, repository, version: commonVersion(versions) };
+  return { folder, repository, version: commonVersion(versions), node: imageNode(values.node) };
+}
+
+/** Unlike `npm run image`, a release never falls back to the running Node. */
+function imageNode(/** @type {string | undefined} */ named) {
+  if (named !== undefined) return named && resolve(process.env.INIT_CWD ?? ".", named);
+  const pinned = pinnedNode();
+  if ("problem" in pinned) throw new Error(`${pinned.problem}\nTo release without it, ${NAME_A_NODE}`);
+  return pinned.path;
 }
 
 /** Shows the script's standard output only if it fails. */
@@ -74,7 +86,7 @@ function checksumsOf(/** @type {string} */ folder) {
 }
 
 /** @param {ReturnType<typeof readOptions>} options */
-async function release({ folder, repository, version }) {
+async function release({ folder, repository, version, node }) {
   await setupOrExit();
   const { chartArchive, plainManifest } = await import("./release/chart.mjs"); // needs installed dependencies
   runScript("charts/render-manifest.mjs", "--checksum");
@@ -82,7 +94,8 @@ async function release({ folder, repository, version }) {
   // Staged elsewhere, so that a failed step leaves no partial release.
   const staging = mkdtempSync(join(tmpdir(), "rhea-release-"));
   try {
-    runScript("images/build.mjs", "--name", repository, "--out", join(staging, `rhea-image-${version}.tar`));
+    const image = join(staging, `rhea-image-${version}.tar`);
+    runScript("images/build.mjs", "--name", repository, "--node", node, "--out", image);
     runScript("scripts/packages.mjs", staging);
     // Helm's usual name, rhea-VERSION.tgz, is taken by the npm package.
     writeFileSync(join(staging, `rhea-chart-${version}.tgz`), await chartArchive(ROOT, repository));

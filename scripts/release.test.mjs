@@ -4,6 +4,8 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { chartArchive, plainManifest } from "./release/chart.mjs";
 import { commonVersion, declaredVersions } from "./release/versions.mjs";
 import { ROOT } from "./setup.mjs";
 
@@ -24,6 +26,21 @@ describe("release versions", () => {
   });
 });
 
+describe("a release's image repository", () => {
+  const repository = "registry.example:5000/team/rhea";
+
+  it("is in the manifest, for the operator and its clusters", () => {
+    const names = plainManifest(ROOT, repository).match(/(?<=^ +image: |--default-image=)\S+(?=:)/gm);
+    assert.deepEqual(names, [repository, repository]);
+  });
+
+  it("is in the chart's values, with the registry apart", async () => {
+    const chart = gunzipSync(await chartArchive(ROOT, repository)).toString();
+    assert.match(chart, /^ {2}registry: "?registry\.example:5000\b/m);
+    assert.match(chart, /^ {2}repository: "?team\/rhea\b/m);
+  });
+});
+
 describe("release arguments", () => {
   /** @type {[string[], RegExp][]} */
   const cases = [
@@ -32,6 +49,7 @@ describe("release arguments", () => {
     [["out", "--image-repository", "team/rhea:1"], /team\/rhea:1: .* without a tag/],
     [["out", "--expect-version", "v99.0.0"], /--expect-version has 99\.0\.0/],
     [["out", "--push"], /Unknown option '--push'/],
+    [["out"], /the pinned Node .* is unavailable: .*\nTo release without it, .* --node PATH/],
   ];
   for (const [args, message] of cases) {
     it(`refuses \`${args.join(" ")}\` and writes nothing`, () => {
@@ -39,7 +57,8 @@ describe("release arguments", () => {
       try {
         writeFileSync(join(folder, "mine"), "");
         const { status, stderr } = spawnSync(process.execPath, [join(ROOT, "scripts/release.mjs"), ...args], {
-          env: { ...process.env, INIT_CWD: folder },
+          // With a file as its cache directory, the pinned Node cannot be installed.
+          env: { ...process.env, INIT_CWD: folder, XDG_CACHE_HOME: join(folder, "mine") },
           encoding: "utf8",
         });
         assert.match(stderr, message);

@@ -156,7 +156,7 @@ mkdirSync(target, { recursive: true });
 const pathOf = (/** @type {string} */ name) =>
   join(target, `${name.replace("@", "").replace("/", "-")}-${manifestOf(".").version}.tgz`);
 
-emitDeclarations(LIBRARIES.map(({ folder }) => folder));
+await emitDeclarations(LIBRARIES.map(({ folder }) => folder));
 const pack = ["pack", "--ignore-scripts=false", "--loglevel=warn", "--pack-destination", target];
 execFileSync("npm", pack, { cwd: ROOT, stdio: ["ignore", "ignore", "inherit"] });
 writeFileSync(pathOf("rheactl"), await tarball(rheactlFiles()));

@@ -20,5 +20,5 @@ const bundles = await Promise.all([
 ]);
 bundles.forEach(writeOutput);
 writeOutput({ path: join(ROOT, "dist/THIRD_PARTY_NOTICES"), text: noticesOf(bundles.flatMap(({ inputs }) => inputs)) });
-emitDeclarations(["client"]);
+await emitDeclarations(["client"]);
 await rollUpDeclarations("client/dist/env-node/rhea-package.d.ts", "dist/client.d.ts");

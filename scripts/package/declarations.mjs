@@ -1,16 +1,21 @@
 // The type declarations that the packages ship.
 import { execFileSync } from "node:child_process";
+import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../setup.mjs";
+import { withLock } from "../setup/lock.mjs";
 
 /**
  * Writes the `.d.ts` files of some workspaces and their dependencies into `dist`, without checking types.
+ * It holds the clone's lock, because tsc does not write atomically: a concurrent call waits, and then finds the files up to date.
  *
  * @param {readonly string[]} folders
  */
-export function emitDeclarations(folders) {
+export async function emitDeclarations(folders) {
   const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
-  execFileSync(process.execPath, [tsc, "--build", "--noCheck", ...folders], { cwd: ROOT, stdio: ["ignore", 2, 2] });
+  await withLock(ROOT, () => {
+    execFileSync(process.execPath, [tsc, "--build", "--noCheck", ...folders], { cwd: ROOT, stdio: ["ignore", 2, 2] });
+  });
 }
 
 /**
@@ -22,6 +27,7 @@ export function emitDeclarations(folders) {
 export async function rollUpDeclarations(entry, outfile) {
   const { Extractor, ExtractorConfig } = await import("@microsoft/api-extractor");
   const compilerOptions = { target: "es2023", module: "nodenext", types: ["node"], skipLibCheck: true };
+  const temporary = join(ROOT, `${outfile}.${process.pid}.d.ts`);
   const config = ExtractorConfig.prepare({
     configObjectFullPath: undefined,
     packageJsonFullPath: join(ROOT, "client/package.json"),
@@ -31,11 +37,12 @@ export async function rollUpDeclarations(entry, outfile) {
       bundledPackages: ["@rhea/*"],
       newlineKind: "lf",
       compiler: { overrideTsconfig: { compilerOptions, files: [entry] } },
-      dtsRollup: { enabled: true, untrimmedFilePath: join(ROOT, outfile) },
+      dtsRollup: { enabled: true, untrimmedFilePath: temporary },
     },
   });
   const { errorCount } = Extractor.invoke(config, {
     messageCallback: (message) => (message.handled = message.logLevel !== "error"),
   });
   if (errorCount > 0) throw new Error(`API Extractor could not write ${outfile}`);
+  renameSync(temporary, join(ROOT, outfile));
 }

@@ -1,4 +1,4 @@
-/** The package `rhea`, installed into an empty folder in both documented ways. The git URL installs the last commit. */
+/** The package `rhea`, installed into an empty folder in each documented way. The fresh clone and the git URL install the last commit. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -8,8 +8,10 @@ import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
 import { checkDashboard } from "./harness/dashboard.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
+import { prebuiltRelease } from "./harness/release.js";
 
 const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
+const TARBALL = `rhea-${version}.tgz`;
 const USER_ENVIRONMENT = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:RHEA_|NODE_OPTIONS$)/.test(name))),
   RHEA_CACHE_DIR: "",
@@ -25,17 +27,26 @@ describe("the package rhea serves a put when it is installed from", function () 
   this.timeout(600_000);
   const at = folderPerTest();
 
-  async function installAndUse(source: string): Promise<void> {
-    const folder = at("my project");
-    const command = (name: string, ...args: string[]) => exec(folder, `node_modules/.bin/${name}`, ...args);
-    mkdirSync(folder);
+  function pack(clone: string): string {
+    const printed = exec(clone, "npm", "pack", "--silent", "--pack-destination", at());
+    assert.equal(printed, `${TARBALL}\n`);
+    return at(TARBALL);
+  }
+
+  async function installAndUse(source: string, { isGlobal = false } = {}): Promise<void> {
+    // A global install puts packages into PREFIX/lib/node_modules, where a program in PREFIX/lib finds them.
+    const folder = isGlobal ? at("my prefix/lib") : at("my project");
+    const bin = isGlobal ? at("my prefix/bin") : `${folder}/node_modules/.bin`;
+    const location = isGlobal ? ["--global", "--prefix", at("my prefix")] : [];
+    const command = (name: string, ...args: string[]) => exec(folder, `${bin}/${name}`, ...args);
+    mkdirSync(folder, { recursive: true });
     writeFileSync(`${folder}/package.json`, "{}");
-    exec(folder, "npm", "install", "--prefer-offline", "--no-audit", "--no-fund", source);
+    exec(folder, "npm", "install", ...location, "--prefer-offline", "--no-audit", "--no-fund", source);
     for (const name of ["rhea", "rheactl", "kubectl-rhea", "rhea-store", "rhea-pd"])
       assert.equal(command(name, "--version"), `${version}\n`, name);
     assert.match(readFileSync(`${folder}/node_modules/rhea/dist/THIRD_PARTY_NOTICES`, "utf8"), /^@grpc\/grpc-js /m);
     writeFileSync(`${folder}/main.ts`, commonJsProgram("rhea", "rhea"));
-    exec(folder, process.execPath, ...COMMONJS_COMPILER, "main.ts");
+    exec(folder, process.execPath, ...COMMONJS_COMPILER, "--skipDefaultLibCheck", "main.ts");
 
     const [pd = ""] = await freeAddresses(1);
     try {
@@ -44,7 +55,7 @@ describe("the package rhea serves a put when it is installed from", function () 
       command("rheactl", "put", "a", "1");
       assert.equal(command("rheactl", "get", "a").trim(), "1");
       assert.equal(exec(folder, process.execPath, "main.js", pd, "30000"), "1\n");
-      await checkDashboard(`${folder}/node_modules/.bin/rheactl`, ["--pd", pd, "dashboard"], {
+      await checkDashboard(`${bin}/rheactl`, ["--pd", pd, "dashboard"], {
         "api/keys": /"key":"a"/,
       });
     } finally {
@@ -53,12 +64,16 @@ describe("the package rhea serves a put when it is installed from", function () 
   }
 
   it("the tarball of npm pack", async () => {
-    const printed = exec(inClone(""), "npm", "pack", "--silent", "--pack-destination", at());
-    assert.equal(printed, `rhea-${version}.tgz\n`);
-    await installAndUse(at(printed.trim()));
+    const release = prebuiltRelease();
+    await installAndUse(release === undefined ? pack(inClone("")) : `${release}/${TARBALL}`);
   });
 
-  it("a git URL", async () => {
+  it("npm pack in a fresh clone, globally @long", async () => {
+    exec(at(), "git", "clone", "--quiet", inClone(""), "clone");
+    await installAndUse(pack(at("clone")), { isGlobal: true });
+  });
+
+  it("a git URL @long", async () => {
     await installAndUse(`git+${pathToFileURL(inClone("")).href}`);
   });
 });

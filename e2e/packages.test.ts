@@ -1,18 +1,22 @@
 /** The tarballs of `npm run packages`, each installed alone in an empty folder. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { resolve } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
 import { checkDashboard } from "./harness/dashboard.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
+import { prebuiltRelease } from "./harness/release.js";
 
 const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
 const NO_REGISTRY = /code (?:ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ENETUNREACH|ETIMEDOUT|ENOTCACHED|FETCH_ERROR)/;
 const INSTALL = ["install", "--prefix=.", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
 /** npm has their programs, for Linux. */
 const NODES = process.platform === "linux" ? ["20.19.0", "22.12.0", "24.0.0"] : [];
+const NODE_CACHE = resolve(process.env["XDG_CACHE_HOME"] ?? `${homedir()}/.cache`, "rhea-test-nodes");
 
 /** Plain JavaScript, which the compiler checks too. A line that is expected to be wrong shows that the types are not `any`. */
 const PROGRAMS = {
@@ -67,12 +71,23 @@ describe("npm run packages", function () {
   }
   const node = (folder: string, ...args: string[]) => exec(folder, process.execPath, ...args);
 
+  function pack(): string {
+    execFileSync(process.execPath, [inClone("scripts/packages.mjs"), at()], { stdio: "pipe", timeout: 400_000 });
+    return at();
+  }
+
+  /** Installs a Node once, into the user's cache directory. */
   function installNode(wanted: string): string {
     const [folder, name] = [`node-${wanted}`, `node-linux-${process.arch}`];
+    const cached = `${NODE_CACHE}/${name}-${wanted}`;
+    if (existsSync(cached)) return cached;
     mkdirSync(at(folder));
     const { status, said } = exec(folder, "npm", ...INSTALL, `${name}@${wanted}`);
     assert.equal(status, 0, said);
-    return at(folder, "node_modules", name, "bin/node");
+    mkdirSync(NODE_CACHE, { recursive: true });
+    copyFileSync(at(folder, "node_modules", name, "bin/node"), `${cached}.${process.pid}`);
+    renameSync(`${cached}.${process.pid}`, cached);
+    return cached;
   }
 
   async function useAll(program: string): Promise<void> {
@@ -92,11 +107,10 @@ describe("npm run packages", function () {
   }
 
   it("writes tarballs that work alone on Node 20, 22 and 24, with their types (skipped if no registry answers)", async function () {
-    const packed = node("", inClone("scripts/packages.mjs"), at());
-    assert.equal(packed.status, 0, packed.said);
+    const tarballs = prebuiltRelease() ?? pack();
     for (const name of [...Object.keys(PROGRAMS), "rheactl"]) {
       mkdirSync(at(name));
-      const tarball = at(`${name === "rheactl" ? "" : "rhea-"}${name}-${version}.tgz`);
+      const tarball = `${tarballs}/${name === "rheactl" ? "" : "rhea-"}${name}-${version}.tgz`;
       const { status, said } = exec(name, "npm", ...INSTALL, "--fetch-retries=0", "--fetch-timeout=30000", tarball);
       if (status !== 0 && NO_REGISTRY.test(said)) this.skip();
       assert.equal(status, 0, said);

@@ -12,8 +12,8 @@ import { blocksOf, inClone } from "../harness/page.js";
 import { until } from "../harness/process.js";
 import { PD, TlsCluster } from "../harness/tls-cluster.js";
 
-const VENV = inClone(".cache/python");
-const PYTHON = join(VENV, "bin/python");
+/** A Python with the example's packages. `.ci/env` sets the variable. */
+const PYTHON = process.env["GRPC_PYTHON"] ?? "";
 
 /** Runs a program, and returns what it said if it failed. */
 function failureOf(program: string, ...args: string[]): string | undefined {
@@ -21,17 +21,7 @@ function failureOf(program: string, ...args: string[]): string | undefined {
   return status === 0 ? undefined : `${program} ${args.join(" ")}: ${error?.message ?? stdout + stderr}`;
 }
 
-/** Returns why there is no Python with the example's packages, if there is none. Once they are installed, pip needs no network. */
-function install(): string | undefined {
-  const flags = ["--only-binary=:all:", "--no-compile", "--disable-pip-version-check", "--retries=1", "--timeout=30"];
-  const hasPip = existsSync(join(VENV, "bin/pip")) && existsSync(PYTHON);
-  return (
-    (hasPip ? undefined : failureOf("python3", "-m", "venv", "--clear", VENV)) ??
-    failureOf(PYTHON, "-m", "pip", "install", ...flags, "-r", inClone("examples/python/requirements.txt"))
-  );
-}
-
-describe("examples/python (skipped without python3, or if pip cannot fetch gRPC)", function () {
+describe("examples/python (needs grpc-python from .ci/install)", function () {
   this.timeout(600_000);
   let closers: Closers | undefined;
   let cluster: TlsCluster;
@@ -41,12 +31,7 @@ describe("examples/python (skipped without python3, or if pip cannot fetch gRPC)
   let where: string[];
 
   before(async function () {
-    const missing = install();
-    if (missing !== undefined && !process.env["CI"]) {
-      console.log(`      skipped: ${missing}`);
-      this.skip();
-    }
-    assert.equal(missing, undefined, missing);
+    if (!existsSync(PYTHON)) this.skip();
 
     const open = (closers = await withClosers(async (made) => made));
     const stubs = mkdtempSync(join(tmpdir(), "rhea-stubs-"));

@@ -1,6 +1,6 @@
 import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { chownSync, cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chownSync, cpSync, existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -8,8 +8,13 @@ import { freeAddresses } from "../harness/hand-cluster.js";
 import { isAlive, until } from "../harness/process.js";
 import { PACKAGES, PYTHON } from "./python.js";
 
-const POSTGRES_BIN = "/usr/lib/postgresql/15/bin";
-export const hasPostgres = existsSync(join(POSTGRES_BIN, "postgres"));
+/** Debian 12 has PostgreSQL 15, and Ubuntu 24.04 has 16. */
+const POSTGRES_ROOT = "/usr/lib/postgresql";
+const POSTGRES_BIN =
+  (existsSync(POSTGRES_ROOT) ? readdirSync(POSTGRES_ROOT) : [])
+    .map((version) => join(POSTGRES_ROOT, version, "bin"))
+    .find((bin) => existsSync(join(bin, "postgres"))) ?? "";
+export const hasPostgres = POSTGRES_BIN !== "";
 /** PostgreSQL refuses to run as root. */
 const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 
@@ -30,7 +35,7 @@ export class PatroniCluster {
   /** `etcd3` is that section of Patroni's configuration. */
   constructor(etcd3: object) {
     this.#etcd3 = etcd3;
-    // The checkout may be unreadable to other users.
+    // The cache may be unreadable to other users.
     cpSync(PACKAGES, join(this.#folder, "packages"), { recursive: true });
     if (NOBODY !== undefined) chownSync(this.#folder, NOBODY.uid, NOBODY.gid);
   }

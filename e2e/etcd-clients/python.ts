@@ -1,8 +1,8 @@
 /** Where the tests find the Python programs of requirements.txt. */
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 
-/** Debian's, because an unprivileged user must be able to run it. */
+/** The distribution's, because an unprivileged user must be able to run it. */
 export const PYTHON = "/usr/bin/python3";
-export const PACKAGES = fileURLToPath(new URL("../../.cache/etcd-clients", import.meta.url));
+/** `.ci/env` sets the variable. */
+export const PACKAGES = process.env["ETCD_CLIENTS_PYTHONPATH"] ?? "";
 export const hasPackages = existsSync(PACKAGES);

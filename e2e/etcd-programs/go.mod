@@ -1,4 +1,4 @@
-// etcd's own programs, which .ci/run puts on the PATH for the tests that compare keyspaces with them.
+// etcd's own programs, which .ci/install builds for the test Kubernetes and for the tests that compare keyspaces with etcd.
 module rhea/e2e/etcd-programs
 
 go 1.26

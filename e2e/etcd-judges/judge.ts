@@ -13,6 +13,8 @@ import { listen } from "../harness/proxy.js";
 
 type Judge = "kubernetes-storage" | "etcd-robustness" | "kube-apiserver";
 
+/** Whether a skipped test counts as a failure, as it does in CI. */
+export const areToolsRequired = process.env["RHEA_REQUIRE_TOOLS"] === "true";
 /** Of all judges so far. */
 export const total = { passed: 0, failed: 0 };
 /** Ends the judges that run, and with them what they have started. */
@@ -91,6 +93,8 @@ export async function hear(cluster: KeyspaceCluster, hearing: Hearing): Promise<
   const [, passed = 0, failed = 0] = (/^(\d+) passed, (\d+) failed$/.exec(lines.at(-1) ?? "") ?? []).map(Number);
   total.passed += passed;
   total.failed += failed - again.length;
+  for (const line of lines)
+    if (areToolsRequired && line.startsWith("skipped ")) fail(`${judge}: RHEA_REQUIRE_TOOLS is set, but it ${line}`);
   if (failed === 0 && (code !== 0 || passed === 0)) fail(`${judge} gave no verdict (exit code ${String(code)})`);
   if (code !== 0 && existsSync(reportOf(judge)))
     cpSync(reportOf(judge), join(cluster.folder, `${judge}-${total.failed}`), { recursive: true });

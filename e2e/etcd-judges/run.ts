@@ -4,7 +4,7 @@ import { parseArgs } from "node:util";
 import { hasGo } from "../harness/go.js";
 import { killAll } from "../harness/process.js";
 import { judgeApiserver } from "./apiserver.js";
-import { interruption, say, total } from "./judge.js";
+import { areToolsRequired, interruption, say, total } from "./judge.js";
 import { judgeRobustness, planRuns, type Run } from "./robustness.js";
 import { judgeStorage } from "./storage.js";
 
@@ -68,6 +68,10 @@ if (process.platform === "linux" && hasGo()) {
   await judge();
   say(`${total.passed} passed, ${total.failed} failed`);
   process.exitCode = total.failed === 0 ? 0 : 1;
+} else if (areToolsRequired) {
+  say("FAILED   the judges of keyspaces need Linux and Go, and RHEA_REQUIRE_TOOLS is set");
+  say("0 passed, 1 failed");
+  process.exitCode = 1;
 } else {
   say("skipped  the judges of keyspaces (they need Linux and Go)");
   say("0 passed, 0 failed, 1 skipped");

@@ -1,7 +1,11 @@
 // What `npm run test:kube` can be asked for.
 import { parseArgs } from "node:util";
 
+/** The specs of `--core`, which CI runs on every commit. Keep them within five minutes on two cores. */
+const CORE_SPECS = ["00-image", "10-first-minutes", "20-scale", "30-pods"];
+
 const USAGE = `usage: npm run test:kube -- [options]
+  --core           only ${CORE_SPECS.join(", ")}; --only adds to them
   --only TEXT      only the spec files whose name contains TEXT (repeatable)
   --grep TEXT      only the tests whose title contains TEXT
   --lanes N        spec files at once, but those named *.alone.kube.ts (default 2)
@@ -12,6 +16,7 @@ const USAGE = `usage: npm run test:kube -- [options]
   --keep           leave the cluster of this run up, and what a failed story made
 With KUBECONFIG set, that cluster is used, with the image RHEA_IMAGE, which its nodes must have or can pull.
 Upgrades begin at the commit RHEA_UPGRADE_FROM (default: the previous release).
+If RHEA_RELEASE_DIR holds the image of \`npm run release\`, that image is tested. With RHEA_REQUIRE_TOOLS=true, a skip is a failure.
 `;
 
 /**
@@ -27,6 +32,7 @@ export function readOptions() {
   try {
     const { values } = parseArgs({
       options: {
+        core: { type: "boolean", default: false },
         only: { type: "string", multiple: true, default: [] },
         grep: { type: "string" },
         lanes: { type: "string", default: "2" },
@@ -54,7 +60,7 @@ export function readOptions() {
     const isKept = keep || cluster !== undefined;
     const build = !values["no-build"];
     return {
-      only,
+      only: values.core ? [...CORE_SPECS, ...only] : only,
       grep,
       lanes: whole("lanes"),
       nodes: whole("nodes"),

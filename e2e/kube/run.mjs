@@ -3,7 +3,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runAtMost } from "../../scripts/run-command.mjs";
 import { ROOT, setupOrExit } from "../../scripts/setup.mjs";
@@ -22,6 +22,7 @@ const TEST_LIMIT_MS = 5 * 60_000;
 /** The previous release. */
 const UPGRADE_FROM = process.env["RHEA_UPGRADE_FROM"] ?? "656cb410";
 const OWN_NAME = /^rhea(\d+)$/;
+const ARE_TOOLS_REQUIRED = process.env.RHEA_REQUIRE_TOOLS === "true";
 
 const options = readOptions();
 if (options.isOnRhea)
@@ -49,10 +50,10 @@ function obstacle() {
   if (process.platform !== "linux")
     return `the cluster needs Linux, this is ${process.platform}: set KUBECONFIG to use one`;
   if (process.getuid?.() !== 0) return "the cluster needs root: run it as root, or set KUBECONFIG to use another one";
-  if (!existsSync("/usr/bin/dpkg")) return "the cluster is built on Debian: set KUBECONFIG to use another one";
+  if (!existsSync("/usr/bin/dpkg")) return "the cluster needs Debian or Ubuntu: set KUBECONFIG to use another one";
   if (spawnSync("go", ["version"]).status !== 0) return "the cluster is built with Go, which is not installed";
-  if (existsSync("/sys/fs/cgroup/cgroup.controllers"))
-    return "the cluster knows cgroup v1 only, this machine has v2: set KUBECONFIG";
+  if (spawnSync("micromamba", ["--version"]).status !== 0)
+    return "the cluster needs micromamba, which is not installed";
   return undefined;
 }
 
@@ -133,35 +134,49 @@ async function removeKept() {
 }
 
 /**
+ * Builds `rhea:TAG`, loads it on every node and returns that name.
+ *
+ * @param {string} tag
+ * @param {readonly string[]} flags for images/build.mjs
+ */
+async function buildAndLoad(tag, flags) {
+  const [image, out] = [`rhea:${tag}`, join(scratch, `${tag}.tar`)];
+  await step(`build ${image}`, [process.execPath, "images/build.mjs", "--tag", tag, "--out", out, ...flags]);
+  await step(`load ${image}`, [CLUSTER, "load", out]);
+  rmSync(out);
+  return image;
+}
+
+/** Loads the image in RHEA_RELEASE_DIR on every node and returns its name, or undefined if there is none. */
+async function loadReleased() {
+  if (!process.env.RHEA_RELEASE_DIR) return undefined;
+  const { version } = readJson(join(ROOT, "package.json"));
+  const archive = resolvePath(process.env.RHEA_RELEASE_DIR, `rhea-image-${version}.tar`);
+  if (!existsSync(archive)) return undefined;
+  await step(`load ${archive}`, [CLUSTER, "load", archive]);
+  return `rhea:${version}`;
+}
+
+/**
  * The image of this commit, and of the previous release where a story upgrades; both on every node.
  *
  * @param {readonly string[]} files
  * @returns {Promise<NodeJS.ProcessEnv>} what tells the specs
  */
 async function images(files) {
-  const build = (/** @type {string} */ tag, /** @type {string[]} */ ...more) => {
-    const out = join(scratch, `${tag}.tar`);
-    return { out, command: [process.execPath, join(ROOT, "images", "build.mjs"), "--tag", tag, "--out", out, ...more] };
-  };
-  const now = build("e2e", ...(options.build ? [] : ["--no-build"]));
-  await step("image", now.command);
-  await step("load the image", [CLUSTER, "load", now.out]);
-  rmSync(now.out);
+  const image = (await loadReleased()) ?? (await buildAndLoad("e2e", options.build ? [] : ["--no-build"]));
   // On a cluster that is kept they would go on with the image of the run before, which had the same name.
   const operators = ["exec", "kubectl", "delete", "pods", "--all", "--namespace", "rhea-system"];
   await step("operators of an earlier run", [CLUSTER, ...operators, "--ignore-not-found"]);
-  if (!files.some((file) => file.includes("upgrade"))) return { RHEA_IMAGE: "rhea:e2e" };
+  if (!files.some((file) => file.includes("upgrade"))) return { RHEA_IMAGE: image };
   if (spawnSync("git", ["-C", ROOT, "cat-file", "-e", UPGRADE_FROM]).status !== 0) {
     say(`no commit ${UPGRADE_FROM} (a shallow clone?): upgrades are skipped`);
-    return { RHEA_IMAGE: "rhea:e2e" };
+    return { RHEA_IMAGE: image };
   }
   const chart = join(scratch, "before.tgz");
   await step(`chart of ${UPGRADE_FROM}`, ["git", "archive", `--output=${chart}`, `${UPGRADE_FROM}:charts`, "rhea"]);
-  const before = build("before", "--rev", UPGRADE_FROM);
-  await step(`image of ${UPGRADE_FROM}`, before.command);
-  await step("load it", [CLUSTER, "load", before.out]);
-  rmSync(before.out);
-  return { RHEA_IMAGE: "rhea:e2e", RHEA_PREVIOUS_IMAGE: "rhea:before", RHEA_PREVIOUS_CHART: chart };
+  const before = await buildAndLoad("before", ["--rev", UPGRADE_FROM]);
+  return { RHEA_IMAGE: image, RHEA_PREVIOUS_IMAGE: before, RHEA_PREVIOUS_CHART: chart };
 }
 
 /** @typedef {{ title: string, passed: number, failed: number, skipped: number, ms: number, notes: { what: string, value: string }[] }} Result */
@@ -209,6 +224,11 @@ async function runSpec(file, env, isGathered) {
       await run([CLUSTER, "up", "--name", name, "--nodes", String(options.nodes)]);
     }
   }
+  if (ARE_TOOLS_REQUIRED && counted.skipped > 0) {
+    console.log(`    FAILED  ${title}: RHEA_REQUIRE_TOOLS is set, but it skipped ${counted.skipped} of its tests`);
+    counted.failed += counted.skipped;
+    counted.skipped = 0;
+  }
   const lines = existsSync(notes) ? readFileSync(notes, "utf8").trimEnd().split("\n") : [];
   return { title, ...counted, notes: lines.map((line) => JSON.parse(line)) };
 }
@@ -225,7 +245,8 @@ function readJson(path) {
 /** @returns {Promise<Result[]>} */
 async function runAll() {
   const { shared, alone } = specs();
-  if (shared.length + alone.length === 0) throw new Error(`no spec file contains ${options.only.join(" or ")}`);
+  const unmatched = options.only.filter((text) => ![...shared, ...alone].some((file) => file.includes(text)));
+  if (unmatched.length > 0) throw new Error(`no spec file contains ${unmatched.join(" or ")}`);
   rmSync(REPORT, { recursive: true, force: true });
   mkdirSync(REPORT, { recursive: true });
   let env = { RHEA_IMAGE: process.env.RHEA_IMAGE, RHEA_PREVIOUS_IMAGE: process.env.RHEA_PREVIOUS_IMAGE };
@@ -277,9 +298,10 @@ function printTable(results) {
 
 const reason = obstacle();
 if (reason !== undefined) {
-  console.log(`skipped: ${reason}`);
-  console.log("0 passed, 0 failed, 1 skipped");
-  process.exit(0);
+  rmSync(scratch, { recursive: true });
+  console.log(ARE_TOOLS_REQUIRED ? `FAILED  ${reason}` : `skipped: ${reason}`);
+  console.log(ARE_TOOLS_REQUIRED ? "0 passed, 1 failed" : "0 passed, 0 failed, 1 skipped");
+  process.exit(ARE_TOOLS_REQUIRED ? 1 : 0);
 }
 for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"])) {
   process.on(signal, () => {

@@ -12,6 +12,8 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+    with:
+      all: true
 
   release:
     needs: test
@@ -27,7 +29,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24 # the image contains this Node
+          node-version: 24
+      - uses: mamba-org/setup-micromamba@v2 # downloads the pinned Node of the image
+        with:
+          init-shell: none
       - name: Build the release
         run: npm run release -- "$RUNNER_TEMP/release" --expect-version "$GITHUB_REF_NAME" --image-repository "$IMAGE_REPOSITORY"
       - name: Push the image

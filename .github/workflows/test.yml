@@ -5,6 +5,15 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      all:
+        description: Run `npm run test:all` instead of `.ci/run`.
+        type: boolean
+        default: false
+      seed:
+        description: Replaces the fixed seed of `.ci/run`.
+        type: string
+        default: ""
 
 permissions:
   contents: read
@@ -17,7 +26,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24]
+        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -28,15 +37,11 @@ jobs:
           cache: npm
       - run: npm test
 
-  # test:kube is missing here: its cluster needs Debian 12 with cgroup v1. .ci/run includes it.
-  suite:
-    name: npm run ${{ matrix.script }}
+  # This job provides only the prerequisites of .ci/install, which .ci/run calls.
+  ci:
+    name: ${{ inputs.all && 'npm run test:all' || '.ci/run' }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        script: [check, "check:workflows", conformance, "test:slow", "test:sim", "test:e2e", smoke, judges]
+    timeout-minutes: ${{ inputs.all && 240 || 90 }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -44,25 +49,18 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
-          cache: npm
+          node-version: 20 # the oldest supported; .ci/install adds 24 and 26
       - uses: actions/setup-go@v6
         with:
           go-version-file: e2e/etcd-programs/go.mod
           cache: false
-      - name: Install actionlint
-        if: matrix.script == 'check:workflows'
-        run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-      - name: Download etcd's raft transcripts
-        if: matrix.script == 'conformance'
-        working-directory: e2e/etcd-judges/etcd-robustness
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Test as root, which Kubernetes and the disk fault tests need
+        env:
+          COMMAND: ${{ inputs.all && 'npm run test:all' || '.ci/run' }}
+          DEFAULT_SEED: ${{ inputs.seed }}
         run: |
-          go mod download go.etcd.io/raft/v3
-          go list -m -f 'RAFT_TESTDATA={{.Dir}}' go.etcd.io/raft/v3 >>"$GITHUB_ENV"
-      - name: Build etcd, etcdctl and etcdutl
-        if: matrix.script == 'test:e2e'
-        run: |
-          go build -C e2e/etcd-programs -o "$RUNNER_TEMP/etcd/" tool
-          ln -s server "$RUNNER_TEMP/etcd/etcd"
-          echo "$RUNNER_TEMP/etcd" >>"$GITHUB_PATH"
-      - run: npm run ${{ matrix.script }}
+          sudo -H git config --global --add safe.directory '*'
+          sudo -H env "PATH=$PATH" ${DEFAULT_SEED:+"DEFAULT_SEED=$DEFAULT_SEED"} bash -c "$COMMAND"

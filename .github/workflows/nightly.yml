@@ -1,0 +1,16 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+    with:
+      all: true
+      seed: ${{ github.run_number }} # differs each night, and stays the same in a rerun

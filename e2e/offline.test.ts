@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import { runCli } from "@rhea/cli";
 import * as offline from "@rhea/cli/offline";
 import { silentLogger } from "@rhea/common";
@@ -16,7 +17,6 @@ import { killAll, type Ended } from "./harness/process.js";
 
 async function rheactl(...args: string[]): Promise<Ended> {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
-  const text = (stream: PassThrough): string => String(stream.read() ?? "");
   const code = await runCli(args, {
     env: {},
     cwd: tmpdir(),
@@ -31,7 +31,7 @@ async function rheactl(...args: string[]): Promise<Ended> {
     now: () => 0,
     sleep: async () => undefined,
   });
-  return { code, out: text(stdout), err: text(stderr) };
+  return { code, out: await readText(stdout.end()), err: await readText(stderr.end()) };
 }
 
 const open = (directory: string) =>

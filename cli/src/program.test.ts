@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { PassThrough, Readable } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
 import type { Admin, Operation, PdSurvey, RheaClient, StoreInfo, StoreKept } from "@rhea/client";
 import type { Target } from "./environment.js";
@@ -45,8 +46,7 @@ describe("rheactl", () => {
         nowMs += ms;
       },
     });
-    const text = (stream: PassThrough): string => String(stream.read() ?? "");
-    return { code, out: text(stdout), err: text(stderr), targets };
+    return { code, out: await readText(stdout.end()), err: await readText(stderr.end()), targets };
   }
 
   beforeEach(() => {

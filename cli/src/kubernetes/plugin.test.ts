@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import type { Admin, RecoveryOptions, RheaClient } from "@rhea/client";
 import type { KubeObject } from "@rhea/operator/kube";
 import type { Target } from "../environment.js";
@@ -204,8 +205,7 @@ describe("kubectl rhea", () => {
       }),
       wallMs: () => NOW,
     });
-    const read = (stream: PassThrough) => String(stream.read() ?? "");
-    return { code, out: read(stdout), err: read(stderr) };
+    return { code, out: await readText(stdout.end()), err: await readText(stderr.end()) };
   }
 
   it("reads and writes through the stores while no pod of PD runs, and says so", async () => {

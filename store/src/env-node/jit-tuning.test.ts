@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 
 describe("optimizing sooner", () => {
-  it("gets a function optimized within 1,000 calls only while writes go on, and V8 knows the flags (needs Node 20, 22 or 24)", function () {
+  it("gets a function optimized within 1,000 calls only while writes go on, and V8 knows the flags (needs Node 20, 22, 24 or 26) @slow", function () {
     this.timeout(60_000);
-    if (![20, 22, 24].includes(Number.parseInt(process.versions.node))) this.skip();
+    if (![20, 22, 24, 26].includes(Number.parseInt(process.versions.node))) this.skip();
     const run = (call: string) => {
       const program = `
         import { optimizeSooner } from ${JSON.stringify(new URL("jit-tuning.ts", import.meta.url))};

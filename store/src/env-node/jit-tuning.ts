@@ -17,6 +17,7 @@ const FLAGS: Readonly<Record<number, typeof BY_CALLS>> = {
   },
   22: BY_CALLS,
   24: BY_CALLS,
+  26: BY_CALLS,
 };
 const POLL_MS = 500;
 /** Polls without a write before the defaults are restored. An idle store would spend a quarter of its time compiling. */

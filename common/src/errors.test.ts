@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { tsImport } from "tsx/esm/api";
 import { errorFromJson, errorToJson } from "./error-json.js";
 import { errorFromWire, errorToWire } from "./error-wire.js";
 import { ERROR_CODES, InvariantError, RheaError, type ErrorCode, type ErrorDetails } from "./errors.js";
@@ -65,7 +66,7 @@ describe("error table", () => {
 
 describe("instanceof", () => {
   it("knows the errors of another copy of the package, and no others", async () => {
-    const copy = (await import(new URL("errors.ts?copy", import.meta.url).href)) as typeof Errors;
+    const copy = (await tsImport("./errors.ts", import.meta.url)) as typeof Errors;
     assert.notEqual(copy.RheaError, RheaError);
     class Unnamed extends InvariantError {}
     const classes = [RheaError, InvariantError, Unnamed];

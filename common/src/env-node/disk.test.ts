@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:f
 import { open, type FileHandle } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { tsImport } from "tsx/esm/api";
 import type { DiskFile } from "../env.js";
 import { nodeDisk } from "./disk.js";
 
@@ -48,11 +49,10 @@ describe("node disk", () => {
     let byThreads: number;
     /** Each look at the clock moves it by `stepMs`. */
     const clock = { nowMs: 0, stepMs: 0 };
-    let copies = 0;
 
     beforeEach(async () => {
       // A copy of the module: it remembers slow writes, which were timed by another clock.
-      const fresh = (await import(`./disk.js?${copies++}`)) as { nodeDisk: typeof nodeDisk };
+      const fresh = (await tsImport("./disk.ts", import.meta.url)) as { nodeDisk: typeof nodeDisk };
       file = await fresh.nodeDisk.open(join(root, "file"), { create: true });
       const handle = await open(join(root, "file"));
       await handle.close();

@@ -1,6 +1,7 @@
 /** One cancellable HTTP request to the API server. call.ts adds retries and interprets the status. */
-import * as http from "node:http";
-import * as https from "node:https";
+// Default imports, because nock replaces `request` on these objects, which a namespace import would not see.
+import http from "node:http";
+import https from "node:https";
 import { RheaError, type Scheduler } from "@rhea/common";
 import type { KubeConnection } from "./endpoint.js";
 

@@ -1,6 +1,6 @@
 /** Chooses the proxy for an API server as Go's net/http does, and connects through it. client-node ignores HTTPS_PROXY and NO_PROXY. */
-import * as http from "node:http";
-import * as https from "node:https";
+import http from "node:http";
+import https from "node:https";
 import { BlockList, isIP, isIPv6 } from "node:net";
 import { RheaError } from "@rhea/common";
 import { HttpProxyAgent, HttpsProxyAgent } from "hpagent";

@@ -1,8 +1,8 @@
 /** A TLS server that records who calls it, and proxies that lead only to that server. */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import * as http from "node:http";
-import * as https from "node:https";
+import http from "node:http";
+import https from "node:https";
 import * as net from "node:net";
 import type { Duplex } from "node:stream";
 import { TLSSocket, type PeerCertificate } from "node:tls";

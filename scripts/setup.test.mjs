@@ -127,7 +127,7 @@ describe("setup", () => {
       assert.ok(buildIsStale(root));
     });
 
-    it("makes one file of a program that has to start fast", async () => {
+    it("makes one file of a program that has to start fast @slow", async () => {
       write("package.json", { type: "module", workspaces: ["one", "store"] });
       write("store/package.json", { type: "module" });
       write("store/tsconfig.json", {});

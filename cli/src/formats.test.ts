@@ -19,7 +19,7 @@ const withAdmin = (admin: Partial<Admin>) => ({
 });
 
 describe("output for programs", () => {
-  it("says the same in YAML as in JSON, to readers of YAML 1.1 and 1.2", () => {
+  it("says the same in YAML as in JSON, to readers of YAML 1.1 and 1.2 @slow", () => {
     const tricky = fc.constantFrom("no", "1:30", "0o7", "~", " a\n\n", "\u2028", "\x85", "\x7f", "---", "2026-01-01");
     const texts = fc.array(fc.oneof(tricky, fc.string({ unit: "binary" })));
     fc.assert(

@@ -13,7 +13,7 @@ function createRandom(seed: number): Rng {
 }
 
 describe("a tree of ranges", () => {
-  it("finds exactly those that hold a key, whatever was added and deleted", () => {
+  it("finds exactly those that hold a key, whatever was added and deleted @slow", () => {
     const step = fc.record({ start: key, end: key, drop: fc.option(fc.nat()), asked: key });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
@@ -32,7 +32,7 @@ describe("a tree of ranges", () => {
     );
   });
 
-  it("stays shallow when the ranges come in order, or in the order of another tree's priorities", () => {
+  it("stays shallow when the ranges come in order, or in the order of another tree's priorities @slow", () => {
     const other = createRandom(1);
     const inOrder = Array.from({ length: 30_000 }, (_, i) => i);
     for (const starts of [inOrder, inOrder.map(() => other.int(2 ** 30))]) {

@@ -30,7 +30,7 @@ describe("the calls of all keyspaces on a store", function () {
     assert.equal(rig.peer(1).replica.tenant.budgets.requests.usedBytes, 0);
   });
 
-  it("count a list of names by little more than its bytes", async () => {
+  it("count a list of names by little more than its bytes @slow", async () => {
     const [rig, keys] = [await Rig.start(), keysUpTo(10_000)];
     await rig.at(1).fill(keys);
     Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
@@ -78,7 +78,7 @@ describe("the calls of all keyspaces on a store", function () {
     for (const { responses } of renewals) assert.equal(responses[0]?.ttl, 60);
   });
 
-  it("admit 100 concurrent puts of 1 MiB on a heap of 2 GiB", async () => {
+  it("admit 100 concurrent puts of 1 MiB on a heap of 2 GiB @slow", async () => {
     const [rig, value] = [await Rig.start(), "v".repeat(1 << 20)];
     Object.assign(rig.store(1).host, { heapLimitBytes: 2 ** 31 });
     rig.log.isHeld = true;
@@ -89,7 +89,7 @@ describe("the calls of all keyspaces on a store", function () {
   });
 
   for (const kind of ["watchers", "responses"] as const) {
-    it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back`, async () => {
+    it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back @slow`, async () => {
       const rig = await Rig.start();
       for (const [at, name] of NAMES.entries()) {
         await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name, id: 2 + at });

@@ -34,7 +34,7 @@ describe("a request of very many fields", function () {
     });
   }
 
-  it("is not one whose value looks so, nor the largest transaction", async () => {
+  it("is not one whose value looks so, nor the largest transaction @slow", async () => {
     const caller = (await Rig.start()).at(1);
     await caller.must("Txn", { success: [{ requestPut: { key: "k", value: fields(99_000).toString("latin1") } }] });
     const bounds = { minModRevision: 1, maxModRevision: 1, minCreateRevision: 1, maxCreateRevision: 1 };

@@ -26,7 +26,7 @@ describe("an overloaded keyspace", () => {
     ["a follower", 2],
     ["a store without a replica", 4],
   ] as const) {
-    it(`rejects new calls at ${where}, but not renewals, queued calls or its neighbour's`, async () => {
+    it(`rejects new calls at ${where}, but not renewals, queued calls or its neighbour's @slow`, async () => {
       const client = rig.at(storeId);
       await client.must("LeaseGrant", { id: 1n, ttl: 60 });
       const queued = flood(storeId);

@@ -226,7 +226,7 @@ describe("history: linearizability of random histories", () => {
     );
   });
 
-  it("agrees with the definition on small histories with any answers", () => {
+  it("agrees with the definition on small histories with any answers @slow", () => {
     const callArb = fc.record({
       op: opArb(["k"]),
       from: fc.integer({ min: 0, max: 8 }),

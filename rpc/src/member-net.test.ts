@@ -83,7 +83,7 @@ describe("a member without TLS", () => {
     assert.equal(await vote(grpcNet(), (await serve(2)).address, "x".repeat(101)), "BATCH_TOO_LARGE");
   });
 
-  it("aborts an open stream of a caller without the key once roles are required, and no store's", async () => {
+  it("aborts an open stream of a caller without the key once roles are required, and no store's @slow", async () => {
     const Talk: typeof Vote = { ...Vote, kind: "stream" };
     let level = 2;
     ports = await openMemberPorts(CONFIG, {

@@ -1,4 +1,4 @@
-/** A few simulations of each main kind, for `npm test`. The campaigns (`npm run test:sim`) run hundreds. */
+/** A few simulations of each main kind. The campaigns (`npm run test:sim` and `test:long`) run these seeds and hundreds more. */
 import assert from "node:assert/strict";
 import { runPart } from "./env-node/campaign-process.js";
 
@@ -7,13 +7,13 @@ describe("a sample of simulated worlds", function () {
   const abort = new AbortController();
   after(() => abort.abort());
 
-  for (const [sim, count] of [
-    ["raft", 10],
-    ["store", 3],
-    ["cluster", 2],
-    ["transaction", 3],
+  for (const [sim, count, tag] of [
+    ["raft", 3, ""],
+    ["store", 3, " @slow"],
+    ["cluster", 2, " @slow"],
+    ["transaction", 3, " @slow"],
   ] as const) {
-    it(`${sim} worlds with seeds 1 to ${count} hold every invariant`, async () => {
+    it(`${sim} worlds with seeds 1 to ${count} hold every invariant${tag}`, async () => {
       const outcomes: string[] = [];
       await runPart(sim, { from: 1, count, step: 1 }, abort.signal, ({ seed, failure }) => {
         outcomes.push(failure === undefined ? "ok" : `seed ${seed}: ${failure}`);

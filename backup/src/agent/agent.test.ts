@@ -81,7 +81,7 @@ describe("BackupAgent", () => {
     assert.deepEqual(await archivedRows(repository), { a: "1", z: "1" });
   });
 
-  it("keeps every point valid while two agents overlap (gardener/etcd-backup-restore#1043)", async () => {
+  it("keeps every point valid while two agents overlap (gardener/etcd-backup-restore#1043) @slow", async () => {
     const { time, cluster, repository, store, startAgent } = archiveFixture();
     const start = () => startAgent({ schedule: everyMinute, retentionMs: 20_000 });
     start();
@@ -190,7 +190,7 @@ describe("BackupAgent", () => {
     assert.match(logs.join(), /without a last restore point/);
   });
 
-  it("bounds the repository, and can restore the whole retention window", async () => {
+  it("bounds the repository, and can restore the whole retention window @slow", async () => {
     const { time, cluster, repository, store, startAgent, names } = archiveFixture();
     const agent = startAgent({ schedule: everyMinute, retentionMs: 60_000 });
     await time.advance(1_000);

@@ -9,7 +9,7 @@ import { archivedRows } from "../testing/model-cluster.js";
 import { loadNewestChain } from "./resume.js";
 
 describe("ChainWriter", () => {
-  it("restores every complete point exactly, through splits, merges, gaps, restarts, new bases and failed puts", async () => {
+  it("restores every complete point exactly, through splits, merges, gaps, restarts, new bases and failed puts @slow", async () => {
     const action = fc.constantFrom(
       "put",
       "put",
@@ -66,7 +66,7 @@ describe("ChainWriter", () => {
     assert.deepEqual(await archivedRows(repository), { a: "1", n: "2" });
   });
 
-  it("packs 1,000 small regions into one object, and small changes into the manifest", async () => {
+  it("packs 1,000 small regions into one object, and small changes into the manifest @slow", async () => {
     const { cluster, newWriter, point, names } = archiveFixture();
     for (let i = 0; i < 1_000; i++) {
       cluster.split(`k${i}`);

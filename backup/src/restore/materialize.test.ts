@@ -78,7 +78,7 @@ function replay(changes: readonly RowChange[], prefix: string, timeMs: number): 
 }
 
 describe("materializePoint", () => {
-  it("equals a replay of each range's blocks, for any prefix and memory limit", async () => {
+  it("equals a replay of each range's blocks, for any prefix and memory limit @slow", async () => {
     const [prefixes, limits] = [fc.constantFrom("", "", "a", "a\xff", "\xff"), fc.constantFrom(1, 1_000, 1e6)];
     const property = fc.asyncProperty(history, prefixes, limits, async (given, prefix, memtableBytes) => {
       const { repository, point } = await archive(given);

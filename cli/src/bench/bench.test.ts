@@ -102,7 +102,7 @@ describe("rheactl bench", () => {
     await assertClean();
   });
 
-  it("counts the time that a call of a fixed rate has waited for its start", async () => {
+  it("counts the time that a call of a fixed rate has waited for its start @slow", async () => {
     interruptAt(22 + 60, (_, apply) => {
       // Blocks the process, so the calls that fall due meanwhile start late, and are then answered at once.
       if (store.calls === 22) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);

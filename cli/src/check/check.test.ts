@@ -103,7 +103,7 @@ describe("rheactl check", () => {
     assert.match(witness.join("\n"), /model: lock[^]*keep \d+ -> done .*: the newest grant is/);
   });
 
-  it("accepts writes without an answer, whether they take effect at once, rounds later or never", async () => {
+  it("accepts writes without an answer, whether they take effect at once, rounds later or never @slow", async () => {
     const delayed = new Map<number, () => unknown>();
     store.serve = ({ isRead }, apply) => {
       delayed.get(store.calls)?.();

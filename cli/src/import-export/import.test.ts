@@ -35,7 +35,7 @@ function importRows(client: RheaClient, rows: readonly (object | string)[], comm
 }
 
 describe("rheactl import", () => {
-  it("ends as if the lines were written in order, however writes overtake each other", async () => {
+  it("ends as if the lines were written in order, however writes overtake each other @slow", async () => {
     const name = fc.constantFrom("a", "b", "c");
     const row = fc.oneof(
       fc.record({ key: name, value: fc.string() }),
@@ -66,7 +66,7 @@ describe("rheactl import", () => {
     );
   });
 
-  it("coalesces the lines of one key, and keeps the last valid one", async () => {
+  it("coalesces the lines of one key, and keeps the last valid one @slow", async () => {
     const { client, state } = reorderingClient([5]);
     const rows = Array.from({ length: 1_000 }, (_, i) => ({ key: "a", value: String(i) }));
     const { out } = await importRows(client, [...rows, { key: "a", value: "x".repeat((6 << 20) + 1) }]);

@@ -61,7 +61,7 @@ describe("rheactl keyspace", () => {
     return at("a.db");
   }
 
-  it("warns of a new one that nobody can connect to", async () => {
+  it("warns of a new one that nobody can connect to @slow", async () => {
     const { run } = cluster(["https://a:1"]);
     writeFileSync(at("ca.crt"), CA);
     for (const line of ["create b", `restore c ${await snapshot()}`])
@@ -126,7 +126,7 @@ describe("rheactl keyspace", () => {
     assert.deepEqual([(await run("delete a", { stdin: Readable.from(["a\n"]) })).code, held.size], [0, 0]);
   });
 
-  it("restores a file above its revision, counts keys without a lease, and leaves an existing keyspace alone", async () => {
+  it("restores a file above its revision, counts keys without a lease, and leaves an existing keyspace alone @slow", async () => {
     const { held, run } = cluster();
     const file = await snapshot();
     const { out, err } = await run(`restore a ${file} --bump-revision 1000`);
@@ -137,7 +137,7 @@ describe("rheactl keyspace", () => {
     assert.equal(held.get("a")?.info, info);
   });
 
-  it("leaves nothing that serves after Ctrl-C, lost keys or a failure", async () => {
+  it("leaves nothing that serves after Ctrl-C, lost keys or a failure @slow", async () => {
     const { held, keyspaces, run } = cluster();
     const [line, keyboard] = [`restore a ${await snapshot()}`, new Keyboard()];
     const interrupting: KeyspaceAdmin["load"] = (...args) =>
@@ -155,7 +155,7 @@ describe("rheactl keyspace", () => {
     assert.match((await run(line)).err, /is loading: .* rheactl keyspace delete a/);
   });
 
-  it("warns of a snapshot that does not record auth, and turns auth on when given root's password", async () => {
+  it("warns of a snapshot that does not record auth, and turns auth on when given root's password @slow", async () => {
     const { held, run } = cluster();
     const file = await snapshot();
     assert.match((await run(`restore a ${file}`)).err, /saved no users or roles.*full access/);

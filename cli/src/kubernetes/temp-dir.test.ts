@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
 describe("a private folder", () => {
-  it("is gone after a process that exits without removing it", () => {
+  it("is gone after a process that exits without removing it @slow", () => {
     const program = `
       const { createPrivateTempDir } = await import(${JSON.stringify(new URL("temp-dir.ts", import.meta.url).href)});
       process.stdout.write(createPrivateTempDir("rhea-test-").directory, () => process.exit(0));`;

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { PartialWriteError, WriteRecord } from "./partial-write.js";
 
 describe("the record of a write", () => {
-  it("counts a part as written that has more keys than a call can have arguments", () => {
+  it("counts a part as written that has more keys than a call can have arguments @slow", () => {
     const record = new WriteRecord("deleteAll");
     record.add(
       Array.from({ length: 200_000 }, (_, index) => ({ index, start: "a" })),

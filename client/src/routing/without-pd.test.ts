@@ -63,7 +63,7 @@ async function startStores(count: number) {
 }
 
 describe("routing without PD", () => {
-  it("finds all of 30,000 regions on 30 stores from the address of one", async function () {
+  it("finds all of 30,000 regions on 30 stores from the address of one @slow", async function () {
     this.timeout(60_000);
     const { time, state, place, router } = await startStores(30);
     const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));

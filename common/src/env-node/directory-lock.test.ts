@@ -30,7 +30,7 @@ describe("directory lock", () => {
   afterEach(() => rmSync(root, { recursive: true }));
   const at = (...names: string[]): string => join(root, ...names);
 
-  it("works in a worker of node:cluster", () => {
+  it("works in a worker of node:cluster @slow", () => {
     const code = `import cluster from "node:cluster";
       import { lockDirectory } from ${JSON.stringify(new URL("./directory-lock.ts", import.meta.url).href)};
       if (cluster.isPrimary) cluster.fork().on("exit", process.exit);
@@ -49,7 +49,7 @@ describe("directory lock", () => {
     assert.deepEqual(readdirSync(at()), []);
   });
 
-  it("outlives no process: what a killed one leaves behind is taken over", async () => {
+  it("outlives no process: what a killed one leaves behind is taken over @slow", async () => {
     const child = await holder(at());
     await assert.rejects(lockDirectory(at()), { code: "LOCKED" });
     const gone = new Promise((resolve) => child.once("exit", resolve));
@@ -61,7 +61,7 @@ describe("directory lock", () => {
     await lock.release();
   });
 
-  it("is never given to two who ask at once", async () => {
+  it("is never given to two who ask at once @slow", async () => {
     for (let round = 0; round < 8; round++) {
       const outcomes = await Promise.allSettled([1, 2, 3].map(() => lockDirectory(at())));
       const locks = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value] : []));

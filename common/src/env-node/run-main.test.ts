@@ -17,13 +17,13 @@ function run(body: string): { readonly status: number | null; readonly stderr: s
 describe("the frame of a process", function () {
   this.timeout(30_000);
 
-  (existsSync("/dev/full") ? it : it.skip)("ends with DISK_FULL where its disk is (needs /dev/full)", () => {
+  (existsSync("/dev/full") ? it : it.skip)("ends with DISK_FULL where its disk is (needs /dev/full) @slow", () => {
     const { status, stderr } = run('writeFileSync("/dev/full", "x");');
     assert.match(stderr, /^it: DISK_FULL: .*no space left/);
     assert.equal(status, 5);
   });
 
-  it("ends with INTERNAL at any other error that nobody has foreseen", () => {
+  it("ends with INTERNAL at any other error that nobody has foreseen @slow", () => {
     const { status, stderr } = run('throw new Error("two and two are five");');
     assert.match(stderr, /^it: INTERNAL: two and two are five/);
     assert.equal(status, 70);
@@ -33,7 +33,7 @@ describe("the frame of a process", function () {
     [0, 0],
     [1_000, 130],
   ]) {
-    it(`ends with ${code} at a second signal after ${afterMs} ms`, () => {
+    it(`ends with ${code} at a second signal after ${afterMs} ms @slow`, () => {
       const signalAt = (nowMs: string) => `performance.now = () => ${nowMs}; process.emit("SIGINT", "SIGINT");`;
       assert.equal(run(signalAt("5") + signalAt(`5 + ${afterMs}`)).status, code);
     });

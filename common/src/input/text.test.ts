@@ -42,7 +42,7 @@ describe("decodeText", () => {
 });
 
 describe("toUtf8Stream", () => {
-  it("gives the same bytes wherever the chunks end", async () => {
+  it("gives the same bytes wherever the chunks end @slow", async () => {
     await fc.assert(
       fc.asyncProperty(anyText, fc.integer({ min: 1, max: 9 }), async (text, chunkBytes) => {
         for (const bytes of encodings(text)) assert.deepEqual(await streamed(bytes, chunkBytes), Buffer.from(text));

@@ -7,7 +7,7 @@ import { parseYaml } from "./yaml.js";
 const values = (content: string | Uint8Array): unknown[] => parseYaml("f", content).map(({ value }) => value);
 
 describe("parseYaml", () => {
-  it("reads the same documents in every encoding and with every line end", () => {
+  it("reads the same documents in every encoding and with every line end @slow", () => {
     const documents = fc.array(fc.array(fc.oneof(fc.integer(), fc.stringMatching(/^[a-zé#:]+(\n[a-z#]+)?$/))), {
       maxLength: 3,
     });

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { escapeKey, parseKey } from "./key-text.js";
 
 describe("keys as text", () => {
-  it("round-trips any bytes through a URL", () => {
+  it("round-trips any bytes through a URL @slow", () => {
     const texts = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: fc.constantFrom("\\", "x", "4", "\x85") }));
     fc.assert(
       fc.property(

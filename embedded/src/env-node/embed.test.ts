@@ -96,7 +96,7 @@ describe("embed", function () {
     await first.put("a", "1");
   });
 
-  it("holds its folders by a lock that other threads see, and takes none that they hold", async () => {
+  it("holds its folders by a lock that other threads see, and takes none that they hold @slow", async () => {
     const first = await start();
     for (const folder of ["db", "raft"]) await assert.rejects(lockDirectory(at(folder, "store-1")), { code: "LOCKED" });
     await first.close();
@@ -106,7 +106,7 @@ describe("embed", function () {
     await (await start()).put("a", "1");
   });
 
-  it("refuses its folders to another layout, cluster, engine or log", async () => {
+  it("refuses its folders to another layout, cluster, engine or log @slow", async () => {
     const first = await start();
     await first.put("a", "1");
     await first.close();
@@ -161,7 +161,7 @@ describe("embed", function () {
     await assert.rejects(node(0), { code: "INVALID_CONFIG", message: /other users have access/ });
   });
 
-  it("applies each write once while three nodes restart in turn, so that calls turn remote and local", async () => {
+  it("applies each write once while three nodes restart in turn, so that calls turn remote and local @slow", async () => {
     const node = await threeNodes();
     const nodes = await Promise.all([0, 1, 2].map((i) => node(i)));
     const taken: number[] = [];
@@ -185,7 +185,7 @@ describe("embed", function () {
     );
   });
 
-  it("goes on through the others when its own store fails, and is refused once it has lost its folders", async () => {
+  it("goes on through the others when its own store fails, and is refused once it has lost its folders @slow", async () => {
     const node = await threeNodes();
     const { state, disk } = breakableDisk();
     const [own] = await Promise.all([node(0, disk), node(1)]);

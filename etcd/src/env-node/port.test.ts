@@ -106,7 +106,7 @@ describe("the etcd port", () => {
     await port?.close(0);
   });
 
-  it("serves more long requests at once than it has memory for", async () => {
+  it("serves more long requests at once than it has memory for @slow", async () => {
     await open();
     const requests = Array.from({ length: 12 }, (_, i) => Buffer.alloc(3 << 19, `request ${i}`));
     assert.deepEqual(await Promise.all(requests.map((request) => ask("Echo", request))), requests);
@@ -148,7 +148,7 @@ describe("the etcd port", () => {
     session.destroy();
   });
 
-  it("tells the server of token, leader and timeout, and inflates gzip up to the request limit", async () => {
+  it("tells the server of token, leader and timeout, and inflates gzip up to the request limit @slow", async () => {
     await open();
     const metadata = grpc.Metadata.fromHttp2Headers({ authorization: "b", token: "a", hasleader: "true" });
     await new Promise((done) =>
@@ -193,7 +193,7 @@ describe("the etcd port", () => {
     }
   });
 
-  it("outlives certificates with garbled extensions, and so do its other connections (needs openssl)", async function () {
+  it("outlives certificates with garbled extensions, and so do its other connections (needs openssl) @slow", async function () {
     if (!hasOpenssl) this.skip();
     this.timeout(60_000);
     const { own, files } = selfSigned("good");
@@ -222,7 +222,7 @@ describe("the etcd port", () => {
     assert.ok(!shown.isSignedBy(ca.raw));
   });
 
-  it("remembers a signature only for the very same two certificates, and few of them (needs openssl)", function () {
+  it("remembers a signature only for the very same two certificates, and few of them (needs openssl) @slow", function () {
     if (!hasOpenssl) this.skip();
     const make = () => new X509Certificate(selfSigned("a").own.cert).raw;
     const [ca, namesake, signatures] = [make(), make(), new SignatureCache()];
@@ -234,7 +234,7 @@ describe("the etcd port", () => {
     assert.equal(signatures.count, 256);
   });
 
-  it("carries large JSON bodies over HTTP/1.1 under TLS (needs openssl)", async function () {
+  it("carries large JSON bodies over HTTP/1.1 under TLS (needs openssl) @slow", async function () {
     if (!hasOpenssl) this.skip();
     const { own, files } = selfSigned("a");
     const socket = connectTls(Number((await open(files)).split(":")[1]), "127.0.0.1", own);
@@ -271,7 +271,7 @@ describe("the etcd port", () => {
   });
 
   (hasOpenssl ? it : it.skip)(
-    "admits by certificate under TLS 1.2 and 1.3, but no unusual key (needs openssl)",
+    "admits by certificate under TLS 1.2 and 1.3, but no unusual key (needs openssl) @slow",
     async () => {
       const issue = (name: string, curve: string, ...more: string[]) => {
         const args = `req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:${curve} -subj /CN=${name} -keyout ${name}.key -out ${name}.crt`;

@@ -46,7 +46,7 @@ const READ_A: Permission = { permType: 0, key: Buffer.from("a"), rangeEnd: EMPTY
 describe("loading a keyspace", function () {
   this.timeout(20_000);
 
-  it("copies the live keys, leases and users from rows of feature level 7, but no tokens", async () => {
+  it("copies the live keys, leases and users from rows of feature level 7, but no tokens @slow", async () => {
     const rig = await Rig.start();
     const [source, copy, root] = [rig.at(1), rig.at(2, "b"), { name: "root", password: "pw" }];
     rig.peer(1).featureLevel = 7;
@@ -78,7 +78,7 @@ describe("loading a keyspace", function () {
     );
   });
 
-  it("never serves when its users and roles cannot be loaded", async () => {
+  it("never serves when its users and roles cannot be loaded @slow", async () => {
     const cases: [Partial<ImageAuth>, RegExp, number?][] = [
       [{}, /needs feature level 8/, 7],
       [{ users: [user("ada", `$2a$31$${"a".repeat(53)}`)] }, /user "ada" has bcrypt cost 31/],

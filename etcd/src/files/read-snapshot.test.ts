@@ -57,7 +57,7 @@ describe("snapshot files", () => {
     assert.deepEqual([found.revision, found.keyCount, found.hasHash, found.leases], [8, 2, true, leases.toReversed()]);
   });
 
-  it("give back any users, roles and auth switch", async () => {
+  it("give back any users, roles and auth switch @slow", async () => {
     const name = fc.string({ unit: "binary", minLength: 1, maxLength: 64 });
     const bytes = fc.uint8Array({ minLength: 1 }).map((array) => Buffer.from(array));
     const permission = fc.record({ permType: fc.constantFrom(0, 1, 2), key: bytes, rangeEnd: bytes });
@@ -152,7 +152,7 @@ describe("snapshot files", () => {
     assert.throws(() => read(Buffer.from(file).fill(0, branch - PAGE + 10, branch - PAGE + 11)), /is empty/);
   });
 
-  it("without a hash, are refused or lose no key whichever byte of their structure is wrong", async () => {
+  it("without a hash, are refused or lose no key whichever byte of their structure is wrong @slow", async () => {
     const { int } = createRandom(Number(process.env["RHEA_TEST_SEED"]));
     const file = (await fileOf(imageOf(pageSized(5), { leases: [{ id: 7n, ttlSeconds: 9 }] }))).subarray(0, -32);
     let refused = 0;

@@ -28,7 +28,7 @@ describe("an HTTP/2 connection", () => {
     );
   });
 
-  it("delivers the same requests however the bytes are split, and survives any damage", () => {
+  it("delivers the same requests however the bytes are split, and survives any damage @slow", () => {
     const data = Buffer.concat(["ab", "", "cde"].map((text) => message(Buffer.from(text))));
     const bytes = Buffer.concat([headers(1), frame(0, 0, 1, data.subarray(0, 9)), frame(0, 1, 1, data.subarray(9))]);
     const place = fc.nat(bytes.length - 1);
@@ -106,7 +106,7 @@ describe("an HTTP/2 connection", () => {
     assert.equal(ofType(peers[4]!, 8).length, 4);
   });
 
-  it("bounds the calls of a connection and of a keyspace", () => {
+  it("bounds the calls of a connection and of a keyspace @slow", () => {
     const load = standaloneUsage();
     const peers = ids(5).map(() => new Peer(load));
     for (const peer of peers) peer.send(...ids(4_097).map((id) => headers(id)));

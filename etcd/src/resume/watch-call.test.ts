@@ -193,7 +193,7 @@ describe("a watch whose replica is lost", function () {
   }
 
   for (const fragment of [false, true]) {
-    it(`gets the rest of a torn response${fragment ? " in fragments" : ""}, however often it tears`, async () => {
+    it(`gets the rest of a torn response${fragment ? " in fragments" : ""}, however often it tears @slow`, async () => {
       const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
       const request = { ...ALL, prevKv: true, fragment, watchId: 300n };
       const [whole, torn] = [await rig.at(3).watch(request), [] as TestCall<"Watch">[]];
@@ -301,7 +301,7 @@ describe("a watch whose replica is lost", function () {
     for (const call of calls) assert.deepEqual(keysOf(call), ["k"]);
   });
 
-  it("has all its watchers resumed, though the first stays behind", async () => {
+  it("has all its watchers resumed, though the first stays behind @slow", async () => {
     const call = await rig.at(2).watch({ key: "busy" }, { readMs: 200 });
     for (let count = 0; count < 5; count++) call.send({ createRequest: { key: "quiet" } });
     await rig.time.advance(2_000);
@@ -410,7 +410,7 @@ describe("a watch whose replica is lost", function () {
     assert.equal(call.status, undefined);
   });
 
-  it("again and again gives hundreds of slow watchers each event once", async () => {
+  it("again and again gives hundreds of slow watchers each event once @slow", async () => {
     const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
     rig.tickMs = 0.01;
     const calls = [2, 4].map((storeId) => rig.at(storeId).open("Watch", { readMs: random.pick([0, 0.05]) }));

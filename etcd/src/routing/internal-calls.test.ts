@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Rig } from "../testing/test-cluster.js";
 
 describe("renewals that wait on their streams", () => {
-  it("leave room for other calls, and give all of it back", async () => {
+  it("leave room for other calls, and give all of it back @slow", async () => {
     const rig = await Rig.start();
     const streams = Array.from({ length: 40 }, () => rig.at(1).begin("LeaseKeepAlive", {}, { readMs: Infinity }));
     await rig.time.advance(100);

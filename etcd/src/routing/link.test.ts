@@ -3,7 +3,7 @@ import { KeyspaceAction } from "@rhea/proto";
 import { ALL, Rig } from "../testing/test-cluster.js";
 
 describe("a link between two stores", () => {
-  it("takes only so many requests of one keyspace's watches while it is jammed", async () => {
+  it("takes only so many requests of one keyspace's watches while it is jammed @slow", async () => {
     const rig = await Rig.start();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
     const { net } = rig.store(4).host;

@@ -66,7 +66,7 @@ for (const [where, storeId] of [
 }
 
 describe("a page that waits", () => {
-  it("does not keep its parsed query", async function () {
+  it("does not keep its parsed query @slow", async function () {
     this.timeout(60_000);
     const pages = pagesOf((await Rig.start()).store(4).enter("a"), () => 0);
     const count = () => queryObjects(URLSearchParams, { format: "count" });

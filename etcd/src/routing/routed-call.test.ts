@@ -19,7 +19,7 @@ describe("a call at a store that does not lead", () => {
     assert.equal(await versionOf(rig, 4), 12);
   });
 
-  it("passes a neighbour's thousands with long tokens", async () => {
+  it("passes a neighbour's thousands with long tokens @slow", async () => {
     const rig = await Rig.start();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
     await rig.at(4, "b").must("Put", { key: "k" });
@@ -146,7 +146,7 @@ describe("a call at a store that does not lead", () => {
     assert.equal(rig.peer(1).replica.calls.size, 0);
   });
 
-  it("waits on the link behind a MiB of another keyspace's answers at most, however many calls that has", async () => {
+  it("waits on the link behind a MiB of another keyspace's answers at most, however many calls that has @slow", async () => {
     const rig = await Rig.start();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
     await rig.at(4).fill(keysUpTo(20), "v".repeat(10_000));

@@ -98,7 +98,7 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     await rig.at(1).must("Put", { key: "k00000" });
   });
 
-  it("gets no further with writes that come all at once", async () => {
+  it("gets no further with writes that come all at once @slow", async () => {
     const { state } = rig.peer(1).replica;
     const room = 2 * state.heapBytes;
     Object.assign(rig.store(1).host, { heapLimitBytes: 3 * room });
@@ -193,7 +193,7 @@ describe("a keyspace whose follower has less room than its leader", () => {
     return Math.round(state.heapBytes / MIB);
   }
 
-  it("stops where that would, under each leader, and goes on when it has more", async () => {
+  it("stops where that would, under each leader, and goes on when it has more @slow", async () => {
     assert.equal(await grow(), 4);
     assert.equal(rig.warnings[0]?.["heapLimitBytes"], 15 * MIB);
     for (const leader of [1, 2, 1]) {
@@ -208,7 +208,7 @@ describe("a keyspace whose follower has less room than its leader", () => {
     assert.ok(rig.warnings.some((fields) => fields?.["storeId"] === 3));
   });
 
-  it("stays there while that is down, also under a new leader, until it is no member", async () => {
+  it("stays there while that is down, also under a new leader, until it is no member @slow", async () => {
     await grow();
     rig.store(3).drop("a");
     for (const leader of [1, 2]) {

@@ -173,7 +173,7 @@ describe("a lease", () => {
     assert.equal(await keysAfter(rig, 9_000), 2);
   });
 
-  it("ends with hundreds of others", async () => {
+  it("ends with hundreds of others @slow", async () => {
     const rig = await Rig.start();
     const grants = Array.from({ length: 600 }, (_, at) => rig.at(1).begin("LeaseGrant", { ttl: at === 300 ? 60 : 5 }));
     const { id } = await grants[300]!.answer();
@@ -183,7 +183,7 @@ describe("a lease", () => {
 });
 
 describe("a keyspace under a flood of its own calls", () => {
-  it("renews while hundreds of long requests are yet to be looked at", async () => {
+  it("renews while hundreds of long requests are yet to be looked at @slow", async () => {
     const rig = await Rig.start();
     await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });
     rig.tickMs = 0.2;
@@ -195,7 +195,7 @@ describe("a keyspace under a flood of its own calls", () => {
   });
 
   for (const storeId of [1, 2])
-    it(`renews at store ${storeId} ahead of thousands of short calls`, async () => {
+    it(`renews at store ${storeId} ahead of thousands of short calls @slow`, async () => {
       const rig = await Rig.start();
       await rig.at(storeId).must("LeaseGrant", { id: 1n, ttl: 60 });
       rig.tickMs = 0.2;
@@ -206,7 +206,7 @@ describe("a keyspace under a flood of its own calls", () => {
       assert.ok(revision < puts.length / 10, `after ${revision} puts`);
     });
 
-  it("renews and sweeps ahead of those that wait", async () => {
+  it("renews and sweeps ahead of those that wait @slow", async () => {
     const rig = await Rig.start();
     const { state } = rig.peer(1).replica;
     await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });

@@ -35,7 +35,7 @@ describe("a keyspace without a quorum", () => {
     assert.deepEqual(rig.warnings, []);
   });
 
-  it("gives them to root alone", async () => {
+  it("gives them to root alone @slow", async () => {
     const rig = await Rig.start();
     const caller = rig.at(2);
     for (const name of ["root", "guest"]) await caller.must("UserAdd", { name, password: "p" });

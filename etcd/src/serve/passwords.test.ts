@@ -55,7 +55,7 @@ describe("password hashes", function () {
   });
 
   for (const storeId of [1, 3, 4])
-    it(`gain a bcrypt hash at the first login at store ${storeId} after an upgrade, and tokens stay valid`, async () => {
+    it(`gain a bcrypt hash at the first login at store ${storeId} after an upgrade, and tokens stay valid @slow`, async () => {
       const rig = await withRoot(7, { password: "pw" });
       const token = await logIn(rig, "pw", storeId);
       setLevel(rig, 8);

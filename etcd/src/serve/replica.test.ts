@@ -6,7 +6,7 @@ import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 describe("a replica of a large keyspace", function () {
   this.timeout(60_000);
 
-  it("tells its group of a long load, and of its end once it has caught up", async () => {
+  it("tells its group of a long load, and of its end once it has caught up @slow", async () => {
     const rig = await Rig.start();
     assert.deepEqual(rig.peer(2).saidLoading, [false]);
     await rig.at(1).fill(keysUpTo(3_000));
@@ -21,7 +21,7 @@ describe("a replica of a large keyspace", function () {
     assert.deepEqual(peer.saidLoading, [true, false]);
   });
 
-  it("is not kept in memory by the error with which its load has ended", async () => {
+  it("is not kept in memory by the error with which its load has ended @slow", async () => {
     const rig = await Rig.start();
     class Mark {
       readonly isKept = true;
@@ -77,7 +77,7 @@ describe("a replica of a large keyspace", function () {
     assert.deepEqual(await during(rig.at(1).begin("LeaseRevoke", { id })), [false, 0]);
   });
 
-  it("catches up about as fast beside a quiet neighbour as alone", async () => {
+  it("catches up about as fast beside a quiet neighbour as alone @slow", async () => {
     const rig = await Rig.start();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
     rig.peer(2).isStalled = rig.peer(3).isStalled = true;

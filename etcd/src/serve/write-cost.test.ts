@@ -44,7 +44,7 @@ describe("writes that are in the log together", function () {
   });
 
   for (const storeId of [1, 2])
-    it(`are none whose call at store ${storeId} has timed out while they waited`, async () => {
+    it(`are none whose call at store ${storeId} has timed out while they waited @slow`, async () => {
       const count = await taken(1_500, () => rig.at(storeId).begin("Put", requestPut));
       await rig.time.advance(8_000);
       rig.log.isHeld = false;
@@ -54,7 +54,7 @@ describe("writes that are in the log together", function () {
       assert.equal(rig.peer(1).replica.tenant.budgets.requests.usedBytes, 0);
     });
 
-  it("are none that read thousands of values which may share their blocks with a long one", async () => {
+  it("are none that read thousands of values which may share their blocks with a long one @slow", async () => {
     const ask = async (count: number) =>
       (await rig.at(1).ask("Txn", comparing({ key: "k", rangeEnd: "l" }, count))).error ?? "";
     await rig.at(1).fill(keysUpTo(1_000));
@@ -76,7 +76,7 @@ describe("writes that are in the log together", function () {
     assert.match(await ask(10), /user name is empty/);
   });
 
-  it("may compare the values of a range of deleted keys beside a long one", async () => {
+  it("may compare the values of a range of deleted keys beside a long one @slow", async () => {
     const span = { key: "k", rangeEnd: "l" };
     await rig.at(1).fill(keysUpTo(1_000));
     await rig.at(1).must("Put", { key: "a", value: "v".repeat(1 << 20) });
@@ -84,7 +84,7 @@ describe("writes that are in the log together", function () {
     await rig.at(1).must("Txn", comparing(span, 10));
   });
 
-  it("may compare a range's values behind any amount of short ones", async () => {
+  it("may compare a range's values behind any amount of short ones @slow", async () => {
     const success = keysUpTo(10).map((key) => ({ requestPut: { key, value: "v".repeat(12_000) } }));
     await taken(100, () => rig.at(1).begin("Txn", { success }));
     const call = rig.at(1).begin("Txn", comparing(ALL, 1));
@@ -94,7 +94,7 @@ describe("writes that are in the log together", function () {
     assert.equal((await call.answer()).error, undefined);
   });
 
-  it("are fewer if they step over deleted keys", async () => {
+  it("are fewer if they step over deleted keys @slow", async () => {
     await rig.at(1).fill(keysUpTo(10_000));
     await rig.at(1).must("DeleteRange", ALL);
     assert.ok((await taken(400, () => rig.at(1).begin("DeleteRange", ALL))) < 200);
@@ -104,7 +104,7 @@ describe("writes that are in the log together", function () {
     ["Put", { key: "k", lease: 1n }],
     ["LeaseRevoke", { id: 1n }],
   ] as const)
-    it(`are fewer if a ${method} has the rights to a lease's keys checked`, async () => {
+    it(`are fewer if a ${method} has the rights to a lease's keys checked @slow`, async () => {
       const { state } = rig.peer(1).replica;
       for (const key of keysUpTo(10_000)) state.put(key, Uint8Array.of(), 1n, undefined);
       assert.equal(await taken(400, () => rig.at(1).begin(method, request)), 400);

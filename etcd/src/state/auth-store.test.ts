@@ -3,7 +3,7 @@ import { PermissionType } from "@rhea/proto/etcd";
 import { Rig, keysUpTo } from "../testing/test-cluster.js";
 
 describe("a keyspace's users and roles", () => {
-  it("count against the heap, and what many users share is not kept once for each", async () => {
+  it("count against the heap, and what many users share is not kept once for each @slow", async () => {
     const rig = await Rig.start();
     const { state } = rig.peer(1).replica;
     const { authStore } = state;

@@ -40,7 +40,7 @@ async function guarded(password = ""): Promise<{ rig: Rig; root: Caller; ada: Ca
 }
 
 describe("a keyspace with auth on", () => {
-  it("lets a thousand clients log in at once behind as many that have gone, each by its own password", async function () {
+  it("lets a thousand clients log in at once behind as many that have gone, each by its own password @slow", async function () {
     // A hash for each would take over a minute.
     this.timeout(20_000);
     const { rig, root } = await guarded("pw");
@@ -54,7 +54,7 @@ describe("a keyspace with auth on", () => {
     assert.match((await logIn("pw").answer()).error ?? "", /authentication failed/);
   });
 
-  it("yields on a follower while it checks thousands of watchers", async () => {
+  it("yields on a follower while it checks thousands of watchers @slow", async () => {
     const { rig, root } = await guarded();
     const watch = (await certified(rig, 2, "ada")).open("Watch");
     for (let count = 0; count < 1_000; count++) watch.send({ createRequest: { key: "a" } });
@@ -115,7 +115,7 @@ describe("a keyspace with auth on", () => {
       assert.equal((await anonymous.ask("Alarm", { action, alarm: 1 })).error, "3 etcdserver: user name is empty");
   });
 
-  it("lets a user compact only if it may write every key, including deleted ones", async () => {
+  it("lets a user compact only if it may write every key, including deleted ones @slow", async () => {
     const { rig, root, ada } = await guarded("pw");
     await root.must("RoleGrantPermission", { name: "some", perm: { permType: 2, key: "e" } });
     await root.must("RoleGrantPermission", { name: "some", perm: { permType: 0, ...ALL } });
@@ -151,7 +151,7 @@ describe("a keyspace with auth on", () => {
     assert.equal(walks, 1);
   });
 
-  it("takes a token on every replica until the password changes, and keeps passwords out of the log", async () => {
+  it("takes a token on every replica until the password changes, and keeps passwords out of the log @slow", async () => {
     const { rig, root } = await guarded("open sesame");
     const logIn = (password: string) => rig.at(2).ask("Authenticate", { name: "ada", password });
     for (const wrong of ["wrong", "open sesame\0"])

@@ -7,7 +7,7 @@ const NO_SPACE = "8 etcdserver: mvcc: database space exceeded";
 describe("compaction", () => {
   const keys = keysUpTo(2_000);
 
-  it("never leaves holes in a list that it overtakes", async () => {
+  it("never leaves holes in a list that it overtakes @slow", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keys, "old");
     await rig.at(1).fill(keys.slice(-100), "new");
@@ -37,7 +37,7 @@ describe("compaction", () => {
     assert.equal(rig.peer(1).isServing, true);
   });
 
-  it("sweeps to the same rows and hash on a replica that is rebuilt after each step, under a new leader too", async () => {
+  it("sweeps to the same rows and hash on a replica that is rebuilt after each step, under a new leader too @slow", async () => {
     const rig = await Rig.start();
     for (const value of ["1", "2"]) await rig.at(1).fill(keys, value);
     await rig.at(1).must("DeleteRange", { key: keys[1_000], rangeEnd: "\0" });

@@ -13,7 +13,7 @@ function liveHeapBytes(): number {
 describe("the index of keys", function () {
   this.timeout(60_000);
 
-  it("keeps no room for versions that are swept", () => {
+  it("keeps no room for versions that are swept @slow", () => {
     const [index, before] = [new KeyIndex(), liveHeapBytes()];
     const version = { revision: 2, sub: 0, size: 1, createRevision: 2, count: 1, lease: 0n, isSwept: false };
     for (let at = 0; at < KEYS; at++) {

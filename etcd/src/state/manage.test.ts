@@ -69,7 +69,7 @@ describe("a keyspace's weight", () => {
 });
 
 describe("a keyspace that is deleted", () => {
-  it("ends its calls, leaves no row, and shows nothing in the next of its name", async () => {
+  it("ends its calls, leaves no row, and shows nothing in the next of its name @slow", async () => {
     const rig = await Rig.start();
     const caller = rig.at(2);
     await caller.fill(keysUpTo(1_200));

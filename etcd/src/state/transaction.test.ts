@@ -25,7 +25,7 @@ describe("a keyspace's keys and leases", function () {
     [8, 400],
     [600, 150],
   ] as const) {
-    it(`answer random calls on ${keyCount} keys as a naive etcd does, on replicas that are rebuilt from their rows at any moment`, async () => {
+    it(`answer random calls on ${keyCount} keys as a naive etcd does, on replicas that are rebuilt from their rows at any moment @slow`, async () => {
       const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
       const rig = await Rig.start({ historyMs: 0 });
       const rounds = new Rounds(rig, random, keyCount);

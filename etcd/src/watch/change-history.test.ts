@@ -58,7 +58,7 @@ describe("the history of an unsynced watcher", function () {
     assert.deepEqual([seen, counts.walks], [expected.length, trails]);
   });
 
-  it("covers only its own span and revisions, no more than it may keep, and nothing after half a read", () => {
+  it("covers only its own span and revisions, no more than it may keep, and nothing after half a read @slow", () => {
     const state = emptyState();
     const entryOf = (size: number) => {
       for (const key of keysUpTo(size)) state.put(key, EMPTY_BYTES, 0n, undefined);
@@ -107,7 +107,7 @@ describe("the history of an unsynced watcher", function () {
     ["the same range", () => "k", 5],
     ["different ranges", (n: number) => `j${n}`, 20],
   ] as const) {
-    it(`brings watchers of ${whose} up to date while writes go on`, async () => {
+    it(`brings watchers of ${whose} up to date while writes go on @slow`, async () => {
       const [rig, keys] = [await Rig.start(), keysUpTo(4_000)];
       await rig.at(1).fill(keys);
       const { state, streams } = rig.peer(2).replica;

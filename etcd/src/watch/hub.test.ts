@@ -46,7 +46,7 @@ describe("watchers", function () {
     ["the same keys", () => "l"],
     ["a range each", (at: number) => `l${at}`],
   ] as const) {
-    it(`hold no write or renewal up when a thousand watch ${what}, and get all events before progress`, async () => {
+    it(`hold no write or renewal up when a thousand watch ${what}, and get all events before progress @slow`, async () => {
       const rig = await Rig.start();
       const caller = rig.at(1);
       await caller.must("LeaseGrant", { id: 1n, ttl: 60 });
@@ -69,7 +69,7 @@ describe("watchers", function () {
     });
   }
 
-  it("are told of progress while the log stays ahead of them, and never of less than they have had", async () => {
+  it("are told of progress while the log stays ahead of them, and never of less than they have had @slow", async () => {
     const rig = await Rig.start();
     await crowdOf(rig, 300);
     rig.tickMs = 0.05;
@@ -89,7 +89,7 @@ describe("watchers", function () {
     }
   });
 
-  it("hear of no progress below their last event while a long round serves the others", async () => {
+  it("hear of no progress below their last event while a long round serves the others @slow", async () => {
     const rig = await Rig.start({ progressMs: 100 });
     const call = await rig.at(1).watch({ key: "k", progressNotify: true });
     await crowdOf(rig, 500);
@@ -102,7 +102,7 @@ describe("watchers", function () {
     assert.deepEqual(new Set(later.map(({ header }) => header?.revision)), new Set([2]));
   });
 
-  it("hear of no progress below their last event when a watcher that held it up is cancelled", async () => {
+  it("hear of no progress below their last event when a watcher that held it up is cancelled @slow", async () => {
     const rig = await Rig.start();
     const call = await rig.at(1).watch({ key: "k" });
     call.send({ createRequest: { key: "k", watchId: 7n, startRevision: 100 } });
@@ -118,7 +118,7 @@ describe("watchers", function () {
     assert.deepEqual(told, [{ header: { revision: 3 }, watchId: -1n }]);
   });
 
-  it("are told of progress when the last that was behind is cancelled", async () => {
+  it("are told of progress when the last that was behind is cancelled @slow", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keysUpTo(1_000));
     Object.assign(rig.store(1).host, { heapLimitBytes: 1 << 20 });
@@ -133,7 +133,7 @@ describe("watchers", function () {
     assert.equal(call.responses.at(-1)?.watchId, -1n);
   });
 
-  it("get a revision that is too large for one response in fragments, or are told that they miss it", async () => {
+  it("get a revision that is too large for one response in fragments, or are told that they miss it @slow", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keysUpTo(15_000));
     Object.assign(rig.store(1).host, { heapLimitBytes: 32 << 20 });
@@ -170,7 +170,7 @@ describe("watchers", function () {
     });
   }
 
-  it("hear no last word ahead of unsent events, which their ended stream does not keep", async () => {
+  it("hear no last word ahead of unsent events, which their ended stream does not keep @slow", async () => {
     const rig = await Rig.start();
     const call = rig.at(1).begin("Watch", { createRequest: { key: "k", progressNotify: true } }, { readMs: Infinity });
     await rig.at(1).must("Put", { key: "k", value: LARGE });
@@ -185,7 +185,7 @@ describe("watchers", function () {
     assert.ok(call.responses.slice(1).every(({ events }) => events !== undefined));
   });
 
-  it("leave nothing in memory when their streams end while they wait for room in the backlog", async () => {
+  it("leave nothing in memory when their streams end while they wait for room in the backlog @slow", async () => {
     const rig = await Rig.start();
     await rig.at(1).fill(keysUpTo(1_000));
     Object.assign(rig.store(1).host, { heapLimitBytes: 1 << 20 });
@@ -198,7 +198,7 @@ describe("watchers", function () {
     assert.ok(kept < 10, `${kept} streams`);
   });
 
-  it("find in the index what was too much to keep for them", async () => {
+  it("find in the index what was too much to keep for them @slow", async () => {
     const rig = await Rig.start();
     const call = await rig.at(1).watch({ key: "k00000" });
     const { state, hub, tenant } = rig.peer(1).replica;
@@ -214,7 +214,7 @@ describe("watchers", function () {
     assert.deepEqual(revisionsOf(call), [2, 3, 4, 5, 6]);
   });
 
-  it("get nothing of an earlier keyspace of their name", async () => {
+  it("get nothing of an earlier keyspace of their name @slow", async () => {
     const rig = await Rig.start();
     await crowdOf(rig, 500);
     rig.tickMs = 0.05;
@@ -246,7 +246,7 @@ describe("watchers", function () {
     assert.ok(rig.peer(1).readBytes >= 10 * rig.peer(2).readBytes, "each counts as load");
   });
 
-  it("get every event once, in order and a revision at a time, and no progress before its events", async () => {
+  it("get every event once, in order and a revision at a time, and no progress before its events @slow", async () => {
     const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
     const rig = await Rig.start({ historyMs: 0, progressMs: 100 });
     const rounds = new Rounds(rig, random, 200);
@@ -344,7 +344,7 @@ describe("watchers", function () {
     assert.deepEqual(eventsOf(at), [{ type: 1, kv: { key: "k", modRevision: 3 } }]);
   });
 
-  it("skip nothing when a compaction comes while they catch up", async () => {
+  it("skip nothing when a compaction comes while they catch up @slow", async () => {
     const keys = keysUpTo(1_000);
     const ends = new Set<string>();
     for (const delayMs of [0, 40, 80, 2_000]) {

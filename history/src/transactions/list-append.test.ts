@@ -84,11 +84,11 @@ describe("the list-append checker", () => {
     assert.equal(check([[{ checks: { x: [] }, result: "checkFailed" }, write({ x: 1 })]]), undefined);
   });
 
-  it("handles a history that is longer than the call stack", () => {
+  it("handles a history that is longer than the call stack @slow", () => {
     assert.equal(check(Array.from({ length: 20_000 }, () => [read({ x: [] })])), undefined);
   });
 
-  it("agrees with an exhaustive search on histories with some stale reads", () => {
+  it("agrees with an exhaustive search on histories with some stale reads @slow", () => {
     const keys = fc.subarray(["x", "y"]);
     const call = fc.record({ reads: keys, writes: keys, lag: fc.constantFrom(0, 0, 0, 1) });
     const plans = fc.array(fc.array(call, { maxLength: 4 }), { maxLength: 3 });

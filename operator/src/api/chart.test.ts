@@ -86,7 +86,7 @@ describe("values of the chart", () => {
 });
 
 describe("the operator in one file", () => {
-  it("has the CRDs as they are", () => {
+  it("has the CRDs as they are @slow", () => {
     for (const file of [
       "rheacluster.yaml",
       "rheastore.yaml",

@@ -47,7 +47,7 @@ describe("RheaData documents", () => {
     );
   });
 
-  it("never quote a badly written Secret value", () => {
+  it("never quote a badly written Secret value @slow", () => {
     const random = createRandom(Number(process.env["SEED"] ?? 1));
     const pieces = [..."* & ! | > % @ ` \" ' \\ { } [ ] , ? #".split(" "), ": ", " ", "\n", "\n---\n", ""];
     let refusals = 0;

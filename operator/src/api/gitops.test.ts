@@ -219,7 +219,7 @@ describe("health in both Argo CD and Flux", () => {
 });
 
 describe("gitops examples", () => {
-  it("are YAML, with a cluster that is right", () => {
+  it("are YAML, with a cluster that is right @slow", () => {
     parseClusterFile("demo.yaml", read("clusters/demo.yaml"));
     for (const name of ["argocd/argocd-cm.yaml", "argocd/applications.yaml", "flux/rhea.yaml"]) {
       for (const document of parseAllDocuments(read(name))) assert.deepEqual(document.errors, [], name);

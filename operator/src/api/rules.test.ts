@@ -72,7 +72,7 @@ describe("table of rules", () => {
     assert.equal(new Set(RULE_CASES.map(({ name }) => name)).size, RULE_CASES.length);
   });
 
-  it("has rows that break each rule", () => {
+  it("has rows that break each rule @slow", () => {
     const seen = new Set(RULE_CASES.flatMap(broken).map(named));
     assert.deepEqual(
       [...CEL_RULES, ...STORE_CEL_RULES, ...DATA_CEL_RULES, ...KEYSPACE_CEL_RULES]

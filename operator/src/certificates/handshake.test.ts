@@ -173,7 +173,7 @@ describe("mutual TLS", function () {
     );
   });
 
-  it("refuses a stranger's certificate, and tells the stranger which one", async () => {
+  it("refuses a stranger's certificate, and tells the stranger which one @slow", async () => {
     const stranger = await newCa("stranger");
     const address = await serve(secured(place("server", await contents(ca))));
     // It knows the cluster's CA, but its own certificate is another's.
@@ -190,7 +190,7 @@ describe("mutual TLS", function () {
     });
   });
 
-  it("lets each role call what its row allows, in its own cluster and in its own name alone", async () => {
+  it("lets each role call what its row allows, in its own cluster and in its own name alone @slow", async () => {
     const address = await serve(secured(place("server", await contents(ca, { uri: "rhea://7/pd/demo-pd-0" }))));
     const ask = async (method: RpcMethod<string, string, string, string>, uri: string) => {
       const channel = secured(place("caller", await contents(ca, { uri }))).connect(address);
@@ -223,7 +223,7 @@ describe("mutual TLS", function () {
     });
   });
 
-  it("refuses a server of another name or out of date", async () => {
+  it("refuses a server of another name or out of date @slow", async () => {
     const client = secured(place("client", await contents(ca)));
     const other = await contents(ca, { dnsNames: ["demo-store-7"], ipAddresses: ["10.0.0.1"] });
     await assert.rejects(call(client, await serve(secured(place("other", other)))), {
@@ -254,7 +254,7 @@ describe("mutual TLS", function () {
     ["by rename", (directory: string, files: Contents) => replaceByRename(directory, files)],
     ["by the swap of a link", replaceByLink],
   ] as const) {
-    it(`takes new certificates and a new CA over ${way}, under load, without a failed call`, async () => {
+    it(`takes new certificates and a new CA over ${way}, under load, without a failed call @slow`, async () => {
       const next = await newCa("next");
       const both = { bundle: ca.certPem + next.certPem };
       const directories = [at("a"), at("b")] as const;
@@ -314,7 +314,7 @@ describe("mutual TLS", function () {
     });
   }
 
-  it("keeps the certificate in force while the files are no good, and says so once", async () => {
+  it("keeps the certificate in force while the files are no good, and says so once @slow", async () => {
     const first = await contents(ca);
     const files = place("server", first);
     const address = await serve(secured(files));

@@ -350,7 +350,7 @@ describe("the plan of certificates", function () {
     });
   });
 
-  it("never makes two sides refuse each other, whatever is killed, late or asked for", async function () {
+  it("never makes two sides refuse each other, whatever is killed, late or asked for @slow", async function () {
     this.timeout(60_000);
     const seed = Number(process.env["SEED"] ?? 11);
     const choice = createRandom(seed);

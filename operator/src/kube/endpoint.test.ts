@@ -75,7 +75,7 @@ describe("kube endpoint", () => {
     client.close();
   });
 
-  it("runs a credential plugin, tells it the protocol, and asks it again after a refusal", async () => {
+  it("runs a credential plugin, tells it the protocol, and asks it again after a refusal @slow", async () => {
     const script = file(
       "plugin.mjs",
       `import { appendFileSync, readFileSync } from "node:fs";

@@ -154,7 +154,7 @@ describe("store placement", () => {
     return assert.fail("the moves do not end");
   }
 
-  it("converges from any layout, also through a scale-in, to one where no host or zone needs a majority", () => {
+  it("converges from any layout, also through a scale-in, to one where no host or zone needs a majority @slow", () => {
     const layout = fc.record({
       zones: fc.array(fc.constantFrom("x", "y", "z"), { minLength: 1, maxLength: 6 }),
       places: fc.array(fc.nat(5), { minLength: 9, maxLength: 9 }),

@@ -99,7 +99,7 @@ describe("leader election", () => {
     assert.deepEqual(a.log, ["started at 0", "stopped at 12000"]);
   });
 
-  it("never has two leaders, whatever calls fail, hang or lose their answers", async () => {
+  it("never has two leaders, whatever calls fail, hang or lose their answers @slow", async () => {
     const faults: Fault[] = ["none", "none", "none", "down", "lost"];
     const all = ["a", "b", "c"].map((identity) => candidate(identity));
     for (const { election } of all) election.start();

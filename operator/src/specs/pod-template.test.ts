@@ -137,7 +137,7 @@ describe("podTemplate", () => {
     });
   }
 
-  it("keeps the data volume or is refused, whatever it holds", () => {
+  it("keeps the data volume or is refused, whatever it holds @slow", () => {
     const fields = (value: fc.Arbitrary<unknown>, ...keys: string[]) =>
       fc.dictionary(fc.constantFrom(...keys), value, { maxKeys: 2 });
     const json = fc.jsonValue({ maxDepth: 1 });

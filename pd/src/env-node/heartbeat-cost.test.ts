@@ -9,7 +9,7 @@ const ROUNDS = 10;
 const GOAL_US = 20;
 
 describe("cost of a region heartbeat", () => {
-  it(`stays near ${GOAL_US} us with ${REGIONS} regions`, async function () {
+  it(`stays near ${GOAL_US} us with ${REGIONS} regions @slow`, async function () {
     this.timeout(60_000);
     const sim = new VirtualCluster({ regionBalanceLimit: 0, leaderBalanceLimit: 0 });
     const first = await sim.addStore();

@@ -86,7 +86,7 @@ describe("startPd", () => {
     assert.deepEqual([settings["schedulingPaused"], settings["isSchedulingPaused"]], [true, true]);
   });
 
-  it("bootstraps a cluster over the network and knows it after a restart", async () => {
+  it("bootstraps a cluster over the network and knows it after a restart @slow", async () => {
     let rpc = await start("--replicas", "1");
     const info = await rpc.unary(PdMethods.ClusterInfo, {}, deadline);
     assert.equal(info.bootstrapped, false);
@@ -166,7 +166,7 @@ describe("startPd", () => {
     assert.equal(identity(), before);
   });
 
-  it("ends when its directory is deleted while it runs", async () => {
+  it("ends when its directory is deleted while it runs @slow", async () => {
     const error = await new Promise<RheaError>((resolve, reject) => {
       startPd(configOf([]), silentLogger, resolve)
         .then(async (started) => {

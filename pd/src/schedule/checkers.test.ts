@@ -280,7 +280,7 @@ describe("checkers", () => {
     assert.equal(check(placed({}, {}, {}, a)), undefined);
   });
 
-  it("move a majority off one host or zone whenever the stores allow it", () => {
+  it("move a majority off one host or zone whenever the stores allow it @slow", () => {
     const place = fc.tuple(fc.nat(2), fc.nat(1)).map(([zone, host]) => ({ zone: `z${zone}`, host: `h${zone}${host}` }));
     const places = fc.array(place, { minLength: 5, maxLength: 9 });
     const property = fc.property(places, fc.constantFrom(3, 5), (stores, replicas) => {

@@ -7,7 +7,7 @@ const KEEP_MS = 600_000;
 describe("a disk that fills", function () {
   this.timeout(60_000);
 
-  it("gives away what is too much, though its store keeps the data for ten minutes", async () => {
+  it("gives away what is too much, though its store keeps the data for ten minutes @slow", async () => {
     const sim = await ScaleSimulation.create({ stores: 5, regions: 100, seed: 1 });
     const store = sim.liveStores[0]!;
     const [{ moves }, capacity] = [sim, Math.round(sim.bytesOn(store) / 0.85)];

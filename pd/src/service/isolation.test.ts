@@ -53,7 +53,7 @@ describe("an isolation level", () => {
     assert.deepEqual([zonesOf(sim), problemOf(sim, regionId)], [["abc"], ""]);
   });
 
-  it("neither replaces a dead zone nor promotes a learner in another, until it is lifted", async () => {
+  it("neither replaces a dead zone nor promotes a learner in another, until it is lifted @slow", async () => {
     const { sim, stores, regionId } = await inZones(["a", "b", "c", "a"], { learners: 1 });
     sim.kill(stores[2]!);
     await sim.time.advance(120_000);

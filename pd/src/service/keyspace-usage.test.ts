@@ -95,7 +95,7 @@ describe("keyspaces with reported usage", function () {
     assert.deepEqual(sim.leadersOf(regions), [6, 6, 6]);
   });
 
-  it("give a new store its share of the large and of the busy ones", async () => {
+  it("give a new store its share of the large and of the busy ones @slow", async () => {
     const { sim, regions } = await start(3, 24);
     const [large, busy] = [regions.slice(12, 16), regions.slice(16)];
     sim.use(large, { indexMib: 150 });
@@ -107,14 +107,14 @@ describe("keyspaces with reported usage", function () {
     assert.ok(spread(sim.peersOf(busy)) <= 2 && spread(sim.peersOf(regions)) <= 1);
   });
 
-  it("stay where they are when 100 are equally busy", async () => {
+  it("stay where they are when 100 are equally busy @slow", async () => {
     const { sim, regions } = await start(4, 100);
     sim.noise = 0.25;
     sim.use(regions, { indexMib: 6, read: 20, write: 20 });
     assert.equal(await sim.stepsWithin(60_000), 0);
   });
 
-  it("go to no store whose heap is too small, even for a repair", async () => {
+  it("go to no store whose heap is too small, even for a repair @slow", async () => {
     const { sim, regions } = await start(3, 4);
     sim.use(regions, { indexMib: 150, write: 500 });
     const small = await sim.addReportingStore(100);
@@ -138,7 +138,7 @@ describe("keyspaces with reported usage", function () {
     assert.equal(await sim.stepsWithin(60_000), 0);
   });
 
-  it("converge beside all other schedulers, within a new store's heap", async () => {
+  it("converge beside all other schedulers, within a new store's heap @slow", async () => {
     const load = fc.constantFrom(0, 0, 5, 40, 150, 600, 3000);
     const indexMib = fc.constantFrom(0, 1, 10, 40, 200);
     const keyspace = fc.record({ indexMib, read: load, write: load, sizeMib: fc.constantFrom(1, 1, 50, 900) });

@@ -68,7 +68,7 @@ describe("placing a keyspace", function () {
     assert.deepEqual([sim.regions.size, sim.executed.get(StepKind.SPLIT)], [3, 1]);
   });
 
-  it("gets 1,000 through in one gap at once, several with each split, and past a restart of PD", async () => {
+  it("gets 1,000 through in one gap at once, several with each split, and past a restart of PD @slow", async () => {
     const { sim } = await start();
     const startMs = sim.time.nowMs;
     const names = namesUpTo(1000);
@@ -167,7 +167,7 @@ describe("a keyspace's region", function () {
     assert.deepEqual(begun(sim, "split"), []);
   });
 
-  it("is not merged while it has rows, and goes with its gap once it is deleted", async () => {
+  it("is not merged while it has rows, and goes with its gap once it is deleted @slow", async () => {
     const { sim, first } = await start(5, { mergeAfterMs: MINUTE });
     const regions = await create(sim, "a", "b", "c");
     const [a, b] = [regions[0], regions[1]!];
@@ -218,7 +218,7 @@ describe("keyspaces", function () {
     [5, 10, 0],
     [7, 40, 3000],
   ] as const) {
-    it(`spread over ${stores} stores when ${count} come ${pauseMs} ms apart, and then stop`, async () => {
+    it(`spread over ${stores} stores when ${count} come ${pauseMs} ms apart, and then stop @slow`, async () => {
       const { sim } = await start(stores);
       const regions: VirtualRegion[] = [];
       for (const name of namesUpTo(count)) {
@@ -232,7 +232,7 @@ describe("keyspaces", function () {
     });
   }
 
-  it("spread by size once they are large, onto a new store too, and then stop", async () => {
+  it("spread by size once they are large, onto a new store too, and then stop @slow", async () => {
     const { sim } = await start(4);
     const regions = await create(sim, ...namesUpTo(20));
     for (const region of regions.slice(0, 10)) hold(sim, region, 1000, 500 * MIB);
@@ -247,7 +247,7 @@ describe("keyspaces", function () {
     [300, 300, 300],
     [3000, 2000, 1000],
   ]) {
-    it(`that one store leads move apart at ${writes.join(", ")} writes a second`, async () => {
+    it(`that one store leads move apart at ${writes.join(", ")} writes a second @slow`, async () => {
       const { sim } = await start();
       const regions = await create(sim, ...namesUpTo(9));
       await sim.untilSettled("spreading", () => true, 5 * MINUTE);

@@ -36,7 +36,7 @@ async function withFreeStore(count = 4) {
 }
 
 describe("the setting learners", () => {
-  it("is followed up and down, through splits, and onto new stores", async () => {
+  it("is followed up and down, through splits, and onto new stores @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(5, 12, { learners: 1 });
     await assertSettles(sim, 1);
     for (const region of sim.regions.values()) region.size = 100 * MIB;
@@ -50,7 +50,7 @@ describe("the setting learners", () => {
     await assertSettles(sim, 0);
   });
 
-  it("gives way to voters when stores die or drain, waits while there are too few, and says what is missing", async () => {
+  it("gives way to voters when stores die or drain, waits while there are too few, and says what is missing @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(5, 6, { learners: 2, maxDownTimeMs: 30_000 });
     sim.kill(stores[0]!);
     await assertSettles(sim, 1);
@@ -64,7 +64,7 @@ describe("the setting learners", () => {
     await assertSettles(sim, 1);
   });
 
-  it("waits until every store is upgraded", async () => {
+  it("waits until every store is upgraded @slow", async () => {
     const sim = new VirtualCluster({ learners: 1 });
     const old = await sim.addStore({}, 4);
     await sim.bootstrap(old);
@@ -80,7 +80,7 @@ describe("the setting learners", () => {
 describe("a learner that was added manually", () => {
   const on = ({ storeId }: VirtualStore, ...regions: boolean[]) => regions.map((has) => (has ? [storeId] : []));
 
-  it("stays through restarts of PD, splits and its store's absence, until it is removed", async () => {
+  it("stays through restarts of PD, splits and its store's absence, until it is removed @slow", async () => {
     const { sim, region, free, target } = await withFreeStore();
     await ask(sim, { kind: "add-learner", ...target });
     await sim.restartPd();
@@ -122,7 +122,7 @@ describe("a learner that was added manually", () => {
     await assertSettles(sim, 0);
   });
 
-  it("takes the place of one of PD's own, and may be one of them", async () => {
+  it("takes the place of one of PD's own, and may be one of them @slow", async () => {
     const { sim, region } = await withFreeStore(5);
     await want(sim, 1);
     await assertSettles(sim, 1);
@@ -139,7 +139,7 @@ describe("a learner that was added manually", () => {
     await assertSettles(sim, 2);
   });
 
-  it("comes back from the stores with the setting when PD has lost its records", async () => {
+  it("comes back from the stores with the setting when PD has lost its records @slow", async () => {
     const { sim, free, target } = await withFreeStore(5);
     await ask(sim, { kind: "add-learner", ...target });
     await want(sim, 2);

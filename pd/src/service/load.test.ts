@@ -23,7 +23,7 @@ function heatOneStore(sim: ScaleSimulation, traffic: { read?: number; write?: nu
 describe("hot regions", function () {
   this.timeout(60_000);
 
-  it("spread their leaders for reads, copy nothing, and leave leaders equal within one", async () => {
+  it("spread their leaders for reads, copy nothing, and leave leaders equal within one @slow", async () => {
     const sim = await create();
     const { moves } = sim;
     const hot = heatOneStore(sim, { read: 1000 });
@@ -35,7 +35,7 @@ describe("hot regions", function () {
     assert.equal(await sim.operationsWhileIdle(), 0);
   });
 
-  it("spread their peers and leaders for writes, and converge though each report is off by up to 30 %", async () => {
+  it("spread their peers and leaders for writes, and converge though each report is off by up to 30 % @slow", async () => {
     const sim = await create();
     sim.noise = 0.3;
     const hot = heatOneStore(sim, { write: 1000 });
@@ -46,7 +46,7 @@ describe("hot regions", function () {
     assert.equal(await sim.operationsWhileIdle(), 0);
   });
 
-  it("are not handed back by balancing where every region is hot, and one much more", async () => {
+  it("are not handed back by balancing where every region is hot, and one much more @slow", async () => {
     const sim = await ScaleSimulation.create({ stores: 5, regions: 10, seed: 1 });
     for (const [at, region] of sim.ordered.entries()) sim.traffic.set(region, { read: at === 0 ? 9000 : 600 });
     await sim.time.advance(180_000);
@@ -54,7 +54,7 @@ describe("hot regions", function () {
     assert.equal(await sim.operationsWhileIdle(), 0);
   });
 
-  it("stay after a burst, when alone, below the limit, and while switched off", async () => {
+  it("stay after a burst, when alone, below the limit, and while switched off @slow", async () => {
     const sim = await create();
     const steps = sim.stepCount;
     const [first] = heatOneStore(sim, { read: 50_000, write: 50_000 });
@@ -89,7 +89,7 @@ describe("the pieces of a split", function () {
     return { sim, pieces, moves: sim.moves - moves };
   }
 
-  it("are scattered over the stores, peers and leaders", async () => {
+  it("are scattered over the stores, peers and leaders @slow", async () => {
     const { sim, pieces } = await splitOne(700 * MIB);
     assert.equal(pieces.length, 10);
     assert.ok(Math.max(...sim.peersOf(pieces)) <= 3 && Math.max(...sim.leadersOf(pieces)) <= 2);
@@ -98,12 +98,12 @@ describe("the pieces of a split", function () {
     assert.deepEqual(sim.leading.cluster.splitGroups.pending(sim.time.nowMs), []);
   });
 
-  it("stay together while that is switched off", async () => {
+  it("stay together while that is switched off @slow", async () => {
     const { sim, pieces } = await splitOne(700 * MIB, { scatterLimit: 0 });
     assert.ok(Math.max(...sim.peersOf(pieces)) >= 6);
   });
 
-  it("are not copied after an ordinary split in two", async () => {
+  it("are not copied after an ordinary split in two @slow", async () => {
     const { pieces, moves } = await splitOne(100 * MIB);
     assert.deepEqual([pieces.length, moves], [2, 0]);
   });

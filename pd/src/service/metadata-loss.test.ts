@@ -43,7 +43,7 @@ const destroyed = (stores: readonly VirtualStore[]) =>
   stores.flatMap(({ received }) => received.flatMap((m) => m.destroy));
 
 describe("PD that lost its records", () => {
-  it("does nothing until they are rebuilt, also after restarts, and then knows and does everything again", async () => {
+  it("does nothing until they are rebuilt, also after restarts, and then knows and does everything again @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(4, 8);
     const before = [...sim.regions.keys()].sort();
     for (const store of stores) store.received.length = 0;
@@ -121,7 +121,7 @@ describe("PD that lost its records", () => {
     assert.equal(sim.lifecycleOf(older), "tombstone");
   });
 
-  it("repairs what is left though ranges are lost permanently", async () => {
+  it("repairs what is left though ranges are lost permanently @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(5, 12, { maxDownTimeMs: 60_000 });
     for (const store of stores.slice(0, 2)) sim.kill(store);
     await sim.time.advance(5000);
@@ -142,7 +142,7 @@ describe("PD that lost its records", () => {
     assert.equal(sim.leading.loss.state?.whole, false);
   });
 
-  it("lets empty stores go though ranges are lost permanently, but none with a peer of what is lost", async () => {
+  it("lets empty stores go though ranges are lost permanently, but none with a peer of what is lost @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(5, 12, { maxDownTimeMs: 60_000 });
     for (const store of stores.slice(0, 2)) sim.kill(store);
     await sim.time.advance(5000);
@@ -239,7 +239,7 @@ describe("PD that lost its records", () => {
     assert.ok(sim.isHealthy());
   });
 
-  it("shows an old copy also where no id is above those set aside: a region has a peer on a store that PD never knew", async () => {
+  it("shows an old copy also where no id is above those set aside: a region has a peer on a store that PD never knew @slow", async () => {
     const { sim } = await VirtualCluster.settled(3, 4);
     await sim.leading.ids.allocate(1); // what follows comes from the block of ids that is set aside by now
     const copy = new Map(sim.metadata);

@@ -65,7 +65,7 @@ describe("the lifecycle of a store", () => {
     await assert.rejects(removeStore(sim.leading, storeRequest(draining)), /1 of 1 regions have not been reported/);
   });
 
-  it("can be ended by force though a region is permanently leaderless, but not where that region has a peer", async () => {
+  it("can be ended by force though a region is permanently leaderless, but not where that region has a peer @slow", async () => {
     const { sim, stores } = await startCluster(4);
     const empty = stores.find(({ storeId }) => sim.peersOn(storeId) === 0)!;
     const [left, ...gone] = stores

@@ -44,7 +44,7 @@ describe("virtual cluster", () => {
     assert.equal(sim.stepCount, 4);
   });
 
-  it("spreads peers and leaders over new stores with few moves, and then stops", async () => {
+  it("spreads peers and leaders over new stores with few moves, and then stops @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(3, 30);
     assert.ok(sim.isHealthy());
     assert.ok(spread(stores.map((s) => sim.leadersOn(s.storeId))) <= 2);
@@ -68,7 +68,7 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("empties a draining store, leaders first, and makes it a tombstone", async () => {
+  it("empties a draining store, leaders first, and makes it a tombstone @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(4, 20);
     const leaving = stores[1]!;
     await drainStore(sim.leading, storeRequest(leaving));
@@ -93,7 +93,7 @@ describe("virtual cluster", () => {
     assert.equal(sim.infoOf(stores[0]!).store!.state, 4);
   });
 
-  it("ends a drain half-way when it is cancelled and leaves no extra peer", async () => {
+  it("ends a drain half-way when it is cancelled and leaves no extra peer @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(4, 20, { operationLimit: 1, regionBalanceLimit: 0 });
     const leaving = stores[2]!;
     await drainStore(sim.leading, storeRequest(leaving));
@@ -109,7 +109,7 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("heals a dead store by itself after max_down_time where PD repairs", async () => {
+  it("heals a dead store by itself after max_down_time where PD repairs @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(4, 20, { maxDownTimeMs: 60_000 });
     sim.kill(stores[0]!);
     await sim.time.advance(55_000);
@@ -120,7 +120,7 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("leaves a dead store's peers to the operator, whose replace-peer is idempotent", async () => {
+  it("leaves a dead store's peers to the operator, whose replace-peer is idempotent @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(3, 4, { repair: "operator", maxDownTimeMs: 60_000 });
     sim.kill(stores[0]!);
     const dead = stores[0]!.storeId;
@@ -182,7 +182,7 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("splits what is too large, at once, and balances the pieces", async () => {
+  it("splits what is too large, at once, and balances the pieces @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(3, 1, {}, 0);
     const [region] = sim.regions.values();
     region!.size = 700 * MIB;
@@ -194,13 +194,13 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("keeps replicas of a region in different zones", async () => {
+  it("keeps replicas of a region in different zones @slow", async () => {
     const sim = await startInZones(["a", "a", "b", "b", "c", "c"], 18);
     assertThreeZones(sim);
     await assertQuiet(sim);
   });
 
-  it("looks less and less often for a better balance where zones of different sizes allow none", async () => {
+  it("looks less and less often for a better balance where zones of different sizes allow none @slow", async () => {
     const sim = await startInZones(["a", "a", "b", "c"], 60);
     const { regions } = sim.leading.cluster;
     const get = regions.get.bind(regions);
@@ -213,7 +213,7 @@ describe("virtual cluster", () => {
     assert.ok(looks < 5000, `${looks} looks at ${sim.regions.size} regions in a minute of rest`);
   });
 
-  it("moves peers to better places when stores in other zones come, one gain at a time, and then stops", async () => {
+  it("moves peers to better places when stores in other zones come, one gain at a time, and then stops @slow", async () => {
     const sim = new VirtualCluster();
     await sim.bootstrap(await sim.addStore({ zone: "a", host: "1" }));
     await sim.addStore({ zone: "a", host: "2" });
@@ -232,7 +232,7 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("adds and removes voters when the wanted number changes", async () => {
+  it("adds and removes voters when the wanted number changes @slow", async () => {
     const { sim } = await VirtualCluster.settled(5, 6);
     for (const replicas of [5, 1, 3]) {
       await sim.leading.config.update(overWire(ClusterConfig, { replicas }));
@@ -288,7 +288,7 @@ describe("virtual cluster", () => {
     assert.deepEqual(listOperations(sim.leading, listRequest()).operations, []);
   });
 
-  it("knows everything again after a restart of PD", async () => {
+  it("knows everything again after a restart of PD @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(4, 12, { operationLimit: 1 });
     await drainStore(sim.leading, storeRequest(stores[3]!));
     await sim.time.advance(500);

@@ -129,7 +129,7 @@ for (const [mode, options] of Object.entries(MODES)) {
       });
     }
 
-    it("leaves no read and no urgent entry waiting for a heartbeat, however slow each link is", () => {
+    it("leaves no read and no urgent entry waiting for a heartbeat, however slow each link is @slow", () => {
       const anyStep = fc.tuple(
         fc.constantFrom("lazy", "lazy", "urgent", "read", "pass", "pass", "pass", "pass", "pass"),
         fc.constantFrom(...OTHERS),

@@ -224,7 +224,7 @@ describe("safety under loss, reordering, duplication and restarts", () => {
     ],
   ];
   for (const [name, options] of variants) {
-    it(`one leader per term, agreeing logs, no vote or commit taken back: ${name}`, () => {
+    it(`one leader per term, agreeing logs, no vote or commit taken back: ${name} @slow`, () => {
       fc.assert(
         fc.property(fc.array(step, { minLength: 100, maxLength: 400, size: "max" }), (steps) => {
           const group = new Group({ voters: [1, 2, 3], learners: [4], ...options });

@@ -73,7 +73,7 @@ describe("CliService over gRPC", function () {
     while (addressesOf(await ask()).join() !== [...expected].sort().join());
   };
 
-  it("makes a round of all calls, by addresses alone", async () => {
+  it("makes a round of all calls, by addresses alone @slow", async () => {
     const [a = "", b = "", c = "", d = "", e = ""] = addresses;
     const three = `${a},${b},${c}`;
     const at = (address: string): PeerInfo => parsePeer(address);

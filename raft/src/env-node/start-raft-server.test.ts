@@ -102,7 +102,7 @@ describe("startRaftServer", function () {
   const settled = (value: number) =>
     until(`${value} everywhere`, () => [...running.values()].every(({ sum }) => sum.value === value) || undefined);
 
-  it("begins with the first members in empty directories, and goes on from them afterwards", async () => {
+  it("begins with the first members in empty directories, and goes on from them afterwards @slow", async () => {
     const [first] = await startThree();
     assert.equal(first?.raft.storeId, storeIdOf(addresses[0] ?? ""));
     assert.equal(await add(5), 5);
@@ -120,7 +120,7 @@ describe("startRaftServer", function () {
     );
   });
 
-  it("loads the newest snapshot at a start and applies only what came later", async () => {
+  it("loads the newest snapshot at a start and applies only what came later @slow", async () => {
     await startThree();
     await add(5);
     await settled(5);
@@ -137,7 +137,7 @@ describe("startRaftServer", function () {
     await settled(7);
   });
 
-  it("takes a member in that joins, lets it go when it is removed, and takes it in again as a new peer", async () => {
+  it("takes a member in that joins, lets it go when it is removed, and takes it in again as a new peer @slow", async () => {
     await startThree();
     await add(5);
     const newcomer = addresses[3] ?? "";
@@ -171,7 +171,7 @@ describe("startRaftServer", function () {
     await settled(7);
   });
 
-  it("takes a process that lost its directory in again once its peer was removed, and not before", async () => {
+  it("takes a process that lost its directory in again once its peer was removed, and not before @slow", async () => {
     const [, , lost = ""] = addresses;
     await startThree();
     await add(5);
@@ -282,7 +282,7 @@ describe("startRaftServer", function () {
     });
   });
 
-  it("tells its owner once when its directory is gone", async () => {
+  it("tells its owner once when its directory is gone @slow", async () => {
     const [address = ""] = addresses;
     const fatal: string[] = [];
     await start(address, { peers: address, onFatal: (error) => void fatal.push(error.code) });

@@ -37,7 +37,7 @@ describe("the space that a log takes", function () {
   this.timeout(60_000);
 
   for (const seed of [1, 2, 3]) {
-    it(`stays below twice its live bytes plus eight segments over a long run with restarts (seed ${seed})`, async () => {
+    it(`stays below twice its live bytes plus eight segments over a long run with restarts (seed ${seed}) @slow`, async () => {
       const next = createRandom(seed).int;
       let disk = new TestDisk();
       const options = { segmentBytes: SEGMENT_BYTES, cacheBytes: seed === 1 ? 0 : 1 << 20 };

@@ -124,7 +124,7 @@ describe("the durable mark", () => {
     assert.deepEqual(writes, ["write", "write"]);
   });
 
-  it("is written for every eighth frame where one follows the other", async () => {
+  it("is written for every eighth frame where one follows the other @slow", async () => {
     const { disk, log } = await newTestLog();
     await log.append([created(1)]);
     await settle();

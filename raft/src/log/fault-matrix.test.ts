@@ -261,12 +261,12 @@ describe("the fault matrix of the log", function () {
     ["files", filesTable],
     ["directory", directoryTable],
   ] as const) {
-    it(`${what}: every outcome is right, or a cut of what was in flight, or a refusal`, async () => {
+    it(`${what}: every outcome is right, or a cut of what was in flight, or a refusal @slow`, async () => {
       assert.ok(await make());
     });
   }
 
-  it("is what fault-matrix.md says", async () => {
+  it("is what fault-matrix.md says @slow", async () => {
     const tables = [await bytesTable(), await filesTable(), await directoryTable()];
     const document = readFileSync(DOCUMENT, "utf8");
     const made = `${BEGIN}\n\n${tables.join("\n\n")}\n\n${END}`;

@@ -160,7 +160,7 @@ function crashProperty(isLying: boolean): fc.IAsyncProperty<[Step[], number]> {
 }
 
 describe("the log under random histories", () => {
-  it("recovers a state between what was acknowledged and what was appended, after any crash", async () => {
+  it("recovers a state between what was acknowledged and what was appended, after any crash @slow", async () => {
     await fc.assert(crashProperty(false), { numRuns: 150 });
   });
 
@@ -173,7 +173,7 @@ describe("the log under random histories", () => {
     assert.ok(isRefusal || /which is none of/.test(String(caught)), String(caught));
   });
 
-  it("never starts a group that lost a record to rot, and never touches the others", async () => {
+  it("never starts a group that lost a record to rot, and never touches the others @slow", async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { minLength: 10, maxLength: 60 }),

@@ -90,7 +90,7 @@ describe("the log on a real disk that fails", function () {
     return at;
   };
 
-  it("ENOSPC: stops at the first failed write; what was acknowledged is there once there is free space", async function () {
+  it("ENOSPC: stops at the first failed write; what was acknowledged is there once there is free space @slow", async function () {
     const at = mount(this, "a small tmpfs", () => ["-t", "tmpfs", "-o", "size=8m", "none"]);
     const directory = join(at, "log");
     const opened = await open(directory);
@@ -116,7 +116,7 @@ describe("the log on a real disk that fails", function () {
     await assertKept(directory, 20);
   });
 
-  it("a failing device: stops at the first fsync that fails, and has never acknowledged what is not on it", async function () {
+  it("a failing device: stops at the first fsync that fails, and has never acknowledged what is not on it @slow", async function () {
     // A file system on a device whose backing is smaller than it says: the kernel takes writes and fails to put them down. With a journal: ext4
     // without one was seen to answer an fdatasync well although the file's new length was never put down (the durable mark then refuses the log).
     const backing = pathOf("backing");
@@ -175,7 +175,7 @@ describe("the log on a disk whose calls fail", () => {
   }
 
   for (const call of ["write", "datasync"] as const) {
-    it(`stops at the first failed ${call}, whichever it is, and keeps what was acknowledged`, async () => {
+    it(`stops at the first failed ${call}, whichever it is, and keeps what was acknowledged @slow`, async () => {
       for (let after = 6; after < 40; after += 3) {
         const directory = pathOf(`${call}-${after}`);
         const opened = await open(directory, failing(call, after));

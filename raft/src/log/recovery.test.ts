@@ -58,7 +58,7 @@ async function sixFrames(overrides: { segmentBytes?: number } = {}): Promise<Tes
 }
 
 describe("recovery after a crash", () => {
-  it("keeps every acknowledged frame, wherever the last write broke off", async () => {
+  it("keeps every acknowledged frame, wherever the last write broke off @slow", async () => {
     const { disk, log } = await newTestLog();
     await log.append([created(1), entries(1, 1, 3), hardState(1, 2, 10, 1)]);
     const path = segmentFile(1);
@@ -135,7 +135,7 @@ describe("recovery after a crash", () => {
     assert.deepEqual(synced, [segmentFile(1), segmentFile(2), markPath(DIRECTORY)]);
   });
 
-  it("sets a newest segment aside whose head was never finished, at any byte", async () => {
+  it("sets a newest segment aside whose head was never finished, at any byte @slow", async () => {
     const disk = await sixFrames();
     const before = disk.clone();
     await openTestLog(disk);
@@ -181,7 +181,7 @@ describe("recovery after a crash", () => {
 });
 
 describe("recovery from damage", () => {
-  it("marks as corrupt only groups that lost a record, and says where, whichever bit of an old frame flips", async () => {
+  it("marks as corrupt only groups that lost a record, and says where, whichever bit of an old frame flips @slow", async () => {
     const disk = await sixFrames();
     const healthy = (await openTestLog(disk.clone())).log;
     const damaged = frameAt(disk, 1, 2); // group 3 only

@@ -27,7 +27,7 @@ describe("WriteAheadLog", () => {
     assert.equal(log.group(7)?.entries(6, 7, 1e6)[0]?.type, "confChangeV2");
   });
 
-  it("stores entries larger than a frame, and splits what is too much for one", async () => {
+  it("stores entries larger than a frame, and splits what is too much for one @slow", async () => {
     const { disk, log } = await newTestLog({ cacheBytes: 0 });
     await log.append([
       created(7),

@@ -21,7 +21,7 @@ describe("processes that are short of disk space", () => {
     }
   });
 
-  it("lead nothing that others with free space can lead, at once and also after an election", async () => {
+  it("lead nothing that others with free space can lead, at once and also after an election @slow", async () => {
     for (const low of cluster.stores) {
       low.host.setDiskSpace("low");
       await cluster.time.advance(400);
@@ -136,7 +136,7 @@ describe("processes that are short of disk space", () => {
     });
 
     for (const slow of ["the other follower", "the leader"]) {
-      it(`get no entries where ${slow} is slower than they are`, async () => {
+      it(`get no entries where ${slow} is slower than they are @slow`, async () => {
         slowDown(slow === "the leader" ? leader : other, 20);
         await cluster.time.advance(1_000);
         full.host.setDiskSpace("none");
@@ -147,7 +147,7 @@ describe("processes that are short of disk space", () => {
       });
     }
 
-    it("get no more entries once another follower that hung goes on", async () => {
+    it("get no more entries once another follower that hung goes on @slow", async () => {
       slowDown(other, 5);
       full.host.setDiskSpace("none");
       await cluster.time.advance(1_000);

@@ -44,7 +44,7 @@ describe("raft host: reads by lease", () => {
     equal(await read(leader), true);
   });
 
-  it("are never older than what another leader wrote, though a voter was restarted meanwhile and is asked by one that lacks entries", async () => {
+  it("are never older than what another leader wrote, though a voter was restarted meanwhile and is asked by one that lacks entries @slow", async () => {
     for (let seed = 1; seed <= 12; seed++) {
       for (const store of cluster.stores) await store.host.close();
       await start(seed);

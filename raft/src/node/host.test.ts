@@ -61,7 +61,7 @@ describe("raft host: proposals, failures and restarts", () => {
     throws(() => leader.node().apply({ data: Buffer.from("x"), expectedTerm }), { code: "PROPOSAL_DROPPED" });
   });
 
-  it("refuses proposals beyond the limit at once", async () => {
+  it("refuses proposals beyond the limit at once @slow", async () => {
     const leader = await cluster.elected();
     for (let i = 0; i < 16_384; i++) leader.node().apply({ data: Buffer.from("x") });
     throws(() => leader.node().apply({ data: Buffer.from("x") }), { code: "SERVER_BUSY" });

@@ -61,7 +61,7 @@ describe("snapshot storage: crashes", () => {
     await saveSnapshot(storage, 5, OLD);
   }
 
-  it("leaves the old snapshot or the new one whole, wherever saving was interrupted", async () => {
+  it("leaves the old snapshot or the new one whole, wherever saving was interrupted @slow", async () => {
     let sawOldOnly = 0;
     let sawNew = 0;
     const calls = await everyCrash(

@@ -64,7 +64,7 @@ describe("grpcNet", () => {
     await assert.rejects(hanging, { code: "CANCELLED" });
   });
 
-  it("does not keep whoever has opened a stream in memory", async function () {
+  it("does not keep whoever has opened a stream in memory @slow", async function () {
     this.timeout(60_000);
     class Opener {
       open() {
@@ -112,7 +112,7 @@ describe("grpcNet", () => {
     other.close();
   });
 
-  it("carries streams in order both ways and ends them once", async () => {
+  it("carries streams in order both ways and ends them once @slow", async () => {
     accepted = (stream) => {
       stream.listen({
         onMessage: (text) => void stream.send(`${text}!`),

@@ -85,7 +85,7 @@ describe("a gRPC server", () => {
     while ((await ask()) === "SERVER_BUSY");
   });
 
-  it("never refuses a call that may have changed something because other answers came first", async () => {
+  it("never refuses a call that may have changed something because other answers came first @slow", async () => {
     const count = 20;
     const handled = new EventEmitter().setMaxListeners(count);
     answer = async () => {
@@ -98,7 +98,7 @@ describe("a gRPC server", () => {
     assert.deepEqual(new Set(answers.map(({ length }) => length)), new Set([1 << 20]));
   });
 
-  it("spreads a burst of a client's calls over many iterations, and answers all", async () => {
+  it("spreads a burst of a client's calls over many iterations, and answers all @slow", async () => {
     const seen = { inThisIteration: 0, most: 0 };
     answer = () => {
       seen.most = Math.max(seen.most, ++seen.inThisIteration);
@@ -124,7 +124,7 @@ describe("a gRPC server", () => {
     }
   });
 
-  it("keeps 384 connections without a call, ends the oldest beyond them, and none that has carried a call", async () => {
+  it("keeps 384 connections without a call, ends the oldest beyond them, and none that has carried a call @slow", async () => {
     answer = (remote) => Promise.resolve(remote);
     const remote = await ask();
     const events = new EventEmitter();

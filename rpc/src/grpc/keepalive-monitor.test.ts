@@ -106,7 +106,7 @@ describe("a watched connection", () => {
 });
 
 describe("a gRPC connection", () => {
-  it("is reset by both ends when the network drops its packets, while an idle one beside it stays", async () => {
+  it("is reset by both ends when the network drops its packets, while an idle one beside it stays @slow", async () => {
     const server = grpcNet().createServer();
     server.unary(Ask, (_, { remote }) => Promise.resolve(remote));
     const address = await server.listen("127.0.0.1:0");

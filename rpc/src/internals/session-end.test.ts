@@ -23,7 +23,7 @@ describe("a session whose client says goodbye", () => {
     assert.deepEqual([await answer, wasClosed, session.closed], ["the last answer", false, true]);
   });
 
-  it("is destroyed for an error only after the read that told of it, and takes a socket along that stays open", async () => {
+  it("is destroyed for an error only after the read that told of it, and takes a socket along that stays open @slow", async () => {
     const stuck = new Socket();
     const server = createServer().on("session", (session) => new SessionEnd(session, stuck));
     await once(server.listen(0, "127.0.0.1"), "listening");

@@ -139,7 +139,7 @@ describe("the calls of a server", () => {
     assert.equal(next.seen.bytes, MIB);
   });
 
-  it("keep nobody else waiting for one owner's many small messages that are held", async () => {
+  it("keep nobody else waiting for one owner's many small messages that are held @slow", async () => {
     const held = Array.from({ length: 1_100 }, () => call("mallory", 65_000));
     await settle();
     for (const { flow } of held) flow.hold(true);

@@ -46,7 +46,7 @@ describe("the filtering of a client's certificates", () => {
     });
   }
 
-  it("passes the usual kinds of signature", async function () {
+  it("passes the usual kinds of signature @slow", async function () {
     this.timeout(20_000);
     const rsa = generateKeyPairSync("rsa", { modulusLength: 2_048 });
     for (const kind of [
@@ -156,7 +156,7 @@ describe("a client behind the filter", () => {
     await once(secured.resume(), "close");
   });
 
-  it("loses its connection if it asks for new keys and reads nothing", async () => {
+  it("loses its connection if it asks for new keys and reads nothing @slow", async () => {
     const accepted = once(server, "connection");
     const wire = connectTcp((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
     const socket = Duplex.from({ readable: wire, writable: wire }).on("error", () => undefined);

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { RecordSlicer } from "./record-slicer.js";
 
 describe("slices for TLS", () => {
-  it("end after 16 records or 16 KiB, wherever the chunks do", () => {
+  it("end after 16 records or 16 KiB, wherever the chunks do @slow", () => {
     const length = fc.oneof({ weight: 30, arbitrary: fc.nat(300) }, fc.nat(17_000));
     fc.assert(
       fc.property(fc.array(length, { minLength: 100 }), fc.integer({ min: 1, max: 40_000 }), (lengths, chunkBytes) => {

@@ -282,7 +282,7 @@ describe("transactions", () => {
 });
 
 describe("scans", () => {
-  it("give the same as a sorted map, over regions, pages and limits, both ways", async () => {
+  it("give the same as a sorted map, over regions, pages and limits, both ways @slow", async () => {
     const letter = fc.constantFrom(...Array.from("abcdefghij"));
     const key = fc.string({ unit: letter, minLength: 1, maxLength: 3 });
     await fc.assert(

@@ -55,7 +55,7 @@ describe("execute on several stores", () => {
     });
   }
 
-  it("goes on without a store that was known to have the procedure, but not without one that lacked it", async () => {
+  it("goes on without a store that was known to have the procedure, but not without one that lacked it @slow", async () => {
     const [good, bad] = [await worldOf(1, 1, 1), await worldOf(1, 1, 0)];
     for (const { add, stores, time } of [good, bad]) {
       await add().catch(() => undefined);

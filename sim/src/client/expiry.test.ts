@@ -78,7 +78,7 @@ describe("a TTL", () => {
     assert.equal(proxy.lookups, 0);
   });
 
-  it("lets scans go on in both directions over pages of nothing but expired keys", async () => {
+  it("lets scans go on in both directions over pages of nothing but expired keys @slow", async () => {
     const { client, time, run } = await start();
     const value = Buffer.alloc(300_000);
     await run(
@@ -101,7 +101,7 @@ describe("a TTL", () => {
 });
 
 describe("merge", () => {
-  it("appends with a comma, and refuses to pass the limit of values", async () => {
+  it("appends with a comma, and refuses to pass the limit of values @slow", async () => {
     const { client, run, text } = await start();
     for (const value of ["aa", "bb", ""]) await run(client.merge("k", value));
     assert.equal(await text("k"), "aa,bb,");

@@ -10,7 +10,7 @@ const entriesOf = (length: number, prefix = "k") =>
   Array.from({ length }, (_, i) => ({ key: `${prefix}${i}`, value: "v" }));
 
 describe("a list that does not fit into one command", () => {
-  it("is written and deleted whole, and the last entry of a key wins", async () => {
+  it("is written and deleted whole, and the last entry of a key wins @slow", async () => {
     const { client, time } = await makeSimulation(["m"]);
     const entries = [...entriesOf(LIMITS.writtenKeys + 1), ...entriesOf(2, "x"), { key: "k0", value: "last" }];
     await time.finish(client.putAll(entries));
@@ -20,13 +20,13 @@ describe("a list that does not fit into one command", () => {
     assert.deepEqual(await time.finish(client.scan()), []);
   });
 
-  it("is split by size", async () => {
+  it("is split by size @slow", async () => {
     const { client, stores, time } = await makeSimulation();
     await time.finish(client.putAll(["a", "b"].map((key) => ({ key, value: Buffer.alloc(5 << 20) }))));
     assert.deepEqual(await stores.keys(), ["a", "b"]);
   });
 
-  it("stays one command for each region whose part fits", async () => {
+  it("stays one command for each region whose part fits @slow", async () => {
     const { client, proxy, time } = await makeSimulation(["m"]);
     await time.finish(client.putAll([...entriesOf(9_000), ...entriesOf(9_000, "x")]));
     assert.deepEqual(
@@ -35,7 +35,7 @@ describe("a list that does not fit into one command", () => {
     );
   });
 
-  it("gives each key the value and TTL of its last entry, or the call's TTL, over retries and a split", async () => {
+  it("gives each key the value and TTL of its last entry, or the call's TTL, over retries and a split @slow", async () => {
     const entry = fc.record({
       key: fc.constantFrom("a", "b", "h", "x"),
       ttlMs: fc.constantFrom(undefined, 1e6, 2e6, Infinity),
@@ -103,7 +103,7 @@ describe("a list that does not fit into one command", () => {
 });
 
 describe("compareAndPutAll", () => {
-  it("is atomic up to the list limit, and refuses more", async () => {
+  it("is atomic up to the list limit, and refuses more @slow", async () => {
     const { client, time } = await makeSimulation();
     const entries = entriesOf(LIMITS.writtenKeys);
     await time.finish(client.putAll(entries));

@@ -69,7 +69,7 @@ describe("a client after merges", function () {
     );
   });
 
-  it("watches the merged region with one request, and misses nothing", async () => {
+  it("watches the merged region with one request, and misses nothing @slow", async () => {
     const { cluster, client, finish, mergeAll } = await start();
     let marks = 0;
     const watch = await finish(client.watch({ prefix: "", progressMs: 1_000, onProgress: () => marks++ }));

@@ -43,7 +43,7 @@ describe("a client of an overloaded store", () => {
     await time.finish(Promise.all(Array.from({ length: 800 }, work)));
   });
 
-  it("rejects nothing during or after an outage", async () => {
+  it("rejects nothing during or after an outage @slow", async () => {
     const { proxy, offer } = await slowSimulation();
     proxy.intercept = () => ({ code: "LEADER_NOT_AVAILABLE" });
     const during = await offer(300, 3);

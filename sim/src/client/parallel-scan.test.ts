@@ -22,7 +22,7 @@ async function makeFilledSimulation(regions: number, keysEach: number, options: 
 
 describe("a scan without a limit", () => {
   for (const call of ["scan", "reverseScan"] as const) {
-    it(`reads eight regions at a time, each once, with two lookups (${call})`, async () => {
+    it(`reads eight regions at a time, each once, with two lookups (${call}) @slow`, async () => {
       const { client, proxy, time, keys } = await makeFilledSimulation(48, 2);
       proxy.responseDelayMs = 100;
       let most = 0;
@@ -37,7 +37,7 @@ describe("a scan without a limit", () => {
     });
   }
 
-  it("keeps the order when later regions answer first and regions have several pages", async () => {
+  it("keeps the order when later regions answer first and regions have several pages @slow", async () => {
     const { client, proxy, time, keys } = await makeFilledSimulation(4, 230);
     await time.finish(client.ready());
     proxy.distanceMs.set(1, 90).set(2, 40);
@@ -46,7 +46,7 @@ describe("a scan without a limit", () => {
     assert.deepEqual(keysOf(await time.finish(client.reverseScan(bounds))), keys.slice(7, 900).reverse());
   });
 
-  it("has every key once when regions split before, at and behind the end of a page that is on its way", async () => {
+  it("has every key once when regions split before, at and behind the end of a page that is on its way @slow", async () => {
     const { client, proxy, stores, time, keys } = await makeFilledSimulation(3, 250);
     await time.finish(client.ready());
     proxy.responseDelayMs = 400;

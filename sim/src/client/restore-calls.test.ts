@@ -37,7 +37,7 @@ async function start(awaitRestore?: () => boolean) {
 describe("raising counters", function () {
   this.timeout(60_000);
 
-  it("reaches the regions of a range; splits inherit the floor, and merges take the higher one", async () => {
+  it("reaches the regions of a range; splits inherit the floor, and merges take the higher one @slow", async () => {
     const { cluster, client, finish } = await start();
     const latest = (...keys: string[]) => finish(Promise.all(keys.map((key) => client.getLatestSequence(key))));
     for (const key of ["c", "e"]) assert.ok(await splitAt(cluster, key));
@@ -97,7 +97,7 @@ describe("raising counters", function () {
 describe("the restore gate", function () {
   this.timeout(60_000);
 
-  it("admits only the restore's client, also after restarts without PD, and lets waiting calls finish afterwards", async () => {
+  it("admits only the restore's client, also after restarts without PD, and lets waiting calls finish afterwards @slow", async () => {
     const { cluster, client, restorer, finish, restartPd } = await start();
     const { admin } = restorer;
     await finish(admin.beginRestore("one"));

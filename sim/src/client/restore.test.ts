@@ -137,7 +137,7 @@ async function countersOf(kv: RheaClient): Promise<number[]> {
 describe("a restore", function () {
   this.timeout(120_000);
 
-  it("can be run again after dying at each step, and keeps clients out until then", async () => {
+  it("can be run again after dying at each step, and keeps clients out until then @slow", async () => {
     const repository = newRepository();
     const [source, target] = [await start(repository), await start(repository)];
     assert.ok(await splitAt(source.cluster, "m"));
@@ -175,7 +175,7 @@ describe("a restore", function () {
     assert.ok(regionsOf(target.cluster).some((region) => region.start === "m"));
   });
 
-  it("puts counters above the newest point's, and above those of an earlier restore", async () => {
+  it("puts counters above the newest point's, and above those of an earlier restore @slow", async () => {
     const repository = newRepository();
     const { kv, run, backup } = await start(repository);
     const { id } = await run(async () => {
@@ -202,7 +202,7 @@ describe("a restore", function () {
     }
   });
 
-  it("replaces a live cluster by writing the differences, and lowers no counter", async () => {
+  it("replaces a live cluster by writing the differences, and lowers no counter @slow", async () => {
     const { kv, run, backup, restore } = await start(newRepository());
     await run(async () => {
       await kv.putAll(
@@ -227,7 +227,7 @@ describe("a restore", function () {
     });
   });
 
-  it("previews the keys that each keyspace would gain, change and lose", async () => {
+  it("previews the keys that each keyspace would gain, change and lose @slow", async () => {
     const { kv, run, backup, preview, deleteKeyspace } = await start(newRepository());
     const many = Array.from({ length: 1_024 }, (_, index) => String(1_000 + index));
     const long = "x".repeat(70_000);
@@ -258,7 +258,7 @@ describe("a restore", function () {
     });
   });
 
-  it("turns a keyspace's authentication off only if told to", async () => {
+  it("turns a keyspace's authentication off only if told to @slow", async () => {
     const { kv, run, backup, restore, deleteKeyspace } = await start(newRepository());
     const hasAuth = async () => (await kv.admin.keyspaces.describe("a"))?.isAuthEnabled;
     await run(async () => {
@@ -280,7 +280,7 @@ describe("a restore", function () {
     });
   });
 
-  it("warns of rights that may be outdated, and of what it leaves out", async () => {
+  it("warns of rights that may be outdated, and of what it leaves out @slow", async () => {
     const repository = newRepository();
     const { kv, run, backup, restore, deleteKeyspace } = await start(repository);
     await run(async () => {
@@ -304,7 +304,7 @@ describe("a restore", function () {
     });
   });
 
-  it("opens no keyspace before all are loaded, and changes the point of an unfinished restore only with --replace", async () => {
+  it("opens no keyspace before all are loaded, and changes the point of an unfinished restore only with --replace @slow", async () => {
     const { kv, restorer, run, backup, restore } = await start(newRepository());
     const states = () => Promise.all(["a", "b"].map(async (name) => (await kv.admin.keyspaces.describe(name))?.state));
     await run(async () => {
@@ -321,7 +321,7 @@ describe("a restore", function () {
     });
   });
 
-  it("replaces a loading keyspace only for its owner", async () => {
+  it("replaces a loading keyspace only for its owner @slow", async () => {
     const { kv, run, backup, restore } = await start(newRepository());
     await run(async () => {
       await createKeyspace(kv, "a");

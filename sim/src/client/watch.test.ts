@@ -97,7 +97,7 @@ describe("a watch", () => {
     }
   });
 
-  it("goes on through splits, new leaders, an outage and a move to other stores", async () => {
+  it("goes on through splits, new leaders, an outage and a move to other stores @slow", async () => {
     const { stores, watch, follow, time, take } = await start([], {}, 6);
     const live = await watch({ prefix: "" });
     const from = live.position;
@@ -135,7 +135,7 @@ describe("a watch", () => {
     assert.deepEqual(await take(await watch({ from: slow.position }), 1), ["put x=v"]);
   });
 
-  it("asks for nothing while its caller takes nothing, and catches up from the disk", async () => {
+  it("asks for nothing while its caller takes nothing, and catches up from the disk @slow", async () => {
     const { client, run, watch, next } = await start();
     const slow = await watch({ prefix: "k" });
     const keys = numbered("k", 90);
@@ -145,7 +145,7 @@ describe("a watch", () => {
       assert.deepEqual(((await next(slow)).value as WatchEvent).value, Buffer.alloc(100_000, key));
   });
 
-  it("is cut with the oldest position when it falls behind the changelog, which spares a quiet region", async () => {
+  it("is cut with the oldest position when it falls behind the changelog, which spares a quiet region @slow", async () => {
     const { client, run, watch, take, next, time } = await start(["m"], {}, 3, { limits: { changelogBytes: 1 << 20 } });
     const [slow, quiet] = [await watch({ prefix: "" }), await watch({ prefix: "x" })];
     quiet.close();
@@ -162,7 +162,7 @@ describe("a watch", () => {
     assert.deepEqual(await take(await watch({ from: quiet.position }), 1), ["put x=1"]);
   });
 
-  it("can resume for as long as changes are kept, and is told when they are not", async () => {
+  it("can resume for as long as changes are kept, and is told when they are not @slow", async () => {
     const { client, run, watch, take, time } = await start([], {}, 3, { limits: { changelogMs: 60_000 } });
     const [first, other] = [await watch({ key: "a" }), await watch({ key: "b" })];
     first.close();
@@ -233,7 +233,7 @@ describe("a watch", () => {
     assert.equal((await rejection(fresh.watch({ from }))).code, "COMPACTED");
   });
 
-  it("marks progress while every region answers, and only then", async () => {
+  it("marks progress while every region answers, and only then @slow", async () => {
     const { stores, watch, follow, time } = await start(["m"]);
     let marks = 0;
     follow(await watch({ prefix: "", progressMs: 1_000, onProgress: () => marks++ }));

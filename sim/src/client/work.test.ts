@@ -56,7 +56,7 @@ const row = (name: string, cells: readonly (string | number)[]): string =>
   name.padEnd(22) + cells.map((cell) => String(cell).padStart(10)).join("");
 
 describe("the work of an operation", () => {
-  it("stays within its bounds", async () => {
+  it("stays within its bounds @slow", async () => {
     const table = [row("measured", COLUMNS)];
     const broken: string[] = [];
     for (const [name, operation, splitKeys] of CASES) {

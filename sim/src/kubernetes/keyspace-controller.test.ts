@@ -10,7 +10,7 @@ import { createSimulatedClient } from "./api-server/simulated-client.js";
 import { timestampOf } from "./timestamp.js";
 
 describe("an operator without the CRDs of RheaKeyspace, RheaData and RheaBackup", () => {
-  it("serves clusters, says once what to do, and serves keyspaces when the CRD is there", async () => {
+  it("serves clusters, says once what to do, and serves keyspaces when the CRD is there @slow", async () => {
     const [time, random, user] = [new VirtualTime(), createRandom(1), { manager: "kubectl" }];
     const { clock, scheduler } = time;
     const server = new ApiServer(() => timestampOf(time.nowMs));

@@ -70,7 +70,7 @@ async function rollBack(
 }
 
 describe("a forced recovery", () => {
-  it("recovers the child of an unapplied split (cockroachdb/cockroach#74630)", async () => {
+  it("recovers the child of an unapplied split (cockroachdb/cockroach#74630) @slow", async () => {
     const sim = await start();
     loseQuorumAt(sim.cluster, CommandKind.CMD_SPLIT);
     await sim.split();
@@ -99,7 +99,7 @@ describe("a forced recovery", () => {
     });
   }
 
-  it("keeps two lost stores from forming a second quorum (cockroachdb/cockroach#74134)", async () => {
+  it("keeps two lost stores from forming a second quorum (cockroachdb/cockroach#74134) @slow", async () => {
     const sim = await start();
     const { cluster } = sim;
     cluster.lose(cluster.stores.slice(1));
@@ -117,7 +117,7 @@ describe("a forced recovery", () => {
     await sim.checkData();
   });
 
-  it("serves nothing between a reset and the raise of its counters, even after a crash", async () => {
+  it("serves nothing between a reset and the raise of its counters, even after a crash @slow", async () => {
     const sim = await start();
     const { cluster, client } = sim;
     cluster.lose(cluster.stores.slice(1));
@@ -137,7 +137,7 @@ describe("a forced recovery", () => {
     assert.equal((await sim.recover()).isNeeded, false);
   });
 
-  it("combines a replica that missed a split with the child that moved to another store", async () => {
+  it("combines a replica that missed a split with the child that moved to another store @slow", async () => {
     const sim = await start();
     const { cluster, client } = sim;
     await cluster.finish(cluster.admin.setClusterConfig({ regionBalanceLimit: 0, scatterLimit: 0 }));
@@ -171,7 +171,7 @@ describe("a forced recovery", () => {
     assert.equal(cluster.stores[0]!.running?.recovery.isActive, false);
   });
 
-  it("tells lost disks from silent stores, and marks the tombstones for the operator", async () => {
+  it("tells lost disks from silent stores, and marks the tombstones for the operator @slow", async () => {
     const { cluster, recover } = await start();
     cluster.lose(cluster.stores.slice(1));
     await cluster.finish(cluster.admin.reportDiskLost(cluster.lost[0]!.storeId, { reason: "test" }));
@@ -185,14 +185,14 @@ describe("a forced recovery", () => {
     assert.equal(stores.filter(({ drainOrigin }) => drainOrigin === "recovery").length, 2);
   });
 
-  it("resets nothing for a stale store that no quorum needs", async () => {
+  it("resets nothing for a stale store that no quorum needs @slow", async () => {
     const { cluster, client, recover } = await start();
     await rollBack(cluster, cluster.stores[2]!, () => client.put("k", ""));
     const { isNeeded, regions, stores } = await recover();
     assert.deepEqual([isNeeded, regions, stores.map(({ state }) => state).sort()], [false, [], ["stale", "up", "up"]]);
   });
 
-  it("refuses a plan that has grown since it was confirmed", async () => {
+  it("refuses a plan that has grown since it was confirmed @slow", async () => {
     const { cluster } = await start();
     const confirmed = await cluster.finish(cluster.admin.planRecovery());
     await assert.rejects(cluster.finish(cluster.admin.recover({ confirmed, fromCopies: true })), /grown.*all regions/);
@@ -205,7 +205,7 @@ describe("a forced recovery", () => {
     );
   });
 
-  it("can be aborted before its commit, and the lost stores may then return", async () => {
+  it("can be aborted before its commit, and the lost stores may then return @slow", async () => {
     const sim = await start();
     const { cluster } = sim;
     cluster.lose(cluster.stores.slice(1));
@@ -216,7 +216,7 @@ describe("a forced recovery", () => {
     await sim.checkData();
   });
 
-  it("still rejects a stale disk after an abort", async () => {
+  it("still rejects a stale disk after an abort @slow", async () => {
     const sim = await start();
     const { cluster, client } = sim;
     await cluster.finish(cluster.admin.setClusterConfig({ repair: "operator" }));

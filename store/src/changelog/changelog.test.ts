@@ -129,7 +129,7 @@ describe("a changelog", () => {
     await refused(page(again, from), "KEY_NOT_IN_REGION");
   });
 
-  it("has each key of a range deletion once, wherever a crash cut that short", async () => {
+  it("has each key of a range deletion once, wherever a crash cut that short @slow", async () => {
     const { subject, from } = await watched();
     const keys = numbered(4_500);
     await putAll(subject, keys);
@@ -184,7 +184,7 @@ describe("a changelog", () => {
     }
   });
 
-  it("names no key outside of the range in a mark, and gets past any amount of them", async () => {
+  it("names no key outside of the range in a mark, and gets past any amount of them @slow", async () => {
     const { subject, from } = await watched();
     const large = Buffer.alloc(1 << 20);
     await putAll(subject, ["a1", "a2", "a3", "a4", "a5", "m"], large);
@@ -239,7 +239,7 @@ describe("a changelog", () => {
     );
   });
 
-  it("reads only so many previous values for one entry, and says which it has left out", async () => {
+  it("reads only so many previous values for one entry, and says which it has left out @slow", async () => {
     const { subject } = await watched();
     const keys = numbered(5);
     for (const key of keys) await putAll(subject, [key], Buffer.alloc(6 << 20));

@@ -53,7 +53,7 @@ describe("a store with idle regions", () => {
     }
   });
 
-  it("does not visit them every second: neither its raft host, nor its chores, nor its rounds of reports", async () => {
+  it("does not visit them every second: neither its raft host, nor its chores, nor its rounds of reports @slow", async () => {
     const env = createVirtualEnv();
     const keyOf = (i: number) => bytes(i % COUNT === 0 ? "" : String(i).padStart(5, "0"));
     const opening = openEngine({

@@ -25,7 +25,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     const local = (storeId: number, regionId: number, key: string) =>
       cluster.engine(storeId).region(regionId)?.getLocal(bytes(key))?.toString();
 
-    it("replicate to all, split everywhere, and go on after a restart of everything", async () => {
+    it("replicate to all, split everywhere, and go on after a restart of everything @slow", async () => {
       for (let i = 0; i < 20; i++) await cluster.put(2, `k${String(i).padStart(2, "0")}`, `v${i}`);
       await (await cluster.leader(2)).split(bytes("k10"), 20, [21, 22, 23]);
       await cluster.put(20, "k15", "new");
@@ -41,7 +41,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.deepEqual(cluster.engine(1).faults(), []);
     });
 
-    it("bring a new peer up by a snapshot, promote it, remove another, which clears its data", async () => {
+    it("bring a new peer up by a snapshot, promote it, remove another, which clears its data @slow", async () => {
       await cluster.start(4);
       for (let i = 0; i < 50; i++) await cluster.put(2, `k${i}`, "x".repeat(1_000));
       const session = { clientId: Buffer.alloc(16, 9), seq: 1, lowestOutstanding: 1, issuedAt: 1 };
@@ -77,7 +77,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.equal(await get(2, "after"), "1");
     });
 
-    it("go on from one peer of three by force, over a restart and with a lost one back", async () => {
+    it("go on from one peer of three by force, over a restart and with a lost one back @slow", async () => {
       await cluster.put(2, "before", "1");
       for (const storeId of [1, 2, 3]) {
         await cluster.until(`the write on store ${storeId}`, () => local(storeId, 2, "before"));
@@ -101,7 +101,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.equal((await cluster.leader(2)).peerId, peerId);
     });
 
-    it("change their members through PD alone: it would not know the ids of others' peers", async () => {
+    it("change their members through PD alone: it would not know the ids of others' peers @slow", async () => {
       const { descriptor } = await cluster.leader(2);
       const cli = createCliService({ net: grpcNet(), clock: nodeClock, scheduler: nodeScheduler });
       const at = descriptor.peers.map(
@@ -116,7 +116,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.deepEqual((await cluster.leader(2)).descriptor.epoch, descriptor.epoch);
     });
 
-    it("replay deleteRange and what is around it after a restart", async () => {
+    it("replay deleteRange and what is around it after a restart @slow", async () => {
       for (const key of ["a1", "a2", "b1"]) await cluster.put(2, key, "x");
       await (
         await cluster.leader(2)

@@ -88,7 +88,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       assert.ok(available < capacity && Math.abs(available - bavail * bsize) < capacity / 20, `${available} free`);
     });
 
-    it("usedSize is what the files take, which is not the size of the data", async () => {
+    it("usedSize is what the files take, which is not the size of the data @slow", async () => {
       const { put, measure } = await start();
       for (let i = 0; i < 8; i++) {
         await put("same", "x".repeat(100_000));

@@ -43,7 +43,7 @@ describe("leveldb engine", () => {
     assert.equal(Math.round(largest / 2 ** 20), 2);
   });
 
-  it("leaves threads for the disk while many iterators scan over deleted keys", async () => {
+  it("leaves threads for the disk while many iterators scan over deleted keys @slow", async () => {
     const directory = inFolder();
     const engine = await openLevelKv({ directory });
     const batch = engine.batch();

@@ -46,7 +46,7 @@ describe("the lock of a stopped store", function () {
       .sort()
       .map((name) => [name, statSync(join(directory(), name)).size, statSync(join(directory(), name)).mtimeMs]);
 
-  it("keeps stores from starting until it is released", async () => {
+  it("keeps stores from starting until it is released @slow", async () => {
     const lock = await lockStoppedStore(inFolder());
     assert.ok(lock);
     child = openElsewhere(directory());
@@ -58,7 +58,7 @@ describe("the lock of a stopped store", function () {
     assert.equal(await firstWord(child), "open");
   });
 
-  it("is refused while a store holds it and taken when that is gone; nothing changes in the directory", async () => {
+  it("is refused while a store holds it and taken when that is gone; nothing changes in the directory @slow", async () => {
     child = openElsewhere(directory());
     assert.equal(await firstWord(child), "open");
     const before = contents();

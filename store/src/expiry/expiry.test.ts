@@ -80,7 +80,7 @@ describe("a read of a key whose time is up", () => {
 });
 
 describe("the sweep", () => {
-  it("deletes expired rows of every namespace and nothing else, and then the region is idle", async () => {
+  it("deletes expired rows of every namespace and nothing else, and then the region is idle @slow", async () => {
     const subject = await open();
     const { env, internal, region, kv } = subject;
     await putMany(subject, "a", 3_000, 500);
@@ -144,7 +144,7 @@ describe("the sweep", () => {
     assert.deepEqual([isStored(subject, "da"), isStored(subject, "dz")], [false, false]);
   });
 
-  it("scans a large region seldom, though rows expire all the time", async () => {
+  it("scans a large region seldom, though rows expire all the time @slow", async () => {
     const subject = await open();
     const { env, kv } = subject;
     for (let i = 0; i < 16; i++) await put(subject, `large${i}`, "x".repeat(4 << 20));
@@ -161,7 +161,7 @@ describe("the sweep", () => {
     assert.deepEqual([walks, isStored(subject, "dt39")], [3, false]);
   });
 
-  it("comes though the store restarts more often than the TTL", async () => {
+  it("comes though the store restarts more often than the TTL @slow", async () => {
     let subject = await open();
     await putFor(subject, "k", 3_600_000);
     for (let minutes = 0; minutes < 80; minutes += 4) {

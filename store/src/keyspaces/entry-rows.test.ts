@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: 3_000 }, (_, n) => `k\xff${String(n).padStart(
 const run = fc.record({ from: fc.nat(2_999), count: fc.nat(900), length: fc.constantFrom(null, 0, 9, 30, 3_000) });
 
 describe("the rows of a keyspace's entry", () => {
-  it("equal a plain map, however many they are, and show only when they are published", async function () {
+  it("equal a plain map, however many they are, and show only when they are published @slow", async function () {
     this.timeout(60_000);
     const property = fc.asyncProperty(fc.array(run, { minLength: 6 }), async (runs) => {
       const kv = createFakeKv();

@@ -6,7 +6,7 @@ import { RowCache } from "./row-cache.js";
 const COLLIDING = ["declinate", "macallums", "costarring", "liquid"];
 
 describe("row cache", () => {
-  it("answers with the last value put, or with none, while its ring wraps around", () => {
+  it("answers with the last value put, or with none, while its ring wraps around @slow", () => {
     const anyKey = fc.constantFrom("", "a", "ab", "\x00\xff", ...COLLIDING);
     const anyStep = fc.tuple(anyKey, fc.constantFrom(undefined, 0, 1, 9, 15_000, 16_000, 20_000));
     const anySize = fc.constantFrom(0, 150_000, 300_000);

@@ -56,7 +56,7 @@ describe("measuring a region", () => {
     );
   });
 
-  it("with many keys needs no scan for overwrites, and no second one for a split", async () => {
+  it("with many keys needs no scan for overwrites, and no second one for a split @slow", async () => {
     const subject = await openAtLevel(FEATURE_LEVEL);
     const { env, engine, internal } = subject;
     const write = async (count: number) => {
@@ -100,7 +100,7 @@ describe("measuring a region", () => {
     }
   });
 
-  it("pauses for a hundred times the cost of a scan under overwrites, but finds an emptied region at once", async () => {
+  it("pauses for a hundred times the cost of a scan under overwrites, but finds an emptied region at once @slow", async () => {
     const subject = await filled(16, 400_000);
     for (let i = 0; i < 10; i++) await put(subject, `large${i}`, "v".repeat(6_000_000));
     // 64 MiB cost 190 ms.

@@ -137,7 +137,7 @@ describe("a merge", function () {
     }
   });
 
-  it("never freezes the source while a store is down, and frees both for its repair within seconds", async () => {
+  it("never freezes the source while a store is down, and frees both for its repair within seconds @slow", async () => {
     const stores = await twoRegions();
     stores.crash(3);
     const { outcome } = await stores.beginMerge(1, 2);
@@ -153,7 +153,7 @@ describe("a merge", function () {
     await stores.becomes("1[,m)", [3]);
   });
 
-  it("waits for learners too", async () => {
+  it("waits for learners too @slow", async () => {
     const stores = await twoRegions();
     await stores.start(4);
     for (const regionId of [1, 2])
@@ -260,7 +260,7 @@ describe("a merge", function () {
       }
     });
 
-    it("is rolled back without the missing store, whose frozen replica is no leftover; late commands of it change nothing", async () => {
+    it("is rolled back without the missing store, whose frozen replica is no leftover; late commands of it change nothing @slow", async () => {
       const stores = await twoRegions();
       const merge = await untilFrozenUnheard(stores);
       await stores.time.until("the refusal", () => stores.replica(1, 1).mergeState?.state === "refused");
@@ -308,7 +308,7 @@ describe("a merge", function () {
     ["in a chain", [1, 2], [2, 3]],
     ["into one target", [2, 1], [2, 3]],
   ] as const) {
-    it(`and a second one ${name} leave one owner for each key, whenever the second begins`, async () => {
+    it(`and a second one ${name} leave one owner for each key, whenever the second begins @slow`, async () => {
       for (let delayMs = 0; delayMs <= 30; delayMs += 10) {
         const stores = await twoRegions(delayMs, "t");
         await stores.lead(3, 3);
@@ -335,7 +335,7 @@ describe("a merge", function () {
   }
 
   for (const victims of [[1], [3], ALL]) {
-    it(`ends one way on all stores after a loss of power on store ${victims.join(", ")} in each of its states`, async () => {
+    it(`ends one way on all stores after a loss of power on store ${victims.join(", ")} in each of its states @slow`, async () => {
       const seen = new Set<string>();
       for (let changes = 1, isOver = false; !isOver; changes++) {
         const stores = await twoRegions(changes);
@@ -414,7 +414,7 @@ describe("a merge", function () {
       });
     }
 
-    it("is passed in a snapshot also when the power fails while that is installed", async () => {
+    it("is passed in a snapshot also when the power fails while that is installed @slow", async () => {
       const stores = await missedByStore3();
       await stores.split(1, "t", 3);
       await outrun(stores, 1, "b");

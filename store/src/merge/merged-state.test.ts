@@ -196,7 +196,7 @@ describe("what two regions held, after their merge", function () {
       await check();
     }
 
-    it("goes on from a position of either side, though each began its own history", async () => {
+    it("goes on from a position of either side, though each began its own history @slow", async () => {
       const stores = await new VirtualStores().begin("m");
       const left = await begin(stores, 1, ["", "m"]);
       await stores.time.advance(50);
@@ -236,7 +236,7 @@ describe("what two regions held, after their merge", function () {
       });
     }
 
-    it("goes on from the newest position of an idle region, however long its neighbour's history of merges is", async () => {
+    it("goes on from the newest position of an idle region, however long its neighbour's history of merges is @slow", async () => {
       const stores = await new VirtualStores().begin("b");
       await begin(stores, 1, ["", "b"]);
       await begin(stores, 2, ["b", ""]);
@@ -252,7 +252,7 @@ describe("what two regions held, after their merge", function () {
       assert.equal(stores.replica(2, 1).changes.logIds.length, 129);
     });
 
-    it("goes on from one position for all keys, over splits, merges and a further split", async () => {
+    it("goes on from one position for all keys, over splits, merges and a further split @slow", async () => {
       const stores = await new VirtualStores().begin();
       const whole = await begin(stores, 1, ["", ""]);
       const write = async (value: string, ...regionIds: number[]): Promise<void> => {

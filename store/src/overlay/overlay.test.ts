@@ -198,7 +198,7 @@ describe("overlay", () => {
     assert.equal(failures.length, 1);
   });
 
-  it("equals a plain map under random turns, held batches and scans", async function () {
+  it("equals a plain map under random turns, held batches and scans @slow", async function () {
     this.timeout(20_000);
     const key = fc.nat(12).map((n) => `d${String.fromCharCode(97 + n)}`);
     const action = fc.oneof(
@@ -322,7 +322,7 @@ describe("turn markers", () => {
     assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "whole" });
   });
 
-  it("stay few while batches hold nothing but local records, and go only once the engine has no log of them", async () => {
+  it("stay few while batches hold nothing but local records, and go only once the engine has no log of them @slow", async () => {
     const kv = createFakeKv();
     const reclaimed: string[] = [];
     kv.reclaim = async (start) => void reclaimed.push(start);

@@ -24,7 +24,7 @@ const longRegion = (regionId: number) => {
 };
 
 describe("PdClient", () => {
-  it("tells PD of any number of regions in messages that PD can take, the first of which begins the round", async () => {
+  it("tells PD of any number of regions in messages that PD can take, the first of which begins the round @slow", async () => {
     const env = createVirtualEnv();
     const regions = Array.from({ length: COUNT }, (_, at) => longRegion(at + 1));
     const internal = {

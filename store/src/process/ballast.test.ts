@@ -21,7 +21,7 @@ describe("the space that a store holds for its next start", () => {
   const ballast = (reserveBytes = 16 * MIB) =>
     new Ballast({ env: createVirtualEnv({ disk }), directory: "data", reserveBytes });
 
-  it("is there at every start on a volume that others keep full", async () => {
+  it("is there at every start on a volume that others keep full @slow", async () => {
     await ballast().grow();
     assert.equal(heldBytes(), 8 * MIB);
     othersBytes = 152 * MIB;

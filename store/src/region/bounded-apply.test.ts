@@ -50,7 +50,7 @@ describe("what a region remembers of its clients", () => {
     assert.equal(subject.internal.sessions.size, 1);
   });
 
-  it("has large results for 20 s and up to 32 MiB; without its result a repetition is still not applied", async () => {
+  it("has large results for 20 s and up to 32 MiB; without its result a repetition is still not applied @slow", async () => {
     const subject = await openAtLevel(FEATURE_LEVEL);
     for (let client = 1; client < 12; client++) await execute(subject, exchange(subject, client, "x".repeat(5 << 20)));
     const last = exchange(subject, 12);
@@ -70,7 +70,7 @@ describe("what a region remembers of its clients", () => {
     assert.equal(subject.engine.sessionBytes, 0);
   });
 
-  it("is stored again for tiny commands only so often, which holds up no client that acknowledges", async () => {
+  it("is stored again for tiny commands only so often, which holds up no client that acknowledges @slow", async () => {
     const subject = await openAtLevel(FEATURE_LEVEL);
     const { env, internal } = subject;
     const send = async (client: number, seq: number, lowestOutstanding: number, kind: CommandKind) => {

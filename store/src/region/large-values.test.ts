@@ -22,7 +22,7 @@ describe("a command with a large value, which is applied in steps", () => {
     return seen;
   }
 
-  it("has the results and revisions of one with a small value, as on replicas of earlier versions", async () => {
+  it("has the results and revisions of one with a small value, as on replicas of earlier versions @slow", async () => {
     assert.deepEqual(await outcomes(3 << 20), await outcomes(1));
   });
 });

@@ -67,7 +67,7 @@ describe("the size of a region", () => {
       return Math.round(rounds / 1_000) * 1_000;
     }
 
-    it("is scanned only after eight writes per key while it stays the same", () => {
+    it("is scanned only after eight writes per key while it stays the same @slow", () => {
       assert.equal(roundsUntilDue([100, 100]), 1_280_000);
       assert.equal(roundsUntilDue([0, 100], [100, 0]), 640_000);
     });

@@ -63,7 +63,7 @@ describe("a snapshot that is installed over older data", () => {
     assert.deepEqual(found, ["x=old"], step);
   }
 
-  it("leaves what is kept of a former replica whole after a crash at any step, and is installed all the same", async () => {
+  it("leaves what is kept of a former replica whole after a crash at any step, and is installed all the same @slow", async () => {
     const saved = await saveNewer(CHILD);
     const subject = await openSplit("subject", "old");
     const { kv, raft } = subject;
@@ -91,7 +91,7 @@ describe("a snapshot that is installed over older data", () => {
     }
   });
 
-  it("leaves what is kept whole whenever its own peer is removed", async () => {
+  it("leaves what is kept whole whenever its own peer is removed @slow", async () => {
     const saved = await saveNewer(CHILD);
     const later = { regionId: CHILD, start: "m", end: "", epoch: { confVer: 99, version: 9 }, peers: [] };
     for (let removedAt = 0; ; removedAt++) {

@@ -158,7 +158,7 @@ describe("clients' streams", () => {
     });
   }
 
-  it("share time by their users' weights, however many streams each user has", async () => {
+  it("share time by their users' weights, however many streams each user has @slow", async () => {
     const { ask, order, pass, tenantOf } = await openStore({ stepMs: 0.02 });
     tenantOf("one").weight = 2;
     for (let i = 0; i < 8; i++) ask("many", deletes(250));

@@ -34,7 +34,7 @@ describe("grants", () => {
     );
   });
 
-  it("cover a range exactly if they cover each key in it", () => {
+  it("cover a range exactly if they cover each key in it @slow", () => {
     const letters = ["", "a", "b", "c", "d"];
     const all = letters.flatMap((first) => letters.map((second) => first + second));
     fc.assert(

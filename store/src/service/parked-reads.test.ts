@@ -91,7 +91,7 @@ describe("reads that wait for a lock", () => {
     assert.deepEqual([second.heard, third.heard], [["0 held"], ["0 NOT_LEADER"]]);
   });
 
-  it("are bounded for each user, hold nothing else up, and leave with their stream", async () => {
+  it("are bounded for each user, hold nothing else up, and leave with their stream @slow", async () => {
     const { ask, command, engine } = await openStore();
     const { heard, stream, user } = await ask([...waits(4_097), { kind: ReadKind.READ_GET, key }]);
     assert.deepEqual(heard, ["4096 SERVER_BUSY", "4097 free"]);

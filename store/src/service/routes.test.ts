@@ -5,7 +5,7 @@ import { listRoutes } from "./routes.js";
 import type { ServedEngine } from "./served-engine.js";
 
 describe("a store's list of routes", () => {
-  it("comes in pages that fit a message, however long the keys are", () => {
+  it("comes in pages that fit a message, however long the keys are @slow", () => {
     const keyOf = (i: number) => String(i).padStart(4_096, "0");
     const regions = Array.from({ length: 3_000 }, (_, i) => ({
       state: "live",

@@ -98,7 +98,7 @@ describe("the sessions of a merged region", () => {
     assert.equal(sessions.size, 0);
   });
 
-  it("stay within 16 tables over many merges, leave no old row behind, and are the same after any restart", () => {
+  it("stay within 16 tables over many merges, leave no old row behind, and are the same after any restart @slow", () => {
     const rows = new Map<string, Buffer>();
     const key = (n: number): string => `k${String(n).padStart(2, "0")}`;
     const [steady, restarts] = [having(1), { sessions: having(1) }];

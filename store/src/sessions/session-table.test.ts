@@ -99,7 +99,7 @@ describe("session table", () => {
     assert.equal(table.lookup(command(1, 1)).kind, "applied");
   });
 
-  it("stays under 16 MiB in a flood of clients, which one that goes on writing does not notice", () => {
+  it("stays under 16 MiB in a flood of clients, which one that goes on writing does not notice @slow", () => {
     const table = new SessionTable();
     for (let i = 1; i <= 1_000; i++) {
       table.record({ ...command(1, 1), clientId: idOf(i), issuedAt: 9_000 + i }, Buffer.alloc(100_000), at(3), 0);
@@ -145,7 +145,7 @@ describe("session table", () => {
     assert.equal(table.lookup(command(2 ** 53, 0)).kind, "acknowledged");
   });
 
-  it("takes no command for new twice whatever the clocks say and however users change, and stores the same bytes as a replica that restarts", () => {
+  it("takes no command for new twice whatever the clocks say and however users change, and stores the same bytes as a replica that restarts @slow", () => {
     const write = fc.record({ client: fc.nat(5), seq: fc.nat(6), lag: fc.nat(6), level: fc.constantFrom(2, 2, 3) });
     const step = fc.oneof({ arbitrary: write, weight: 5 }, fc.nat(10), fc.constant("restart"));
     const clocks = fc.array(fc.nat(30), { minLength: 42, maxLength: 42 });

@@ -179,7 +179,7 @@ describe("cross-region transactions", function () {
     assert.deepEqual(await values(), [undefined, "1"]);
   });
 
-  it("does not starve a scan under overlapping transactions", async () => {
+  it("does not starve a scan under overlapping transactions @slow", async () => {
     const scan = { isDone: false };
     const writers = ["a", "b", "c", "d", "e"].map(async (key) => {
       while (!scan.isDone) await Promise.all([1, 2].map((n) => start([put(key, "1"), put(`z${key}${n}`, "1")])));
@@ -200,7 +200,7 @@ describe("cross-region transactions", function () {
     assert.deepEqual(await values(), ["2", "2"]);
   });
 
-  it("keeps a key locked and unswept while the primary key's region has no quorum", async () => {
+  it("keeps a key locked and unswept while the primary key's region has no quorum @slow", async () => {
     await stores.at(3, (leader) => leader.removePeer(31));
     for (const key of ["a", "b"]) await stores.put(1, key, "old", { ttlMs: 1_000 });
     await prepare();

@@ -31,7 +31,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     };
     const storeOfLeader = async (): Promise<number> => (await cluster.leader(2)).leader?.storeId ?? 0;
 
-    it("finds nothing where nothing is wrong, whatever the commands were", async () => {
+    it("finds nothing where nothing is wrong, whatever the commands were @slow", async () => {
       for (let i = 0; i < 30; i++) await cluster.put(2, `k${i}`, `v${i}`);
       const session = { clientId: Buffer.alloc(16, 9), seq: 1, lowestOutstanding: 1, issuedAt: 1 };
       const leader = await cluster.leader(2);
@@ -45,7 +45,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       ["a follower", false],
       ["the leader", true],
     ] as const) {
-      it(`quarantines ${whom} that holds another value, for good, and nobody else`, async () => {
+      it(`quarantines ${whom} that holds another value, for good, and nobody else @slow`, async () => {
         for (let i = 0; i < 10; i++) await cluster.put(2, `k${i}`, `v${i}`);
         const first = await storeOfLeader();
         const odd = isLeader ? first : (first % 3) + 1;
@@ -72,7 +72,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       });
     }
 
-    it("quarantines who holds a damaged value, and nobody while that would cost the quorum", async () => {
+    it("quarantines who holds a damaged value, and nobody while that would cost the quorum @slow", async () => {
       await cluster.put(2, "a", "1");
       const leader = await storeOfLeader();
       const [odd, away] = [(leader % 3) + 1, ((leader + 1) % 3) + 1];

@@ -39,7 +39,7 @@ describe("S3 failures", () => {
     await assert.rejects(listNames(store), /not from an S3 API/);
   });
 
-  it("include an incomplete listing, but not a full page of XML entities", async () => {
+  it("include an incomplete listing, but not a full page of XML entities @slow", async () => {
     const list = async (xml: string) => listNames(open(await serve(reply(200, `<ListBucketResult>${xml}`))));
     const entry = "<Contents><Key>a</Key><ETag>&quot;0&quot;</ETag><Size>1</Size></Contents>";
     await assert.rejects(list(entry), /truncated/);
@@ -70,7 +70,7 @@ describe("S3 failures", () => {
     await assert.rejects(open((await serve(reply(200))).replace("http", "https")).get("a"), /does not serve TLS/);
   });
 
-  it("say how to trust a certificate (needs openssl)", async function () {
+  it("say how to trust a certificate (needs openssl) @slow", async function () {
     const args = "req -x509 -newkey rsa:2048 -nodes -subj /CN=s3 -keyout key -out cert".split(" ");
     if (spawnSync("openssl", args, { cwd: at() }).error) this.skip();
     const server = createServer({ key: readFileSync(at("key")), cert: readFileSync(at("cert")) }, reply(200));

@@ -65,7 +65,7 @@ async function runningCluster() {
 }
 
 describe("the cluster domain", () => {
-  it("is in the members' certificates, which alone are reissued when it changes", async () => {
+  it("is in the members' certificates, which alone are reissued when it changes @slow", async () => {
     const { fixture, pass, leaf } = await runningCluster();
     const before = leaf().dnsNames;
     assert.ok(before.includes("demo-etcd.ns.svc.cluster.local"));

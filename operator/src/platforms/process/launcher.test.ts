@@ -47,7 +47,7 @@ describe("a local store's port for etcd's API", () => {
     assert.doesNotMatch(configOf(await withPorts(options, state, entry, port)), /^etcd/m);
   });
 
-  it("is known to the programs that list its flag", async function () {
+  it("is known to the programs that list its flag @slow", async function () {
     this.timeout(60_000);
     const knows = (key: string) => {
       const flags = `  --${key}\n      host:port\n`;

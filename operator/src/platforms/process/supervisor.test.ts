@@ -109,7 +109,7 @@ describe("supervisor", () => {
     assert.deepEqual(ends, []);
   });
 
-  it("kills a process that does not stop", async () => {
+  it("kills a process that does not stop @slow", async () => {
     const { pid } = await supervisor.start("child", command("does not stop"));
     await printed();
     await supervisor.stop("child", 1);

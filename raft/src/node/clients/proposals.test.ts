@@ -45,7 +45,7 @@ describe("proposal queue", () => {
     queue = make(new ProposalBudget(1_000, 1_000));
   });
 
-  it("keeps no proposal that is settled while a later one is open", function () {
+  it("keeps no proposal that is settled while a later one is open @slow", function () {
     this.timeout(60_000);
     class Marked {
       readonly data = Buffer.alloc(1);

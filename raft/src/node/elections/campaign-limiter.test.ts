@@ -5,7 +5,7 @@ const HOPELESS = 1_000;
 const WINNABLE = 20;
 
 describe("groups that can elect a leader", () => {
-  it("do so although far more cannot", async () => {
+  it("do so although far more cannot @slow", async () => {
     const cluster = new TestCluster();
     await cluster.start(4, []);
     /** Adds groups with a voter on each of these stores. */

@@ -24,7 +24,7 @@ async function replacementTimes(delay: (round: number) => number): Promise<numbe
 }
 
 describe("raft host: elections", () => {
-  it("replace a leader that falls silent soon after an election timeout, also where candidates collide", async () => {
+  it("replace a leader that falls silent soon after an election timeout, also where candidates collide @slow", async () => {
     const times = await replacementTimes((round) => 200 + round * 37);
     const median = times[ROUNDS / 2] ?? Infinity;
     ok(median < 680, `median ${median} ms of ${times.join(", ")}`);
@@ -47,7 +47,7 @@ describe("raft host: elections", () => {
     ok(leader.node().isLeader);
   });
 
-  it("come at once when all processes were restarted, and whoever comes last gets entries, no snapshots", async () => {
+  it("come at once when all processes were restarted, and whoever comes last gets entries, no snapshots @slow", async () => {
     const groups = Array.from({ length: 12 }, (_, i) => 30 + i);
     const cluster = new TestCluster();
     await cluster.start(3, groups);

@@ -80,7 +80,7 @@ describe("processes that stop", () => {
     ok(first.node(21).isLeader);
   });
 
-  it("do not stand in the way of others that are to be elected", async () => {
+  it("do not stand in the way of others that are to be elected @slow", async () => {
     const [first, second, third] = cluster.stores as [TestStore, TestStore, TestStore];
     const more = Array.from({ length: 56 }, (_, i) => 100 + i);
     for (const groupId of more) cluster.addGroup(groupId);

@@ -135,7 +135,7 @@ describe("raft host: random changes of the configuration among failures", () => 
   const total = new Map<string, number>();
 
   for (const seed of SEEDS) {
-    it(`end in one configuration that all members agree on, with nothing lost (seed ${seed})`, async () => {
+    it(`end in one configuration that all members agree on, with nothing lost (seed ${seed}) @slow`, async () => {
       const story = new Story(seed);
       await story.run(60);
       const { cluster } = story;

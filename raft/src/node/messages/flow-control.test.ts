@@ -66,7 +66,7 @@ describe("raft host: flow control", () => {
       for (const groupId of groups) deepEqual(cluster.store(3).machine(groupId).eventsOf("snapshot"), []);
     });
 
-    it(`bounds what it has of ${what} on its way to a store whose disk does not answer`, async () => {
+    it(`bounds what it has of ${what} on its way to a store whose disk does not answer @slow`, async () => {
       await start(groups);
       const release = cluster.store(3).holdSyncs("log");
       sentBytes = 0;

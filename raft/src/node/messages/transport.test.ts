@@ -141,7 +141,7 @@ describe("raft host: transport", () => {
     await cluster.write("one");
   });
 
-  it("carries the heartbeats of all groups in one message per store and interval", async () => {
+  it("carries the heartbeats of all groups in one message per store and interval @slow", async () => {
     const groups = Array.from({ length: 100 }, (_, i) => 100 + i);
     await cluster.start(3, groups);
     for (const groupId of groups) await cluster.elected(groupId);
@@ -265,7 +265,7 @@ describe("raft host: transport", () => {
     deepEqual(asked, [[8, 11, 9, "k"]]);
   });
 
-  it("survives random kills, cuts and restarts: what was applied is the same everywhere", async () => {
+  it("survives random kills, cuts and restarts: what was applied is the same everywhere @slow", async () => {
     const seed = Number(process.env["SEED"] ?? 20_240_607);
     cluster = new TestCluster(seed);
     await cluster.start(3, [7], { maxLogEntries: 40 });

@@ -21,7 +21,7 @@ describe("raft host: groups in which nothing happens", () => {
   const termsOf = (groups: readonly number[]) => groups.map((groupId) => cluster.leader(groupId)?.node(groupId).term);
 
   for (const turnMs of [160, 310, 460]) {
-    it(`quiesce although their followers' processes take ${turnMs} ms to run a Ready cycle`, async () => {
+    it(`quiesce although their followers' processes take ${turnMs} ms to run a Ready cycle @slow`, async () => {
       const groups = Array.from({ length: 200 }, (_, i) => 100 + i);
       const { scheduler } = cluster.time;
       let isBusy = false;
@@ -94,7 +94,7 @@ describe("raft host: groups in which nothing happens", () => {
     deepEqual([kinds, isQuiet()], [new Array<boolean>(20).fill(true), true]);
   });
 
-  it("quiesce after a while: nothing is said of them, and their leaders stay", async () => {
+  it("quiesce after a while: nothing is said of them, and their leaders stay @slow", async () => {
     const groups = Array.from({ length: 50 }, (_, i) => 100 + i);
     await startResting(groups);
     const terms = termsOf(groups);
@@ -222,7 +222,7 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
   });
 
-  it("quiesce although their agreements and digests are lost, doubled and late", async () => {
+  it("quiesce although their agreements and digests are lost, doubled and late @slow", async () => {
     const groups = Array.from({ length: 30 }, (_, i) => 100 + i);
     const seed = Number(process.env["SEED"] ?? 3);
     cluster = new TestCluster(seed);

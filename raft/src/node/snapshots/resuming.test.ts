@@ -141,7 +141,7 @@ describe("raft host: a snapshot over connections that break", () => {
   afterEach(() => scene.cluster.assertNoFatal());
 
   for (const lifeBytes of [3 * MIB, 600 * KIB, 130 * KIB]) {
-    it(`is saved once and sent at most 1.2 times if each connection carries ${lifeBytes / KIB} KiB`, async () => {
+    it(`is saved once and sent at most 1.2 times if each connection carries ${lifeBytes / KIB} KiB @slow`, async () => {
       await scene.start(12 * MIB);
       scene.breakEvery(lifeBytes);
       await scene.addLearner();
@@ -152,7 +152,7 @@ describe("raft host: a snapshot over connections that break", () => {
     }).timeout(60_000);
   }
 
-  it("goes on when a connection falls silent and the receiver takes it for open", async () => {
+  it("goes on when a connection falls silent and the receiver takes it for open @slow", async () => {
     await scene.start(8 * MIB);
     scene.onChunk = (chunk) => (scene.connections === 1 && scene.arrivedBytes >= 4 * MIB ? undefined : chunk);
     const net = scene.cluster.net.of(scene.leader.name);
@@ -194,7 +194,7 @@ describe("raft host: a snapshot over connections that break", () => {
     deepEqual([scene.saves, scene.loaded, scene.sentBytes], [1, [1], sentBytes]);
   });
 
-  it("keeps the log for a peer that gets a snapshot while far more is written than the log's limits", async () => {
+  it("keeps the log for a peer that gets a snapshot while far more is written than the log's limits @slow", async () => {
     await scene.start(4 * MIB, { maxLogEntries: 20, maxLogBytes: 64 * KIB, maxSnapshotBytesPerSecond: MIB / 2 });
     const { cluster, leader, to } = scene;
     scene.breakEvery(500 * KIB);
@@ -217,7 +217,7 @@ describe("raft host: a snapshot over connections that break", () => {
     equal(leader.progressOf(to)?.snapshotBytes, 0);
   });
 
-  it("waits for a new voter as long as its snapshot moves", async () => {
+  it("waits for a new voter as long as its snapshot moves @slow", async () => {
     await scene.start(2 * MIB, { maxSnapshotBytesPerSecond: 64 * KIB });
     const { cluster, leader } = scene;
     const adding = follow(leader.node().addPeer(voter(4), { catchUpTimeoutMs: 1_000 }));

@@ -70,7 +70,7 @@ describe("reads that wait for a change", () => {
     assert.deepEqual([heard, user.open.usedBytes], [["2 PERMISSION_DENIED"], 0]);
   });
 
-  it("are bounded, cost one entry of the log however many they are, and leave with their stream", async () => {
+  it("are bounded, cost one entry of the log however many they are, and leave with their stream @slow", async () => {
     const { ask, region, internal, subject } = await openStore();
     await execute(subject, { kind: CommandKind.CMD_NOOP });
     const index = region.appliedIndex;

@@ -59,7 +59,7 @@ describe("a RheaKeyspace outside its cluster's namespace", () => {
     assert.deepEqual([await tenant.reconcile(), fixture.writes], ["Ready", []]);
   });
 
-  it("shares no keyspace or CA with an object of an equal or similar name", async () => {
+  it("shares no keyspace or CA with an object of an equal or similar name @slow", async () => {
     const tenants = [
       await ready("a", "c"),
       await ready("a-b", "c"),

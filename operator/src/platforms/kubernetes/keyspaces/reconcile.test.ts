@@ -57,7 +57,7 @@ describe("a RheaKeyspace", () => {
     assert.ok(bundle.endsWith(fixture.secret()["ca.crt"] ?? "?"));
   });
 
-  it("survives an operator that ends before any write, and never hands out a certificate that does not work", async () => {
+  it("survives an operator that ends before any write, and never hands out a certificate that does not work @slow", async () => {
     for (let writes = 0, isCut = true; isCut; writes++) {
       const fixture = await start();
       fixture.writesLeft = writes;
@@ -123,7 +123,7 @@ describe("a RheaKeyspace", () => {
     assert.deepEqual([await fixture.reconcile(), fixture.info.owner], ["released", ""]);
   });
 
-  it("reports a keyspace that is gone or another, even without its status, and adopts only when told", async () => {
+  it("reports a keyspace that is gone or another, even without its status, and adopts only when told @slow", async () => {
     const fixture = await ready();
     fixture.info = undefined;
     assert.equal(await fixture.reconcile(), "KeyspaceMissing");

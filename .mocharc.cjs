@@ -1,9 +1,5 @@
-// `npx mocha 'raft/src/**/*.test.ts'` runs some tests; scripts/test.mjs runs all of them.
+// `npx mocha 'raft/src/**/*.test.ts'` runs some tests from their sources; scripts/test.mjs compiles and runs whole suites.
 module.exports = {
+  ...require("./scripts/mocha/options.cjs"),
   "node-option": ["conditions=rhea-source", "import=tsx"],
-  require: ["./scripts/mocha/setup.mjs"],
-  reporter: "./scripts/mocha/reporter.cjs",
-  timeout: 20_000,
-  slow: 1_000,
-  diff: false, // node:assert prints its own
 };

@@ -10,7 +10,7 @@ import { copyAtOneMoment, isAlive, PROGRAMS, run } from "./harness/process.js";
 
 const KEYS = 30;
 
-describe("a copied data directory", function () {
+describe("a copied data directory @long", function () {
   this.timeout(480_000);
   const folder = mkdtempSync(join(tmpdir(), "rhea-copied-"));
   const file = join(folder, "cluster.yaml");

@@ -11,7 +11,7 @@ import { until } from "./harness/process.js";
 
 const WAIT_MS = 90_000;
 
-describe("programs written for etcd (need the packages that .ci/run installs)", function () {
+describe("programs written for etcd (need .ci/install and .ci/env)", function () {
   this.timeout(400_000);
   let cluster: KeyspaceCluster;
   let patroni: PatroniCluster | undefined;
@@ -58,7 +58,7 @@ describe("programs written for etcd (need the packages that .ci/run installs)", 
     }
   });
 
-  it("Patroni keeps its primary through a rolling restart and a revoked token, then fails over (needs PostgreSQL 15)", async function () {
+  it("Patroni keeps its primary through a rolling restart and a revoked token, then fails over (needs PostgreSQL)", async function () {
     if (!hasPostgres) this.skip();
     const asRoot = await enableAuth();
     const pg = (patroni = new PatroniCluster({

@@ -68,7 +68,7 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
     return found;
   };
 
-  it("have each write applied once, by the region that has its key, where it meets a split", async () => {
+  it("have each write applied once, by the region that has its key, where it meets a split @long", async () => {
     const admin = await fixture.admin();
     const counters = await startCounters(fixture.cluster().status().pd, COUNTERS);
     for (let i = 0; i < COUNTER_SPLITS; i++) await stir(admin, counters.keyOf(choose(COUNTERS)), true);

@@ -38,7 +38,7 @@ describe("stores whose indexes have more than their part of the heap", function 
     assert.deepEqual(cluster.crashed, []);
   }
 
-  it("outlive the end of a lease that has all keys", async () => {
+  it("outlive the end of a lease that has all keys @long", async () => {
     const { stores } = cluster;
     await cluster.create("large");
     await at("store-0", fill);

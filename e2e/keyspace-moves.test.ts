@@ -10,7 +10,7 @@ const WRITERS = 32;
 const SLOW_MS = 1_500;
 const VALUE = Buffer.from("v");
 
-describe("a busy keyspace whose leading replica moves", function () {
+describe("a busy keyspace whose leading replica moves @long", function () {
   this.timeout(180_000);
   const connections: Connection[] = [];
   let cluster: KeyspaceCluster;

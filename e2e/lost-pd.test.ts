@@ -118,7 +118,7 @@ describe("a placement driver that lost all of its data", function () {
   };
 
   for (const count of [1, 3]) {
-    it(`${count} members: wiped while the stores run, which serve all the while`, async () => {
+    it(`${count} members: wiped while the stores run, which serve all the while${count === 1 ? " @long" : ""}`, async () => {
       await prepare(count);
       await stopAll(pds, "SIGKILL");
       await wipePds();
@@ -137,7 +137,7 @@ describe("a placement driver that lost all of its data", function () {
       await assertWorksAgain();
     });
 
-    it(`${count} members: everything stopped, PD wiped, all started`, async () => {
+    it(`${count} members: everything stopped, PD wiped, all started @long`, async () => {
       await prepare(count);
       await stopAll([...stores, ...pds], "SIGKILL");
       await wipePds();

@@ -96,7 +96,7 @@ describe("a site whose stores all restart", function () {
     await process.says(/ ready: [^]* ready: /, 60_000);
   };
 
-  it("lets stores whose disks are older begin anew by themselves, one after the other, and nothing is lost", async () => {
+  it("lets stores whose disks are older begin anew by themselves, one after the other, and nothing is lost @long", async () => {
     for (let times = 0; times < 3; times++) {
       const next = await bringBackOlderDisk("down");
       await Promise.all([pd, ...stores].map(start));
@@ -109,7 +109,7 @@ describe("a site whose stores all restart", function () {
   });
 
   for (const takenWhile of ["down", "running"] as const) {
-    it(`never lets an older disk take part where an operator replaces stores (image taken while it was ${takenWhile})`, async () => {
+    it(`never lets an older disk take part where an operator replaces stores (image taken while it was ${takenWhile}) @long`, async () => {
       await (await reconnect()).admin.setClusterConfig({ repair: "operator" });
       const next = await bringBackOlderDisk(takenWhile);
       const [a, b, c] = stores as [Part, Part, Part];
@@ -148,7 +148,7 @@ describe("a site whose stores all restart", function () {
     };
   }
 
-  it("comes back by itself where the only witness of a store is an older disk that PD refuses", async () => {
+  it("comes back by itself where the only witness of a store is an older disk that PD refuses @long", async () => {
     const [a, b, c] = stores as [Part, Part, Part];
     const restore = copyFiles(a);
     await kill(a);
@@ -166,7 +166,7 @@ describe("a site whose stores all restart", function () {
     await check("first", "acknowledged");
   });
 
-  it("loses nothing to a running disk that was copied just after PD and another store had died (skipped where files have no creation time)", async function () {
+  it("loses nothing to a running disk that was copied just after PD and another store had died (skipped where files have no creation time) @long", async function () {
     if (statSync(at()).birthtimeMs === 0 || statSync("/proc/self").birthtimeMs !== 0) this.skip();
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(c, pd);
@@ -188,7 +188,7 @@ describe("a site whose stores all restart", function () {
     await check("first", "second");
   });
 
-  it("finds the log of an older disk no longer, however often it is started", async () => {
+  it("finds the log of an older disk no longer, however often it is started @long", async () => {
     await bringBackOlderDisk("running");
     const [a, b] = stores as [Part, Part, Part];
     await start(b);
@@ -202,7 +202,7 @@ describe("a site whose stores all restart", function () {
     assert.deepEqual(ends, Array(3).fill(ends[0]));
   });
 
-  it("takes the newest disk after starts in vain that PD has heard of", async () => {
+  it("takes the newest disk after starts in vain that PD has heard of @long", async () => {
     const [a, b] = stores as [Part, Part, Part];
     await kill(...stores);
     for (let times = 0; times < 2; times++) {

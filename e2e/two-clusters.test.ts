@@ -42,7 +42,7 @@ function pairwise(orders: readonly Order[]): readonly Order[] {
 const ORDERS =
   process.env["ORDERS"] === "all" ? { 1: ALL, 3: ALL } : { 1: pairwise(ALL), 3: pairwise(ALL).slice(0, 2) };
 
-describe("two clusters that get each other's addresses", function () {
+describe("two clusters that get each other's addresses @long", function () {
   this.timeout(process.env["ORDERS"] === "all" ? 7_200_000 : 600_000);
   let clusters: readonly HandCluster[] = [];
   afterEach(async () => {

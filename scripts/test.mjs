@@ -1,58 +1,79 @@
 // `npm test` and `npm run test:SUITE`: builds the clone, runs one suite (mocha/suites.mjs), and ends with `N passed, N failed`.
-// `npm test -- raft store` runs the suite's tests of these folders alone.
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+// `npm test -- raft store` runs the suite's tests in these folders or files alone, and `--jobs N` sets how many processes run at once.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { setInterval } from "node:timers";
 import { parseArgs } from "node:util";
-import { COMMANDS, FOLDERS, jobsOf } from "./mocha/suites.mjs";
-import { runAtMost, runCommand } from "./run-command.mjs";
+import { canIsolate, defaultConcurrency, schedule } from "./mocha/schedule.mjs";
+import { COMMANDS, jobsOf } from "./mocha/suites.mjs";
+import { runCommand } from "./run-command.mjs";
 import { ROOT, setupOrExit } from "./setup.mjs";
 
-const AT_ONCE = 2;
-const PROGRESS_MS = 15_000;
+/** @typedef {import("./mocha/suites.mjs").Job} Job */
 
-const { command, jobs, isVerbose } = readArguments();
-const scratch = mkdtempSync(join(tmpdir(), "rhea-test-"));
-process.on("exit", () => rmSync(scratch, { recursive: true, force: true }));
+const PROGRESS_MS = 15_000;
+const MOCHA = [
+  process.execPath,
+  "node_modules/mocha/bin/mocha.js",
+  "--config",
+  "scripts/mocha/options.cjs",
+  "--forbid-only",
+];
+
+const { command, jobs, concurrency, isVerbose } = readArguments();
 const totals = { passed: 0, failed: 0, skipped: 0, jobs: 0 };
 /** @type {string[]} What failed, a line each: printed again at the very end, where a log that was cut still shows it. */
 const failures = [];
-/** @type {Set<string>} */
-const runningFolders = new Set();
+/** @type {Set<Job>} */
+const running = new Set();
 
 function readArguments() {
   try {
-    const options = /** @type {const} */ ({ suite: { type: "string", default: "quick" } });
+    const options = /** @type {const} */ ({ suite: { type: "string", default: "quick" }, jobs: { type: "string" } });
     const { values, positionals } = parseArgs({ options, allowPositionals: true });
     const command = COMMANDS.get(values.suite);
     if (command === undefined)
       throw new Error(`--suite ${values.suite}: choose from ${[...COMMANDS.keys()].join(", ")}`);
-    const all = jobsOf(values.suite, FOLDERS);
-    const known = all.map(({ folder }) => folder);
-    const chosen = positionals.map((folder) => relative(ROOT, resolve(folder)));
-    const unknown = chosen.find((folder) => !known.includes(folder));
-    if (unknown !== undefined)
+    if (values.jobs !== undefined && !/^[1-9]\d?$/.test(values.jobs))
+      throw new Error(`--jobs ${values.jobs}: a whole number in 1..99 is needed`);
+    const chosen = positionals.map((path) => relative(ROOT, resolve(path)));
+    const isIn = (/** @type {string} */ file, /** @type {string} */ path) => `${file}/`.startsWith(`${path}/`);
+    const jobs = jobsOf(values.suite, (file) => chosen.length === 0 || chosen.some((path) => isIn(file, path)));
+    const unknown = chosen.find((path) => !jobs.some(({ files }) => files.some((file) => isIn(file, path))));
+    if (unknown !== undefined) {
+      const known = [...new Set(jobsOf(values.suite).map(({ name }) => name.split("/")[0]))];
       throw new Error(
         `${command} has no tests in "${unknown}": choose from ${known.join(", ")}, or use \`npx mocha FILE\``,
       );
-    const jobs = all.filter(({ folder }) => chosen.length === 0 || chosen.includes(folder));
-    return { command, jobs, isVerbose: chosen.length > 0 || values.suite !== "quick" };
+    }
+    const concurrency = Number(values.jobs ?? defaultConcurrency(values.suite));
+    return { command, jobs, concurrency, isVerbose: chosen.length > 0 || values.suite !== "quick" };
   } catch (error) {
-    console.error(error instanceof Error ? error.message : error);
-    process.exit(2);
+    return exitWith(2, error);
   }
 }
 
 /**
- * What the reporter of a folder's tests has counted so far.
+ * @param {number} code
+ * @param {unknown} error
+ * @returns {never}
+ */
+function exitWith(code, error) {
+  console.error(error instanceof Error ? error.message : error);
+  process.exit(code);
+}
+
+const totalsFileOf = (/** @type {Job} */ job) => join(scratch, `${jobs.indexOf(job)}.json`);
+
+/**
+ * What the reporter of a job has counted so far.
  *
- * @param {string} folder
+ * @param {Job} job
  * @returns {{ passed: number, failed: number, skipped: number, failures: readonly { title: string, why: string }[], running?: string, seed?: string }}
  */
-function totalsOf(folder) {
+function totalsOf(job) {
   try {
-    return JSON.parse(readFileSync(join(scratch, folder), "utf8"));
+    return JSON.parse(readFileSync(totalsFileOf(job), "utf8"));
   } catch {
     return { passed: 0, failed: 0, skipped: 0, failures: [] };
   }
@@ -63,44 +84,51 @@ const summaryOf = ({ passed, failed, skipped }) =>
   `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`;
 
 /**
- * Runs one folder's tests in a process of their own and adds to the totals.
+ * Runs a job in a process of its own and adds to the totals.
  *
- * @param {import("./mocha/suites.mjs").Job} job
+ * @param {Job} job
+ * @param {readonly string[]} prefix
  */
-async function runJob({ folder, files, flags }) {
-  runningFolders.add(folder);
-  const { ok, output, seconds } = await runCommand(["mocha", "--forbid-only", ...flags, ...files], {
-    env: { RHEA_TEST_TOTALS: join(scratch, folder), RHEA_TEST_BUILT: "true" },
+async function runJob(job, prefix) {
+  const { name, grep } = job;
+  const compiled = modules[jobs.indexOf(job)] ?? "";
+  running.add(job);
+  const { ok, output, seconds } = await runCommand([...prefix, ...MOCHA, "--grep", grep, compiled], {
+    env: { RHEA_TEST_TOTALS: totalsFileOf(job), RHEA_TEST_BUILT: "true" },
   });
-  runningFolders.delete(folder);
-  const counted = totalsOf(folder);
-  const replay = counted.seed === undefined ? "" : ` (SEED=${counted.seed} ${command} -- ${folder})`;
-  for (const { title, why } of counted.failures) failures.push(`${folder}: ${title}${replay}: ${why}`);
+  running.delete(job);
+  const counted = totalsOf(job);
+  const replay = counted.seed === undefined ? "" : ` (SEED=${counted.seed} ${command} -- ${name})`;
+  for (const { title, why } of counted.failures) failures.push(`${name}: ${title}${replay}: ${why}`);
   if (counted.running !== undefined || (!ok && counted.failed === 0)) {
     counted.failed++;
     const where = counted.running === undefined ? "" : ` in "${counted.running}"`;
-    failures.push(`${folder}: the test process did not end well${where}${replay}`);
+    failures.push(`${name}: the test process did not end well${where}${replay}`);
   }
   totals.passed += counted.passed;
   totals.failed += counted.failed;
   totals.skipped += counted.skipped;
   const details = `${seconds.toFixed(0)} s, seed ${counted.seed ?? "unknown"}`;
-  console.log(`[${++totals.jobs}/${jobs.length}] ${folder}: ${summaryOf(counted)} (${details})`);
-  for (const line of output.trimEnd().split("\n"))
+  console.log(`[${++totals.jobs}/${jobs.length}] ${name}: ${summaryOf(counted)} (${details})`);
+  for (const line of withSourcePositions(output).trimEnd().split("\n"))
     if (isVerbose || counted.failed > 0 || line.startsWith("  skipped: ")) console.log(line);
 }
 
 function showProgress() {
-  const running = [...runningFolders].map((folder) => `${folder} (${totalsOf(folder).passed} passed so far)`);
-  console.log(`  ${process.uptime().toFixed(0)} s: running ${running.join(" and ")}`);
+  const states = [...running].map((job) => `${job.name} (${totalsOf(job).passed} passed so far)`);
+  console.log(`  ${process.uptime().toFixed(0)} s: running ${states.join(", ")}`);
 }
 
 await setupOrExit();
+mkdirSync(join(ROOT, ".cache"), { recursive: true });
+const scratch = mkdtempSync(join(ROOT, ".cache", "tests-"));
+process.on("exit", () => rmSync(scratch, { recursive: true, force: true }));
+process.on("SIGINT", () => process.exit(130));
+const { compileTests, withSourcePositions } = await import("./mocha/compile.mjs"); // needs esbuild, which a fresh clone has only just installed
+const groups = jobs.map(({ files }) => files);
+const modules = await compileTests(groups, scratch).catch((error) => exitWith(1, error));
 setInterval(showProgress, PROGRESS_MS).unref();
-// Largest first, so that both cores stay busy to the end. A real cluster needs the machine to itself.
-const shared = jobs.filter(({ folder }) => folder !== "e2e").sort((a, b) => b.files.length - a.files.length);
-await runAtMost(AT_ONCE, shared, runJob);
-for (const job of jobs) if (!shared.includes(job)) await runJob(job);
+await schedule(jobs, { concurrency, hasNamespaces: canIsolate() }, runJob);
 console.log(failures.map((line) => `\nFAILED  ${line}`).join(""));
 console.log(summaryOf(totals));
 process.exitCode = totals.failed > 0 ? 1 : 0;

@@ -11,7 +11,7 @@ const TURN_PROBE = fileURLToPath(new URL("turn-probe.mjs", import.meta.url));
 const BACK_WITHIN_MIB = 100;
 const WORST_MS = 5_000;
 const PEAK_WITHIN_MIB = 500;
-/** `npm test` leaves out those that wait for the store's patience to end, or write 500 MiB. */
+/** Only `npm run abuse` runs those that wait for the store's patience to end, or write 500 MiB. */
 const NAMES = Object.keys(LOADS).filter(
   (name) => "RHEA_ABUSE_INPUTS" in process.env || /multi-gets|putIfAbsent|headers|connections/.test(name),
 );
@@ -35,7 +35,7 @@ function describeTurns(logs: readonly string[]): string {
   return long.length === 0 ? "no long turn" : `${long.length} long turns, up to ${Math.max(...long)} ms`;
 }
 
-describe("a cluster under requests that are too much", function () {
+describe("a cluster under requests that are too much @long", function () {
   this.timeout(700_000);
   let cluster: TlsCluster;
   let root: RheaClient;

@@ -6,6 +6,7 @@ import { freeAddresses } from "../harness/hand-cluster.js";
 import { suiteCluster } from "../harness/local-cluster.js";
 import { blocksOf, inClone, prepareFolder, type Block } from "../harness/page.js";
 import { killAll, run } from "../harness/process.js";
+import { prebuiltRelease } from "../harness/release.js";
 import { untilReplicated } from "../harness/tls-cluster.js";
 
 const PAGES = ["client/README.md", "docs/guides/from-rheakv.md", "docs/guides/transactions.md", "docs/guides/watch.md"];
@@ -39,6 +40,7 @@ describe("the snippets of", function () {
   const cluster = suiteCluster("docs", 3, { procedures: { paths: [inClone("examples/procedures")] } });
 
   before("write the libraries' declarations", async () => {
+    if (prebuiltRelease() !== undefined) return; // its build has written them
     const { code, out } = await run(TSC, ["--build", "--noCheck", inClone("embedded")], { timeoutMs: 300_000 });
     assert.equal(code, 0, out);
   });

@@ -9,7 +9,7 @@ describe("the reporter", function () {
   const scratch = mkdtempSync(join(tmpdir(), "rhea-reporter-"));
   after(() => rmSync(scratch, { recursive: true, force: true }));
 
-  it("tells what failed, why, and the seed that replays it", async () => {
+  it("tells what failed, why, and the seed that replays it @slow", async () => {
     const spec = join(scratch, "sample.test.mjs");
     const totals = join(scratch, "totals.json");
     writeFileSync(
@@ -24,7 +24,16 @@ describe("the reporter", function () {
     assert.deepEqual(JSON.parse(readFileSync(totals, "utf8")), expected);
   });
 
-  it("tells which test was running when the process died", async () => {
+  it("counts a skipped test as failed where tools are required @slow", async () => {
+    const spec = join(scratch, "skips.test.mjs");
+    writeFileSync(spec, `it("needs a tool", function () { this.skip(); });`);
+    const run = (/** @type {string} */ isRequired) =>
+      runCommand(["mocha", spec], { env: { RHEA_TEST_TOTALS: "", RHEA_REQUIRE_TOOLS: isRequired } });
+    assert.match((await run("")).output, /0 passed, 0 failed, 1 skipped\n$/);
+    assert.match((await run("true")).output, /needs a tool[^]*0 passed, 1 failed\n$/);
+  });
+
+  it("tells which test was running when the process died @slow", async () => {
     const spec = join(scratch, "dies.test.mjs");
     const totals = join(scratch, "died.json");
     writeFileSync(

@@ -1,10 +1,15 @@
-// Which tests each command runs. Every test belongs to exactly one suite.
+// Which tests each command runs, and in which processes. Every test belongs to exactly one suite.
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../setup.mjs";
 import { workspaces } from "../setup/workspaces.mjs";
 
-/** @typedef {{ folder: string, files: string[], flags: string[] }} Job what one mocha process runs */
+/**
+ * @typedef {object} Job what one mocha process runs
+ * @property {string} name a folder, or the job's only file
+ * @property {string[]} files
+ * @property {string} grep selects the suite's tests by their titles
+ */
 
 /** The suites, each with the command that runs it. */
 export const COMMANDS = new Map([
@@ -12,39 +17,65 @@ export const COMMANDS = new Map([
   ["slow", "npm run test:slow"],
   ["sim", "npm run test:sim"],
   ["e2e", "npm run test:e2e"],
+  ["long", "npm run test:long"],
 ]);
 
-/** The folders that have tests. */
-export const FOLDERS = [...workspaces(ROOT), "scripts", "images", "bench", "e2e"];
+const FOLDERS = [...workspaces(ROOT), "scripts", "images", "bench", "e2e"];
 
 /** In the title of a test or its `describe`, this moves it from `quick` to `slow`. */
 const SLOW = "@slow";
+/** This moves a test from any suite to `long`. */
+const LONG = "@long";
 /** The real cluster of `npm test`. */
 const QUICK_E2E = "e2e/rheactl.test.ts";
 
 /**
  * @param {string} file
- * @returns {string[]} the suites among which its tests are divided
+ * @returns {string} the suite of its untagged tests
  */
-function suitesOf(file) {
-  if (/^sim\/src\/.*(?:campaign|-world)\.test\.ts$/.test(file)) return ["sim"];
-  if (file.startsWith("e2e/") && file !== QUICK_E2E) return ["e2e"];
-  return readFileSync(join(ROOT, file), "utf8").includes(SLOW) ? ["quick", "slow"] : ["quick"];
+function defaultSuiteOf(file) {
+  if (/^sim\/src\/.*(?:campaign|-world)\.test\.ts$/.test(file)) return "sim";
+  return file.startsWith("e2e/") && file !== QUICK_E2E ? "e2e" : "quick";
 }
 
 /**
- * @param {string} suite a key of {@link COMMANDS}
- * @param {readonly string[]} folders
- * @returns {Job[]} one for each folder that has files of the suite
+ * @param {string} file
+ * @param {string} suite
  */
-export function jobsOf(suite, folders) {
-  const flags = { quick: ["--fgrep", SLOW, "--invert"], slow: ["--fgrep", SLOW] }[suite] ?? [];
-  return folders.flatMap((folder) => {
+function hasTestsOf(file, suite) {
+  const has = (/** @type {string} */ tag) => readFileSync(join(ROOT, file), "utf8").includes(tag);
+  if (suite === "long") return has(LONG);
+  if (suite === "slow") return defaultSuiteOf(file) === "quick" && has(SLOW);
+  return defaultSuiteOf(file) === suite;
+}
+
+/**
+ * @param {string} suite
+ * @returns {string} a regular expression
+ */
+function grepOf(suite) {
+  const without = (/** @type {string} */ tag) => `^(?![^]*${tag})`;
+  if (suite === "long") return LONG;
+  if (suite === "slow") return `${without(LONG)}[^]*${SLOW}`;
+  return without(LONG) + (suite === "quick" ? without(SLOW) : "");
+}
+
+/**
+ * Unit tests share a process per package. Each campaign and each end-to-end file has its own.
+ *
+ * @param {string} suite a key of {@link COMMANDS}
+ * @param {(file: string) => boolean} [isChosen]
+ * @returns {Job[]}
+ */
+export function jobsOf(suite, isChosen = () => true) {
+  const grep = grepOf(suite);
+  return FOLDERS.flatMap((folder) => {
     const files = readdirSync(join(ROOT, folder), { recursive: true })
       .map((name) => `${folder}/${name}`)
       .filter((path) => /\.test\.(?:ts|mjs)$/.test(path) && !path.includes("/node_modules/"))
-      .filter((path) => suitesOf(path).includes(suite))
+      .filter((path) => isChosen(path) && hasTestsOf(path, suite))
       .sort();
-    return files.length === 0 ? [] : [{ folder, files, flags }];
+    if (suite !== "quick" && suite !== "slow") return files.map((file) => ({ name: file, files: [file], grep }));
+    return files.length === 0 ? [] : [{ name: folder, files, grep }];
   });
 }

@@ -3,18 +3,36 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../setup.mjs";
-import { COMMANDS, FOLDERS, jobsOf } from "./suites.mjs";
+import { COMMANDS, jobsOf } from "./suites.mjs";
 
-const filesOf = (/** @type {string} */ suite) => jobsOf(suite, FOLDERS).flatMap(({ files }) => files);
+const filesOf = (/** @type {string} */ suite) => jobsOf(suite).flatMap(({ files }) => files);
+const git = (/** @type {string[]} */ ...args) =>
+  String(spawnSync("git", args, { cwd: ROOT }).stdout)
+    .trim()
+    .split("\n");
 
 describe("the test suites", () => {
   it("have every committed test file once (needs git) @slow", () => {
-    const { stdout } = spawnSync("git", ["ls-files", "-co", "--exclude-standard", "*.test.*"], { cwd: ROOT });
-    assert.deepEqual(["quick", "sim", "e2e"].flatMap(filesOf).sort(), String(stdout).trim().split("\n").sort());
-    // The slow suite loads only files with the tag, so it would miss one in a shared suite.
-    const tagged = spawnSync("git", ["grep", "-l", "--untracked", "@slow", "--", "*.ts", "*.test.mjs"], { cwd: ROOT });
-    const longer = ["slow", "sim", "e2e"].flatMap(filesOf);
-    for (const file of String(tagged.stdout).trim().split("\n")) assert.ok(longer.includes(file), file);
+    const committed = git("ls-files", "-co", "--exclude-standard", "*.test.*");
+    assert.deepEqual(["quick", "sim", "e2e"].flatMap(filesOf).sort(), committed.sort());
+    // These suites load only files with their tag, so they would miss one in a shared suite.
+    for (const [tag, suites] of Object.entries({ slow: ["slow", "sim", "e2e"], long: ["long"] })) {
+      const loaded = suites.flatMap(filesOf);
+      for (const file of git("grep", "-l", "--untracked", `@${tag}`, "--", "*.ts", "*.test.mjs"))
+        assert.ok(loaded.includes(file), file);
+    }
+  });
+
+  it("select each title once @slow", () => {
+    const greps = [...COMMANDS.keys()].map((suite) => ({ suite, grep: new RegExp(jobsOf(suite)[0]?.grep ?? "") }));
+    const suitesOf = (/** @type {string[]} */ ...tags) => {
+      const title = `a title\nof two lines ${tags.map((tag) => `@${tag}`).join(" ")}`;
+      return greps.filter(({ grep }) => grep.test(title)).map(({ suite }) => suite);
+    };
+    assert.deepEqual(suitesOf(), ["quick", "sim", "e2e"]);
+    assert.deepEqual(suitesOf("slow"), ["slow", "sim", "e2e"]);
+    assert.deepEqual(suitesOf("long"), ["long"]);
+    assert.deepEqual(suitesOf("slow", "long"), ["long"]);
   });
 
   it("are all run by CI", () => {
@@ -22,7 +40,7 @@ describe("the test suites", () => {
     for (const command of [...COMMANDS.values(), "npm run check"]) assert.ok(script.includes(command), command);
   });
 
-  it("refuse a folder that they do not cover", () => {
+  it("refuse a folder that they do not cover @slow", () => {
     for (const args of [["rafts"], ["--suite", "sim", "raft"]]) {
       const { status, stderr } = spawnSync(process.execPath, ["scripts/test.mjs", ...args], { cwd: ROOT });
       assert.equal(status, 2);

@@ -92,7 +92,7 @@ if (given !== undefined) {
       await Promise.all(parts.map((part) => runPart("store", part, abort.signal, onReport)));
     };
 
-    it(`${SEEDS} worlds hold every invariant, converge after healing, and are hard enough`, async function () {
+    it(`${SEEDS} worlds hold every invariant, converge after healing, and are hard enough @long`, async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
       const reports: SimulationReport[] = [];
       const parts = Array.from({ length: PROCESSES }, (_, i) => ({

@@ -40,7 +40,7 @@ describe("cluster worlds", function () {
     abort.abort();
   });
 
-  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, lost volumes, and clusters whose claims are all deleted`, async () => {
+  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, lost volumes, and clusters whose claims are all deleted @long`, async () => {
     const reports: SimulationReport[] = [];
     const findings: string[] = [];
     const run = (scenario: ClusterScenario, from: number, count: number) =>

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS, catchMutant, chosenMutants } from "./env-node/campaign-process.js";
 import { MUTANTS } from "./mutants/index.js";
 
-describe("planted bugs in worlds", () => {
+describe("planted bugs in worlds @long", () => {
   it("each is caught within its number of seeds", async function () {
     this.timeout(CAMPAIGN_TIMEOUT_MS);
     const abort = new AbortController();

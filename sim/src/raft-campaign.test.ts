@@ -1,6 +1,5 @@
-/** Consensus alone, in every test run: fixed and fresh seeds that must hold. `WORLD=n` runs that simulation, twice. */
+/** Consensus alone, in fixed simulations and in others that the seed of the test run selects. `WORLD=n` runs that simulation, twice. */
 import assert from "node:assert/strict";
-import { deadlineIn, freshSeed } from "./env-node/deadline.js";
 import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
 import { PROFILES, type Profile } from "./raft/profiles.js";
@@ -9,8 +8,8 @@ import { runRaftSimulation, type RaftSimulationOptions, type RaftSimulationRepor
 const FIXED_SEEDS = 120;
 /** Simulations of damaged disks beside these: what happens in them is rare elsewhere. */
 const DISK_SEEDS = 24;
-/** Seconds for seeds that nobody has run before. */
-const FRESH_SECONDS = 12;
+/** Simulations that differ with the seed of the test run. */
+const VARYING_SEEDS = 40;
 const PROCESSES = 2;
 
 /** A campaign in which one of these never happens tests less than it says. */
@@ -63,12 +62,7 @@ if (given !== undefined) {
       abort.abort();
     });
 
-    const run = async (
-      from: number,
-      count: number,
-      isOver: () => boolean,
-      profile: { readonly profile?: Profile } = {},
-    ): Promise<void> => {
+    const run = async (from: number, count: number, profile: { readonly profile?: Profile } = {}): Promise<void> => {
       const before = reports.length;
       const parts = Array.from({ length: PROCESSES }, (_, i) => ({
         from: from + i,
@@ -77,10 +71,7 @@ if (given !== undefined) {
         ...profile,
       }));
       const seconds = await secondsOf(async () => {
-        const note = (report: RaftSimulationReport): "stop" | undefined => {
-          reports.push(report);
-          return isOver() ? "stop" : undefined;
-        };
+        const note = (report: RaftSimulationReport) => void reports.push(report);
         await Promise.all(parts.map((part) => runPart("raft", part, abort.signal, note)));
       });
       const ran = reports.slice(before);
@@ -97,12 +88,12 @@ if (given !== undefined) {
       assert(findings.length === 0, findings.join("\n"));
     };
 
-    it("worlds of fixed and of fresh seeds hold every invariant, converge after healing, and are hard enough", async function () {
+    it("worlds of fixed and of varying seeds hold every invariant, converge after healing, and are hard enough", async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
-      await run(1, FIXED_SEEDS, () => false);
-      await run(1, DISK_SEEDS, () => false, { profile: "disks" });
+      await run(1, FIXED_SEEDS);
+      await run(1, DISK_SEEDS, { profile: "disks" });
       assert.equal(reports.length, FIXED_SEEDS + DISK_SEEDS);
-      await run(freshSeed(), 100_000, deadlineIn(FRESH_SECONDS));
+      await run(1_000_000 + (Number(process.env["RHEA_TEST_SEED"]) % 2 ** 32) * VARYING_SEEDS, VARYING_SEEDS);
       const marks = new Map<string, number>();
       for (const report of reports)
         for (const [name, count] of Object.entries(report.marks)) marks.set(name, (marks.get(name) ?? 0) + count);

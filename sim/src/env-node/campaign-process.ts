@@ -93,10 +93,9 @@ export async function runPart<Kind extends keyof Reports>(
     throw new Error(`${PROGRAMS[kind]} ${args.join(" ")} ended with ${String(code)}\n${stderr}`);
 }
 
-/** Picks mutants by `RHEA_MUTANTS`: "all", or names with commas between. Default: the third of the list that the day of the month selects. */
+/** Picks mutants by `RHEA_MUTANTS`: "all" (the default), or names with commas between. */
 export function chosenMutants<T extends { readonly name: string }>(all: readonly T[]): readonly T[] {
-  const wanted = process.env["RHEA_MUTANTS"];
-  if (wanted === undefined) return all.filter((_, i) => i % 3 === new Date().getUTCDate() % 3);
+  const wanted = process.env["RHEA_MUTANTS"] ?? "all";
   const known = [...MUTANTS, ...TESTED_MUTANTS].map(({ name }) => name);
   const names = wanted === "all" ? known : wanted.split(",").map((name) => oneOf(known, name));
   return all.filter(({ name }) => names.includes(name));

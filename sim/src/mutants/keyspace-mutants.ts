@@ -3,7 +3,7 @@ import type { TestedMutant } from "./mutant.js";
 
 const KEYSPACE_WORLDS = ["sim/src/keyspaces/keyspace-world.test.ts", "keep every acknowledged write"] as const;
 
-/** The few keyspace simulations of `npm test` must notice each. */
+/** The few keyspace simulations of `npm run test:sim` must notice each. */
 export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
   {
     name: "keyspaceReadsAtOnce",

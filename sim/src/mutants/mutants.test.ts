@@ -21,7 +21,7 @@ describe("planted bugs", () => {
   });
 
   for (const mutant of chosenMutants(TESTED_MUTANTS))
-    it(`a test fails where ${mutant.breaks} @slow`, async function () {
+    it(`a test fails where ${mutant.breaks} @long`, async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
       assert.match(await runTestWith(mutant), new RegExp(`^not ok \\d+ (?!.*hook).*${mutant.test[1]}`, "m"));
     });

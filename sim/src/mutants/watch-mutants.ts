@@ -3,7 +3,7 @@ import type { TestedMutant } from "./mutant.js";
 
 const WATCH_WORLDS = ["sim/src/watches/watch-world.test.ts", "each write once and in order"] as const;
 
-/** The few watch simulations of `npm test` must notice each. */
+/** The few watch simulations of `npm run test:sim` must notice each. */
 export const WATCH_MUTANTS: readonly TestedMutant[] = [
   {
     name: "resumeRepeats",

@@ -20,7 +20,7 @@ const MINIMUM_PER_SEED = { crossRegionCommitUnderFaults: 15, restorePoint: 2 };
 describe("transaction simulations", function () {
   this.timeout(60_000 * (SEEDS + 1));
 
-  it("are strictly serializable, leave no intents, and back up whole transactions", async () => {
+  it("are strictly serializable, leave no intents, and back up whole transactions @long", async () => {
     const totals: Record<string, number> = {};
     for (let seed = FIRST; seed <= LAST; seed++) {
       const { failure, faults } = await runTransactionSimulation(seed);

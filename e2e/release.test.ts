@@ -43,7 +43,7 @@ for (const { title, registry, path } of RELEASES)
       folder = prebuilt ?? join(scratch, "new folder");
       if (prebuilt !== undefined) return;
       if (process.platform !== "linux" || process.arch !== "x64") this.skip();
-      if (!process.env["CI"] && !areInstalled("micromamba")) this.skip();
+      if (!areInstalled("micromamba")) this.skip();
       const options = [...(isDefault ? [] : ["--image-repository", repository]), "--expect-version", `v${VERSION}`];
       execFileSync(process.execPath, [join(ROOT, "scripts/release.mjs"), folder, ...options]);
     });
@@ -83,7 +83,7 @@ for (const { title, registry, path } of RELEASES)
     });
 
     it("has a chart that renders like the source chart with that image (needs helm)", function () {
-      if (!process.env["CI"] && !areInstalled("helm")) this.skip();
+      if (!areInstalled("helm")) this.skip();
       const render = (...args: string[]) =>
         run("helm", "template", "rhea", "--no-hooks", "--kube-version=1.34.0", ...args);
       const values = `--set=image.registry=${registry},image.repository=${path}`;

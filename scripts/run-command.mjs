@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { delimiter, join } from "node:path";
 import { ROOT } from "./setup.mjs";
 
-/** Only ends a command that hangs. In CI the campaigns get only the CPU time that other tests leave. */
+/** Only ends a command that hangs. In CI the checks get only the CPU time that other tests leave. */
 const LIMIT_MS = 50 * 60_000;
 const LEFT_BEHIND_MS = 5_000;
 

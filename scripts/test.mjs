@@ -1,6 +1,7 @@
 // `npm test` and `npm run test:SUITE`: builds the clone, runs one suite (mocha/suites.mjs), and ends with `N passed, N failed`.
 // `npm test -- raft store` runs the suite's tests in these folders or files alone, and `--jobs N` sets how many processes run at once.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { constants } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { setInterval } from "node:timers";
 import { parseArgs } from "node:util";
@@ -100,7 +101,7 @@ async function runJob(job, prefix) {
   const counted = totalsOf(job);
   const replay = counted.seed === undefined ? "" : ` (SEED=${counted.seed} ${command} -- ${name})`;
   for (const { title, why } of counted.failures) failures.push(`${name}: ${title}${replay}: ${why}`);
-  if (counted.running !== undefined || (!ok && counted.failed === 0)) {
+  if (counted.running !== undefined || counted.seed === undefined || (!ok && counted.failed === 0)) {
     counted.failed++;
     const where = counted.running === undefined ? "" : ` in "${counted.running}"`;
     failures.push(`${name}: the test process did not end well${where}${replay}`);
@@ -123,12 +124,15 @@ await setupOrExit();
 mkdirSync(join(ROOT, ".cache"), { recursive: true });
 const scratch = mkdtempSync(join(ROOT, ".cache", "tests-"));
 process.on("exit", () => rmSync(scratch, { recursive: true, force: true }));
-process.on("SIGINT", () => process.exit(130));
+for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"]))
+  process.on(signal, () => process.exit(128 + constants.signals[signal]));
 const { compileTests, withSourcePositions } = await import("./mocha/compile.mjs"); // needs esbuild, which a fresh clone has only just installed
 const groups = jobs.map(({ files }) => files);
 const modules = await compileTests(groups, scratch).catch((error) => exitWith(1, error));
 setInterval(showProgress, PROGRESS_MS).unref();
 await schedule(jobs, { concurrency, hasNamespaces: canIsolate() }, runJob);
+if (totals.passed + totals.failed + totals.skipped === 0)
+  exitWith(2, `${command} has no tests in these files: their tags put them in test:slow or test:long`);
 console.log(failures.map((line) => `\nFAILED  ${line}`).join(""));
 console.log(summaryOf(totals));
 process.exitCode = totals.failed > 0 ? 1 : 0;

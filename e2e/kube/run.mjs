@@ -147,12 +147,12 @@ async function buildAndLoad(tag, flags) {
   return image;
 }
 
-/** Loads the image in RHEA_RELEASE_DIR on every node and returns its name, or undefined if there is none. */
+/** Loads the image in RHEA_RELEASE_DIR on every node and returns its name, or undefined without that variable. */
 async function loadReleased() {
   if (!process.env.RHEA_RELEASE_DIR) return undefined;
   const { version } = readJson(join(ROOT, "package.json"));
   const archive = resolvePath(process.env.RHEA_RELEASE_DIR, `rhea-image-${version}.tar`);
-  if (!existsSync(archive)) return undefined;
+  if (!existsSync(archive)) throw new Error(`RHEA_RELEASE_DIR is set, but there is no ${archive}`);
   await step(`load ${archive}`, [CLUSTER, "load", archive]);
   return `rhea:${version}`;
 }

@@ -40,6 +40,13 @@ describe("the test suites", () => {
     for (const command of [...COMMANDS.values(), "npm run check"]) assert.ok(script.includes(command), command);
   });
 
+  it("do not pass when a file has only tests of another suite @slow", () => {
+    const args = ["scripts/test.mjs", "scripts/mocha/compile.test.mjs"];
+    const { status, stderr } = spawnSync(process.execPath, args, { cwd: ROOT });
+    assert.equal(status, 2);
+    assert.match(String(stderr), /has no tests in these files/);
+  });
+
   it("refuse a folder that they do not cover @slow", () => {
     for (const args of [["rafts"], ["--suite", "sim", "raft"]]) {
       const { status, stderr } = spawnSync(process.execPath, ["scripts/test.mjs", ...args], { cwd: ROOT });

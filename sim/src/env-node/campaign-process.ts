@@ -16,7 +16,7 @@ import type { RaftSimulationReport } from "../raft/raft-simulation.js";
 import type { SimulationReport } from "../world/store-simulation.js";
 import { oneOf } from "./campaign-program.js";
 
-/** Only ends a campaign that hangs: in CI campaigns get the time that other tests leave over. */
+/** Only ends a campaign that hangs. */
 export const CAMPAIGN_TIMEOUT_MS = 30 * 60_000;
 
 /** Which simulations one process runs: seeds `from`, `from + step`, ... */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { silentLogger, type RpcMethod } from "@rhea/common";
@@ -80,6 +80,9 @@ describe("the cluster domain", () => {
 
 describe("tls.issuerSecret (needs go and openssl) @slow", function () {
   this.timeout(120_000);
+  before(function () {
+    if (["go", "openssl"].some((program) => spawnSync(program, ["version"]).error !== undefined)) this.skip();
+  });
   const at = folderPerTest();
   const go = (flags: string) =>
     JSON.parse(execFileSync("go", ["run", GO_CA, ...flags.split(" ")], { encoding: "utf8" })) as Data;

@@ -6,7 +6,7 @@ describe("the exports of @rhea/embedded", function () {
   this.timeout(60_000);
   const at = folderPerTest();
 
-  it("are enough to watch, and to go on after changes that are gone", async () => {
+  it("are enough to watch, and to go on after changes that are gone @slow", async () => {
     const storeEngineOptions = { storageType: "Memory", rocksDBOptions: { dbPath: at() } } as const;
     const kv = await embed({ storeEngineOptions, logLevel: "error", client: { timeoutMs: 30_000 } });
     try {

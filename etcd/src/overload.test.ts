@@ -52,7 +52,7 @@ describe("an overloaded keyspace", () => {
       await client.fill(keysUpTo(100));
     });
 
-    it(`does not propose a write from ${where} after its deadline`, async () => {
+    it(`does not propose a write from ${where} after its deadline @slow`, async () => {
       flood(storeId);
       await rig.time.advance(20);
       const late = rig.at(storeId).begin("Put", { key: "late" }, { timeoutMs: 10 });

@@ -256,7 +256,7 @@ describe("history: linearizability of random histories", () => {
     assert.ok(accepted > 100 && refused > 100, `${accepted} accepted, ${refused} refused: the generator is one-sided`);
   });
 
-  it("checks 10,000 operations of 32 clients over 100 keys within 2 s", function () {
+  it("checks 10,000 operations of 32 clients over 100 keys within 2 s @slow", function () {
     this.timeout(2_000);
     const [calls] = fc.sample(
       fc.array(
@@ -280,7 +280,7 @@ describe("history: linearizability of random histories", () => {
 });
 
 describe("history: linearizability of random histories of a lock", () => {
-  it("accepts whatever one lock answers, also if leases end and grants go unheard", () => {
+  it("accepts whatever one lock answers, also if leases end and grants go unheard @slow", () => {
     fc.assert(
       fc.property(fc.array(lockEventArb, { maxLength: 60, size: "max" }), (events) => {
         assert.deepEqual(checkLinearizable(operationsOf(lockCallsOf(events)), lockModel), { ok: true });
@@ -289,7 +289,7 @@ describe("history: linearizability of random histories of a lock", () => {
     );
   });
 
-  it("refuses each of them once a holder counts on its lease after the next grant", () => {
+  it("refuses each of them once a holder counts on its lease after the next grant @slow", () => {
     fc.assert(
       fc.property(fc.array(lockEventArb, { minLength: 40, maxLength: 60 }), fc.nat(), (events, pick) => {
         const calls = lockCallsOf(events);

@@ -33,7 +33,7 @@ describe("a client's message, read bit by bit", () => {
     assert.deepEqual([first, second?.kind], [{ kind: "too long", id: 4 }, "operation"]);
   });
 
-  it("has no command with more fields than the longest list, known or not", () => {
+  it("has no command with more fields than the longest list, known or not @slow", () => {
     const longest = Command.encode({ entries: many(LIMITS.writtenKeys, { key, value: key, expect: key }) }).finish();
     assert.equal(decodeCommand(longest).entries.length, LIMITS.writtenKeys);
     const numbers = Command.encode({ split: { childPeerIds: many(100_000, 1) } }).finish();

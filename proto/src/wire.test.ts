@@ -159,7 +159,7 @@ describe("the generated codecs, against those of protobufjs", () => {
     }
   });
 
-  it("skip an unknown group in every type", () => {
+  it("skip an unknown group in every type @slow", () => {
     for (const type of TYPES) assertDecodedAlike(type, Uint8Array.of(3 * 8 + 3, 3 * 8 + 4));
   });
 

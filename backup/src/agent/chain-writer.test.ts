@@ -131,7 +131,7 @@ describe("backupOnce", () => {
     assert.match((await rejection(archivedRows(repository))).message, /no complete point/);
   });
 
-  it("stops reading when the destination is full, and writes no manifest", async () => {
+  it("stops reading when the destination is full, and writes no manifest @slow", async () => {
     const { cluster, fault, once, names } = archiveFixture();
     const value = "v".repeat(4 << 20);
     for (let i = 0; i < 20; i++) cluster.write(`k${i}`, value);

@@ -145,14 +145,14 @@ describe("rheactl check", () => {
     assert.match(err, /could not be read at the end/);
   });
 
-  it("is undecided when the search is given up before it has found a violation", async () => {
+  it("is undecided when the search is given up before it has found a violation @slow", async () => {
     store.serve = ({ name }, apply) => (name === "get" && store.calls % 500 > 450 ? undefined : apply());
     const { verdict, reason } = await rounds({ maxStepsPerKey: 1 });
     assert.equal(verdict, "undecided");
     assert.match(reason, /was given up/);
   });
 
-  it("is undecided when no write succeeded", async () => {
+  it("is undecided when no write succeeded @slow", async () => {
     store.serve = ({ isRead }, apply) => (isRead ? apply() : Promise.reject(timeout(false)));
     const { verdict, reason } = await rounds();
     assert.deepEqual([verdict, reason], ["undecided", "no write succeeded"]);

@@ -176,7 +176,7 @@ describe("rheactl keyspace", () => {
     );
   });
 
-  it("does not delete what may have been opened", async () => {
+  it("does not delete what may have been opened @slow", async () => {
     const { held, keyspaces, run } = cluster();
     const open: KeyspaceAdmin["open"] = (...args) => keyspaces.open(...args).then(away);
     assert.match((await run(`restore a ${await snapshot()}`, {}, { open })).err, /shows whether a serves/);

@@ -119,7 +119,7 @@ describe("the admission controller", () => {
     assert.equal(job("a"), false);
   });
 
-  it("reads connections while a hundred tenants apply", () => {
+  it("reads connections while a hundred tenants apply @slow", () => {
     shares(Array.from({ length: 100 }, (_, at) => busy(`busy-${at}`, "apply")));
     let reads = 0;
     for (let at = 0; at < 100; at++) tenant(`busy-${at}`).run(() => (reads++, false), "network");

@@ -40,7 +40,7 @@ describe("directory lock", () => {
     assert.equal(status, 0, String(stderr));
   }).timeout(60_000);
 
-  it("is held by one at a time, and free again after release", async () => {
+  it("is held by one at a time, and free again after release @slow", async () => {
     const lock = await lockDirectory(at());
     await assert.rejects(lockDirectory(at()), { code: "LOCKED" });
     await lock.release();

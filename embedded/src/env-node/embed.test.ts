@@ -119,7 +119,7 @@ describe("embed", function () {
     assert.equal(String(await (await start()).get("a")), "1");
   });
 
-  it("leaves nothing open when its port is taken or its client's options are wrong", async () => {
+  it("leaves nothing open when its port is taken or its client's options are wrong @slow", async () => {
     const other = await start({
       rocksDBOptions: { dbPath: at("b") },
       raftDataPath: at("b"),

@@ -247,7 +247,7 @@ describe("the etcd port", () => {
     assert.ok((await textOf(socket)).endsWith(`\r\n\r\n{"token":"${password}"}`));
   });
 
-  it("keeps few records of a connection that is not being read (needs openssl)", async function () {
+  it("keeps few records of a connection that is not being read (needs openssl) @slow", async function () {
     if (!hasOpenssl) this.skip();
     this.timeout(60_000);
     const { own, files } = selfSigned("a");

@@ -40,7 +40,7 @@ function split(body: Buffer, pieceBytes = Infinity): string[] {
 }
 
 describe("the gateway's JSON", () => {
-  it("survives a round trip through protobuf, however the body is split", () => {
+  it("survives a round trip through protobuf, however the body is split @slow", () => {
     const random = newRandom();
     for (const schema of SCHEMAS.values()) {
       const messages = Array.from({ length: 10 }, () => randomMessage(random, schema));
@@ -50,7 +50,7 @@ describe("the gateway's JSON", () => {
     }
   });
 
-  it("fails only with INVALID_ARGUMENT when it is damaged", () => {
+  it("fails only with INVALID_ARGUMENT when it is damaged @slow", () => {
     const random = newRandom();
     let refused = 0;
     for (let round = 0; round < 1_000; round++) {

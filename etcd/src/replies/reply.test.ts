@@ -33,7 +33,7 @@ function randomReply(random: SimRandom, depth: number): [Reply, Buffer] {
 }
 
 describe("a reply", () => {
-  it("leaves in pieces that are together its protobuf message behind gRPC's prefix", () => {
+  it("leaves in pieces that are together its protobuf message behind gRPC's prefix @slow", () => {
     const random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
     for (let round = 0; round < 500; round++) {
       const [reply, due] = randomReply(random, 2);

@@ -131,7 +131,7 @@ describe("a call at a store that does not lead", () => {
       assert.ok(((await rig.at(2).must(name, {})).header?.revision ?? 3) < 3, name);
   });
 
-  it("gets only a window of an answer that it does not read, and is not restarted once it has a part", async () => {
+  it("gets only a window of an answer that it does not read, and is not restarted once it has a part @slow", async () => {
     const rig = await Rig.start();
     await rig.at(4).fill(keysUpTo(200), "v".repeat(10_000));
     const [resumed, broken] = [0, 1].map(() => rig.at(4).begin("Range", ALL, { readMs: Infinity }));

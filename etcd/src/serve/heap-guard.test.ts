@@ -160,7 +160,7 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.equal((await rig.at(1, "b").ask("Put", { key: "k".repeat(10_000) })).error, NO_SPACE);
   });
 
-  it("loses a follower that outgrows half of its heap with what it has missed", async () => {
+  it("loses a follower that outgrows half of its heap with what it has missed @slow", async () => {
     rig.log.elect(2);
     rig.peer(1).isStalled = true;
     await rig.at(2).fill(keysUpTo(1_200));

@@ -48,7 +48,7 @@ describe("password hashes", function () {
     assert.match(await add(hash), /feature level 8/);
   });
 
-  it("cover all of a password that is too long for bcrypt", async () => {
+  it("cover all of a password that is too long for bcrypt @slow", async () => {
     const rig = await withRoot(8, { password: "x".repeat(73) });
     assert.ok(await logIn(rig, "x".repeat(73)));
     assert.equal(await logIn(rig, "x".repeat(72)), undefined);

@@ -27,13 +27,13 @@ describe("writes that are in the log together", function () {
     return rig.log.proposed.length - before;
   }
 
-  it("are few if those ahead will fill the range that they read", async () => {
+  it("are few if those ahead will fill the range that they read @slow", async () => {
     const success = keysUpTo(128).map((key) => ({ requestPut: { key } }));
     await taken(4, () => rig.at(1).begin("Txn", { success }));
     assert.equal(await taken(100, () => rig.at(1).begin("Txn", comparing(ALL, 128))), 2);
   });
 
-  it("are few if one ahead will put the long value that they read", async () => {
+  it("are few if one ahead will put the long value that they read @slow", async () => {
     await taken(1, () => rig.at(1).begin("Put", { key: "k", value: "v".repeat(1 << 20) }));
     assert.equal(await taken(100, () => rig.at(1).begin("Txn", comparing(requestPut, 128))), 2);
   });

@@ -4,7 +4,7 @@ import { Rig, keysUpTo } from "../testing/test-cluster.js";
 describe("a compaction under a slow watch stream", () => {
   for (const storeId of [1, 4])
     for (const fragment of [false, true])
-      it(`cancels only the watcher that it overtook (store ${storeId}, fragment ${fragment})`, async () => {
+      it(`cancels only the watcher that it overtook (store ${storeId}, fragment ${fragment}) @slow`, async () => {
         const rig = await Rig.start();
         for (const value of "abcde")
           for (const key of keysUpTo(20)) await rig.at(1).must("Put", { key, value: value.repeat(50_000) });

@@ -168,7 +168,7 @@ describe("kubeconfigs", () => {
     });
   }
 
-  it("verify the server behind a proxy", async () => {
+  it("verify the server behind a proxy @slow", async () => {
     for (const proxy of [`http://127.0.0.1:${servers.proxyPort}`, `socks5://127.0.0.1:${servers.socksPort}`]) {
       await assert.rejects(get(open({ cluster: { "proxy-url": proxy, "tls-server-name": "other.test" } })), /altnames/);
       await assert.rejects(forward(open({ cluster: { "proxy-url": proxy, "certificate-authority": "" } })), /verify/);

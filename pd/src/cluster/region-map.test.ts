@@ -95,7 +95,7 @@ const events = fc.array(
 );
 
 describe("RegionMap", () => {
-  it("never overlaps and never lets an epoch fall, whatever the order of reports", () => {
+  it("never overlaps and never lets an epoch fall, whatever the order of reports @slow", () => {
     fc.assert(
       fc.property(events, fc.array(fc.tuple(fc.nat(1000), fc.nat(200)), { maxLength: 60 }), (history, order) => {
         const { all } = play(history);

@@ -45,7 +45,7 @@ describe("balance-leaders", () => {
     assert.match(reasons[1]!, /store 1 leads 2 regions, store 3 0: region 3 .* to store 3, transfer 2 of a chain of 2/);
   });
 
-  it("ends as even as any choice of leaders, even one transfer at a time", () => {
+  it("ends as even as any choice of leaders, even one transfer at a time @slow", () => {
     const voters = fc.shuffledSubarray([1, 2, 3, 4, 5, 6], { minLength: 1, maxLength: 3 });
     fc.assert(
       fc.property(

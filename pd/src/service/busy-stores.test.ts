@@ -24,7 +24,7 @@ describe("stores whose engines are behind for as long as the load lasts", () => 
     assert.equal(sim.lifecycleOf(first), "tombstone");
   });
 
-  it("take the peers of a dead store, also on request", async () => {
+  it("take the peers of a dead store, also on request @slow", async () => {
     const { sim, first, spare } = await underLoad();
     sim.kill(first);
     await sim.time.advance(5000);
@@ -35,14 +35,14 @@ describe("stores whose engines are behind for as long as the load lasts", () => 
     assert.ok(sim.isHealthy());
   });
 
-  it("get nothing for the sake of balance", async () => {
+  it("get nothing for the sake of balance @slow", async () => {
     const { sim, spare } = await underLoad();
     await sim.time.advance(60_000);
     assert.equal(sim.peersOn(spare.storeId), 0);
   });
 
   for (const reasons of [["engine_behind", "disk_stalled"], []])
-    it(`are not taken for such where they are busy with [${reasons.join()}]`, async () => {
+    it(`are not taken for such where they are busy with [${reasons.join()}] @slow`, async () => {
       const { sim, first, spare } = await underLoad(reasons);
       await drainStore(sim.leading, storeRequest(first));
       await sim.time.advance(60_000);

@@ -101,7 +101,7 @@ describe("a learner that was added manually", () => {
     assert.deepEqual(learnerStores(sim), on(free, false, true));
   });
 
-  it("does not come back if it was removed while its store was away", async () => {
+  it("does not come back if it was removed while its store was away @slow", async () => {
     const { sim, free, target } = await withFreeStore();
     await ask(sim, { kind: "add-learner", ...target });
     await sim.time.advance(5_000);

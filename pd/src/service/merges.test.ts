@@ -301,7 +301,7 @@ describe("merges by PD", () => {
       assert.equal(sim.regions.size, 3);
     });
 
-  it("never swing with splits, however small regions have to be", async () => {
+  it("never swing with splits, however small regions have to be @slow", async () => {
     const { sim } = await VirtualCluster.of(3, { regionMaxBytes: 4096, mergeAfterMs: 1000 }, 70_000);
     await sim.time.advance(MINUTE);
     assert.deepEqual([sim.regions.size, sim.executed.get(StepKind.MERGE)], [24, undefined]);

@@ -107,7 +107,7 @@ describe("PD that lost its records", () => {
     assert.ok(sim.isHealthy());
   });
 
-  it("replaces a store whose process had reinitialized under another id just before", async () => {
+  it("replaces a store whose process had reinitialized under another id just before @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(3, 4);
     const older = stores[0]!;
     sim.kill(older);
@@ -221,7 +221,7 @@ describe("PD that lost its records", () => {
     });
   });
 
-  it("shows by the first report that its records are an old copy, before it allocates an id twice", async () => {
+  it("shows by the first report that its records are an old copy, before it allocates an id twice @slow", async () => {
     const { sim } = await VirtualCluster.settled(3, 4);
     const copy = new Map(sim.metadata);
     await sim.leading.ids.allocate(5000);
@@ -270,7 +270,7 @@ describe("PD that lost its records", () => {
     assert.equal(sim.leading.cluster.regions.size, 4);
   });
 
-  it("takes no replica away because the replica count was lost with the records", async () => {
+  it("takes no replica away because the replica count was lost with the records @slow", async () => {
     const { sim } = await VirtualCluster.settled(5, 4);
     await setClusterConfig(sim.leading, { header, config: overWire(ClusterConfig, { replicas: 5 }) });
     await sim.time.advance(120_000);

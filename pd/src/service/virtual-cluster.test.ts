@@ -60,7 +60,7 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("gives each of two new stores a peer even with four regions", async () => {
+  it("gives each of two new stores a peer even with four regions @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(3, 4, {}, 1000);
     stores.push(await sim.addStore(), await sim.addStore());
     await sim.time.advance(30_000);
@@ -155,7 +155,7 @@ describe("virtual cluster", () => {
     await assertQuiet(sim);
   });
 
-  it("destroys the peers of a store that was cut off while they were replaced", async () => {
+  it("destroys the peers of a store that was cut off while they were replaced @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(4, 8, { maxDownTimeMs: 30_000 });
     sim.kill(stores[0]!);
     await sim.time.advance(90_000);

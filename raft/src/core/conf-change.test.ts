@@ -60,7 +60,7 @@ function roles(at: ChangedMembership): [number, boolean][] {
 }
 
 describe("membership changes", () => {
-  it("a simple change leads where the same change leads through a joint configuration", () => {
+  it("a simple change leads where the same change leads through a joint configuration @slow", () => {
     fc.assert(
       fc.property(membership, fc.array(single, { maxLength: 4 }), (from, changes) => {
         const direct = attempt(() => simpleChange(from, OPTIONS, changes));
@@ -82,7 +82,7 @@ describe("membership changes", () => {
     );
   });
 
-  it("a simple change moves at most one voter, so that old and new majorities overlap", () => {
+  it("a simple change moves at most one voter, so that old and new majorities overlap @slow", () => {
     fc.assert(
       fc.property(membership, fc.array(single, { maxLength: 4 }), (from, changes) => {
         const to = attempt(() => simpleChange(from, OPTIONS, changes));

@@ -130,7 +130,7 @@ describe("Purger", () => {
     }
   });
 
-  it("cleans up after a process that keeps crashing", async () => {
+  it("cleans up after a process that keeps crashing @slow", async () => {
     let disk = new TestDisk();
     const first = await openTestLog(disk);
     await first.log.append([created(1), entries(1, 1, 1)]);

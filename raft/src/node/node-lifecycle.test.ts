@@ -305,7 +305,7 @@ describe("raft node: what its user sees", () => {
     deepEqual(behind.fatal, []);
   });
 
-  it("refuses a snapshot for which there is no space, cleans up, and takes it when there is", async () => {
+  it("refuses a snapshot for which there is no space, cleans up, and takes it when there is @slow", async () => {
     const { leader, behind } = await leaveBehind();
     let isFull = true;
     behind.disk.intercept = (call, path) => {

@@ -69,7 +69,7 @@ describe("a watched connection", () => {
     assert.equal(asked, 1);
   });
 
-  it("stays while the peer takes a long write bit by bit, and goes when that ends", async () => {
+  it("stays while the peer takes a long write bit by bit, and goes when that ends @slow", async () => {
     await hear();
     socket.write(Buffer.alloc(64 << 20));
     for (let i = 0; i < 3; i++) {

@@ -57,7 +57,7 @@ describe("the cut source", () => {
     assert.ok(env.clock.monotonicMs() - beganMs < 6_000);
   });
 
-  it("lengthens the hold until slow disks have drained", async () => {
+  it("lengthens the hold until slow disks have drained @slow", async () => {
     for (const { disk } of cluster.stores()) disk.slowByMs = 100;
     const client = createClient({ pd: cluster.pd }, env);
     const write = (): void => {

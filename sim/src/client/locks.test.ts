@@ -72,7 +72,7 @@ describe("a lock", () => {
     assert.deepEqual([a.isHeld, signal.aborted, lost.length], [false, true, 1]);
   });
 
-  it("is kept by its watchdog over a change of leader, a split and failed renewals, and lost when none comes through", async () => {
+  it("is kept by its watchdog over a change of leader, a split and failed renewals, and lost when none comes through @slow", async () => {
     const { a, b, time, stores, fault, lost, finish } = await makeLocks({ leaseMs: 900, watchdog: true });
     await finish(a.lock());
     await stores.elect(10, 2);

@@ -40,7 +40,7 @@ async function start() {
 describe("a client after merges", function () {
   this.timeout(60_000);
 
-  it("makes an atomic call on keys that were apart", async () => {
+  it("makes an atomic call on keys that were apart @slow", async () => {
     const { client, finish, mergeAll } = await start();
     const swap = (expect: string, update: string) =>
       client.compareAndPutAll(["a", "f"].map((key) => ({ key, expect, update })));
@@ -50,7 +50,7 @@ describe("a client after merges", function () {
   });
 
   for (const reverse of [false, true])
-    it(`gives each key once in an iteration that began before them, reverse: ${reverse}`, async () => {
+    it(`gives each key once in an iteration that began before them, reverse: ${reverse} @slow`, async () => {
       const { client, finish, mergeAll } = await start();
       const iterator = client.iterator({ bufSize: 1, reverse });
       const keys = [String((await finish(iterator.next())).value?.key)];

@@ -24,7 +24,7 @@ async function slowSimulation(maxOutstanding = 65_536) {
 }
 
 describe("a client of an overloaded store", () => {
-  it("rejects the excess early, keeps its throughput, and recovers", async () => {
+  it("rejects the excess early, keeps its throughput, and recovers @slow", async () => {
     const { client, time, offer } = await slowSimulation();
     await offer(1_000, 5);
     const overloaded = await offer(1_000, 3);
@@ -52,12 +52,12 @@ describe("a client of an overloaded store", () => {
     assert.deepEqual([during.served, after.errors.size], [900, 0]);
   });
 
-  it("queues up to a raised maxOutstanding", async () => {
+  it("queues up to a raised maxOutstanding @slow", async () => {
     const { offer } = await slowSimulation(100_000);
     assert.equal((await offer(1_000, 4)).errors.size, 0);
   });
 
-  it("renews a lock ahead of its queue and beyond maxOutstanding", async () => {
+  it("renews a lock ahead of its queue and beyond maxOutstanding @slow", async () => {
     const { client, time, offer } = await slowSimulation(1_000);
     const lock = client.lock("lock", { leaseMs: 1_000, watchdog: true });
     await time.finish(lock.lock());

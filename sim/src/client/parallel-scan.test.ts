@@ -88,7 +88,7 @@ describe("a scan without a limit", () => {
     await assert.rejects(client.scan({ signal }), { code: "CANCELLED" });
   });
 
-  it("names the time of the whole call when a late page times out, as does one with a limit", async () => {
+  it("names the time of the whole call when a late page times out, as does one with a limit @slow", async () => {
     for (const limit of [undefined, 1_000]) {
       const { client, proxy, time } = await makeFilledSimulation(1, 500);
       proxy.responseDelayMs = 400;

@@ -62,7 +62,7 @@ describe("readFrom", () => {
     );
   });
 
-  it("nearest: finds a learner that came later, which has the last write also after the region was quiet", async () => {
+  it("nearest: finds a learner that came later, which has the last write also after the region was quiet @slow", async () => {
     const { stores, time, get } = await makeZones({ readFrom: "nearest", labels: { zone: "z4" } }, [], 4);
     await stores.addLearner(10, 4);
     assert.deepEqual((await get()).asked, [1]);

@@ -120,7 +120,7 @@ describe("the restore gate", function () {
     assert.deepEqual([restore, restoredFrom], [null, "two"]);
   });
 
-  it("is closed in a cluster created with awaitRestore, until its first restore ends", async () => {
+  it("is closed in a cluster created with awaitRestore, until its first restore ends @slow", async () => {
     const { client, finish, restartPd } = await start(() => true);
     await assert.rejects(finish(client.get("k")), RESTORING);
     assert.equal((await finish(client.admin.clusterInfo())).restore?.backup, "");

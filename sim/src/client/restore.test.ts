@@ -334,7 +334,7 @@ describe("a restore", function () {
     });
   });
 
-  it("renames a prefix without touching its neighbours, and refuses what it cannot do before writing", async () => {
+  it("renames a prefix without touching its neighbours, and refuses what it cannot do before writing @slow", async () => {
     const { kv, run, backup, restore } = await start(newRepository());
     const prefix = (from: string, to: string) =>
       restore({ scope: { kind: "prefix", from, to }, onConflict: "replace" });

@@ -56,7 +56,7 @@ describe("patience", () => {
     assert.deepEqual(await stores.data(), { a: "1" });
   });
 
-  it("finds a leader that is elected late", async () => {
+  it("finds a leader that is elected late @slow", async () => {
     const { client, proxy, stores, time } = await makeWarmSimulation();
     proxy.intercept = ({ storeId }) => (storeId === 1 ? "drop" : "serve");
     for (const lateMs of [3_000, 5_000, 7_000]) {

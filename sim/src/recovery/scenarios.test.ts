@@ -160,7 +160,7 @@ describe("a forced recovery", () => {
     assert.equal(String(await cluster.finish(client.get("n"))), "newer");
   });
 
-  it("refuses wrong stores and margins", async () => {
+  it("refuses wrong stores and margins @slow", async () => {
     const { cluster } = await start();
     const { admin } = cluster;
     await assert.rejects(cluster.finish(admin.recover({ lost: ["s1"] })), /s1 is running/);

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { idleCollector } from "./gc-tuning.js";
 
 describe("the idle collector", () => {
-  it("collects when the process has grown and is idle, once more five polls later, and then stops", async () => {
+  it("collects when the process has grown and is idle, once more five polls later, and then stops @slow", async () => {
     const [look, lookAtLarge] = [idleCollector(Infinity), idleCollector(1 << 20)];
     const idlePolls = (length: number) => Array.from({ length }, () => look(0));
     assert.ok(!idlePolls(10).includes(true), "it has not grown");

@@ -239,7 +239,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       await when("the peer has caught up", () => report()?.pendingPeers?.length === 0);
     });
 
-    it("downPeers names a silent peer and its seconds, also one that was never heard; leader names the leader", async () => {
+    it("downPeers names a silent peer and its seconds, also one that was never heard; leader names the leader @slow", async () => {
       const { region, report } = await start();
       await addLearner();
       assert.deepEqual([report()?.region?.regionId, report()?.leader?.peerId, report()?.downPeers], [REGION, 11, []]);

@@ -29,7 +29,7 @@ describe("leveldb engine", () => {
     assert.deepEqual(readdirSync(directory), before);
   });
 
-  it("compacts into small tables, which the log's fsync does not wait long for", async () => {
+  it("compacts into small tables, which the log's fsync does not wait long for @slow", async () => {
     const directory = inFolder();
     const engine = await openLevelKv({ directory });
     for (let round = 0; round < 2; round++) {

@@ -73,7 +73,7 @@ describe("the check of a stopped store's data", () => {
     assert.deepEqual(await check([group(REGION, 11), group(CHILD, 21)]), { checked, findings: [] });
   });
 
-  it("notices a changed bit at either end of any row of the engine", async () => {
+  it("notices a changed bit at either end of any row of the engine @slow", async () => {
     const { rows, set, flip, found } = await filled();
     const kinds = new Set(rows.map(({ key }) => key.slice(0, key.startsWith("L") ? 2 : 1)));
     for (const kind of "La Lf Lm Lr Ls Lv Lw d k s".split(" ")) assert.ok(kinds.has(kind), `no row of kind ${kind}`);

@@ -185,7 +185,7 @@ describe("a merge", function () {
   });
 
   for (const leader of [1, 4])
-    it(`is to be asked for again while the source's new voter on store 4 still loads its snapshot, and store ${leader} leads`, async () => {
+    it(`is to be asked for again while the source's new voter on store 4 still loads its snapshot, and store ${leader} leads @slow`, async () => {
       const stores = await twoRegions();
       await stores.start(4);
       const move = async (regionId: number) => {

@@ -21,7 +21,7 @@ describe("what two regions held, after their merge", function () {
     [1, 2],
     [2, 1],
   ] as const) {
-    it(`expires neither early nor late, and never comes back, where the time of region ${ahead} is an hour ahead`, async () => {
+    it(`expires neither early nor late, and never comes back, where the time of region ${ahead} is an hour ahead @slow`, async () => {
       const stores = await new VirtualStores().begin("m");
       stores.replica(ahead, 1).time.advance(stores.replica(behind, 1).time.now() + HOUR_MS, true);
       const lock = (key: string, who: number): CommandInit => ({
@@ -103,7 +103,7 @@ describe("what two regions held, after their merge", function () {
     assert.equal(stores.kv(2).get("dn"), undefined);
   });
 
-  it("a list that is retried over a split and a merge neither loses nor repeats a part", async () => {
+  it("a list that is retried over a split and a merge neither loses nor repeats a part @slow", async () => {
     const stores = await new VirtualStores().begin();
     const list = (seq: number, ...keys: string[]): CommandInit => ({
       kind: CommandKind.CMD_PUT_LIST,

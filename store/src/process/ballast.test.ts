@@ -49,7 +49,7 @@ describe("the space that a store holds for its next start", () => {
     [2 ** 40, [1, 2, 8]],
     [160 * MIB, [8, 8, 8]],
   ] as const) {
-    it(`grows ${expected[0] === 1 ? "piece by piece on a roomy" : "at once on a small"} volume`, async () => {
+    it(`grows ${expected[0] === 1 ? "piece by piece on a roomy" : "at once on a small"} volume @slow`, async () => {
       disk.space = async () => ({ freeBytes: totalBytes - heldBytes(), totalBytes });
       const env = createVirtualEnv({ disk });
       const subject = new Ballast({ env, directory: "data", reserveBytes: 16 * MIB });

@@ -155,7 +155,7 @@ describe("one entry", () => {
     assert.ok(results.every(({ applied }) => !applied));
   });
 
-  it("with the longest list takes many turns, and none of them sees a part of it", async () => {
+  it("with the longest list takes many turns, and none of them sees a part of it @slow", async () => {
     const subject = await openAtLevel(FEATURE_LEVEL);
     const { env, region } = subject;
     const entries = Array.from({ length: LIMITS.writtenKeys + 1 }, (_, i) => ({

@@ -185,7 +185,7 @@ describe("clients' streams", () => {
     assert.equal(wire.responses, 30);
   });
 
-  it("keep 64 MiB for a user with 100 clients that take nothing, serve another, and keep nothing when they are gone", async () => {
+  it("keep 64 MiB for a user with 100 clients that take nothing, serve another, and keep nothing when they are gone @slow", async () => {
     const { ask, pass, users } = await openStore();
     const deaf = Array.from({ length: 100 }, () => ask("mallory", gets(2, "large"), true));
     await pass(500);
@@ -270,7 +270,7 @@ describe("clients' streams", () => {
     assert.equal((await settled(subject.env, subject.region.read(read))).entries.length, 30);
   });
 
-  it("serve the largest values on a small heap", async () => {
+  it("serve the largest values on a small heap @slow", async () => {
     const { ask, pass, admission } = await openStore({ heapLimitBytes: 32 * MIB });
     const command = Command.encode({ kind: CommandKind.CMD_PUT, key, value: Buffer.alloc(6 * MIB) }).finish();
     const [first, second] = [ask("a", [{ command }]), ask("a", [{ command }])];

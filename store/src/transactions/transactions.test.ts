@@ -132,7 +132,7 @@ describe("cross-region transactions", function () {
     assert.deepEqual(await values(), [undefined, undefined]);
   });
 
-  it("finishes a committed transaction after all stores restart", async () => {
+  it("finishes a committed transaction after all stores restart @slow", async () => {
     await commit(await prepare());
     await stores.time.advance(500);
     await stores.restart(1, 2, 3);
@@ -140,7 +140,7 @@ describe("cross-region transactions", function () {
     await allResolved();
   });
 
-  it("carries intents and records through splits and merges", async () => {
+  it("carries intents and records through splits and merges @slow", async () => {
     await commit(await prepare());
     await stores.split(1, "0", 4);
     await stores.split(3, "x", 5);

@@ -52,7 +52,7 @@ describe("supervisor", () => {
     while (!log().includes("ready")) await new Promise(setImmediate);
   };
 
-  it("tells the exit code of a child and keeps what it printed", async () => {
+  it("tells the exit code of a child and keeps what it printed @slow", async () => {
     const ended = nextEnd();
     await supervisor.start("child", command("fails"));
     await ended;
@@ -89,7 +89,7 @@ describe("supervisor", () => {
     assert.deepEqual(last?.kind === "exited" && [last.failures, last.failingSinceMs], [1, 61_009]);
   });
 
-  it("says since when a process has been failing until its run has lasted", async () => {
+  it("says since when a process has been failing until its run has lasted @slow", async () => {
     const ended = nextEnd();
     await supervisor.start("child", command("fails"));
     await ended;
@@ -100,7 +100,7 @@ describe("supervisor", () => {
     assert.deepEqual(supervisor.state("child"), { kind: "running", sinceMs: 5_000 });
   });
 
-  it("lets a process end in order and does not call that a failure", async () => {
+  it("lets a process end in order and does not call that a failure @slow", async () => {
     await supervisor.start("child", command("stops in order"));
     await printed();
     await supervisor.stop("child", 20_000);
@@ -142,7 +142,7 @@ describe("supervisor", () => {
     assert.deepEqual(supervisor.state("child"), { kind: "stopped" });
   });
 
-  it("forgets what has gone", async () => {
+  it("forgets what has gone @slow", async () => {
     const ended = nextEnd();
     await supervisor.start("child", command("fails"));
     await ended;
@@ -154,7 +154,7 @@ describe("supervisor", () => {
 describe("process identity", () => {
   const at = folderPerTest();
 
-  it("knows this process, and that a number without a process has none", async () => {
+  it("knows this process, and that a number without a process has none @slow", async () => {
     assert.ok(isRunning({ pid: process.pid, startToken: startTokenOf(process.pid) ?? "" }));
     const child = spawn(process.execPath, ["-e", ""], { stdio: "ignore" });
     const pid = child.pid ?? 0;
@@ -167,7 +167,7 @@ describe("process identity", () => {
     assert.deepEqual([startTicksOf(zombie(3)), startTicksOf(zombie(1))], ["4242", undefined]);
   });
 
-  it("knows a process by its program and the very file that it was started with, by whatever name", async () => {
+  it("knows a process by its program and the very file that it was started with, by whatever name @slow", async () => {
     const [file, copy, link] = [at("own.yaml"), at("copy.yaml"), at("link.yaml")];
     for (const path of [file, copy]) writeFileSync(path, "name: a\n");
     symlinkSync(file, link);

@@ -53,7 +53,7 @@ describe("raft host: flow control", () => {
     { what: "many groups", groups: Array.from({ length: 24 }, (_, i) => 100 + i), bytes: OUTBOX / 8 },
   ];
   for (const { what, groups, bytes } of cases) {
-    it(`sends a store that comes back what it lacks of ${what} once, though it is more than the outbox takes`, async () => {
+    it(`sends a store that comes back what it lacks of ${what} once, though it is more than the outbox takes @slow`, async () => {
       await start(groups);
       cluster.store(3).kill();
       const count = await write(groups, bytes);

@@ -255,7 +255,7 @@ describe("raft host: groups in which nothing happens", () => {
     }
   });
 
-  it("wake where the two sides do not agree any more, and only there", async () => {
+  it("wake where the two sides do not agree any more, and only there @slow", async () => {
     const groups = Array.from({ length: 64 }, (_, i) => 128 + i);
     await startResting(groups);
     const [leader, follower] = await cluster.leaderFirst(groups[0]);

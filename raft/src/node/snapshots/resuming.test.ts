@@ -253,7 +253,7 @@ describe("raft host: a snapshot over connections that break", () => {
     ok(scene.to.lines.some((line) => line.includes("incomplete or damaged")));
   });
 
-  it("removes what both ends hold when nothing has moved for long, and lets the log go", async () => {
+  it("removes what both ends hold when nothing has moved for long, and lets the log go @slow", async () => {
     await scene.start(2 * MIB, { maxLogEntries: 5 });
     const { cluster, leader, to } = scene;
     const { openFiles } = to.disk;

@@ -87,7 +87,7 @@ describe("peers as text", () => {
     deepEqual(ids("b:2,a:1:2,c:3"), ["a:1=2", "b:2=1", "c:3=3"]);
   });
 
-  it("gives addresses store ids of 48 bits that do not meet", () => {
+  it("gives addresses store ids of 48 bits that do not meet @slow", () => {
     const ids = new Set<number>();
     for (let port = 1; port <= 20_000; port++) ids.add(storeIdOf(`host:${port}`));
     equal(ids.size, 20_000);

@@ -134,7 +134,7 @@ describe("a RheaKeyspace outside its cluster's namespace", () => {
     assert.equal(fixture.events.at(-1), "LeftBehind");
   });
 
-  it("adopts a retained keyspace only from the same namespace", async () => {
+  it("adopts a retained keyspace only from the same namespace @slow", async () => {
     const first = await ready("a", "c");
     const id = first.info()?.id;
     // Deleting a namespace may remove the Secrets first.

@@ -115,7 +115,7 @@ describe("examples/counter", function () {
     }
   });
 
-  it("takes a learner in, moves its leader, and comes back from its snapshots", async () => {
+  it("takes a learner in, moves its leader, and comes back from its snapshots @long", async () => {
     const { cli } = client;
     assert.equal(await client.incrementAndGet(40), 40);
 

@@ -7,7 +7,8 @@ import { availableParallelism } from "node:os";
 
 /** @typedef {import("./suites.mjs").Job} Job */
 
-const IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-"];
+/** Extra CAs are useless without a network, and every Node process would parse them at its start. */
+const IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec env -u NODE_EXTRA_CA_CERTS "$@"', "-"];
 
 /** These install packages, so they need the machine's network. */
 const NEEDS_REGISTRY = ["e2e/install.test.ts", "e2e/packages.test.ts", "e2e/release.test.ts", "e2e/upgrade.test.ts"];

@@ -88,7 +88,7 @@ if (given !== undefined) {
       assert(findings.length === 0, findings.join("\n"));
     };
 
-    it("worlds of fixed and of varying seeds hold every invariant, converge after healing, and are hard enough", async function () {
+    it("worlds of fixed and of varying seeds hold every invariant, converge after healing, and are hard enough @long", async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
       await run(1, FIXED_SEEDS);
       await run(1, DISK_SEEDS, { profile: "disks" });

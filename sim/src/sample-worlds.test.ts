@@ -8,7 +8,8 @@ describe("a sample of simulated worlds", function () {
   after(() => abort.abort());
 
   for (const [sim, count, tag] of [
-    ["raft", 3, ""],
+    ["raft", 2, ""],
+    ["raft", 30, " @slow"],
     ["store", 3, " @slow"],
     ["cluster", 2, " @slow"],
     ["transaction", 3, " @slow"],

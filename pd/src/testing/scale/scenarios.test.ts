@@ -1,6 +1,6 @@
 import { runScenario, SCENARIOS } from "./scenarios.js";
 
-describe("a virtual cluster whose PD leader fails midway @slow", () => {
+describe("a virtual cluster whose PD leader fails midway @long", () => {
   for (const name of Object.keys(SCENARIOS)) {
     it(`is safe, settles in time with few moves and converges when ${name}`, async function () {
       this.timeout(120_000);

@@ -161,7 +161,7 @@ if (given !== undefined) {
       );
     });
 
-    it("the same seed gives the same world", async function () {
+    it("the same seed gives the same world @long", async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
       for (const seed of [3, 6]) await assertReplays(seed);
     });

@@ -3,13 +3,13 @@ import { DISASTERS, runRecoverySimulation } from "./recovery-simulation.js";
 
 const SEEDS = Number(process.env["RECOVERY_SEEDS"] ?? 3);
 
-describe("a forced recovery under splits, merges, moves and interruptions @slow", function () {
+describe("a forced recovery under splits, merges, moves and interruptions", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
   it("resets a region whose survivor missed the removal of a voter, seed 107", () =>
     runRecoverySimulation(107, "two stores lost"));
   for (const disaster of Object.keys(DISASTERS) as (keyof typeof DISASTERS)[]) {
     for (let seed = 1; seed <= SEEDS; seed++)
-      it(`keeps replicated writes and raises all counters: ${disaster}, seed ${seed}`, () =>
+      it(`keeps replicated writes and raises all counters: ${disaster}, seed ${seed}${seed > 1 ? " @long" : ""}`, () =>
         runRecoverySimulation(seed, disaster));
   }
 });

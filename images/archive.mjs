@@ -1,7 +1,7 @@
 // Puts layers together into one archive that `docker load`, `ctr images import`, `kind load image-archive`, `k3s ctr images import`,
 // `minikube image load`, podman and skopeo take: an OCI layout and, in the same blobs, Docker's own manifest.
 import { createHash } from "node:crypto";
-import { closeSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tar } from "./tar.mjs";
 
 /**
@@ -102,6 +102,10 @@ function writeWhole(path, chunks) {
   const file = openSync(part, "w");
   try {
     for (const chunk of chunks) writeFileSync(file, chunk);
+  } catch (cause) {
+    rmSync(part);
+    const { message } = /** @type {Error} */ (cause);
+    throw new Error(`cannot write ${path} (${message}): free some space, or name another file with --out`, { cause });
   } finally {
     closeSync(file);
   }

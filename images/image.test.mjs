@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { writeArchive } from "./archive.mjs";
@@ -64,6 +74,20 @@ describe("tar writer", () => {
 });
 
 describe("image archive", () => {
+  it("names its file and leaves nothing behind on a full disk (needs /dev/full)", async function () {
+    if (!existsSync("/dev/full")) this.skip();
+    const folder = mkdtempSync(join(tmpdir(), "rhea-archive-"));
+    try {
+      const out = join(folder, "a.tar");
+      symlinkSync("/dev/full", `${out}.part`);
+      const written = writeArchive({ created: "", config: {}, layers: [] }, { out, name: "rhea:1", format: "oci" });
+      await assert.rejects(written, /cannot write .*a\.tar \(ENOSPC/);
+      assert.deepEqual(readdirSync(folder), []);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  });
+
   it("names its blobs by their content and is the same every time", async () => {
     const folder = mkdtempSync(join(tmpdir(), "rhea-archive-"));
     try {

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 import { rheactl } from "../testing/command-run.js";
 
-const FIXTURE = fileURLToPath(new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url));
+const FIXTURE = new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url).href;
 
 describe("rheactl backup", () => {
   it("lists and verifies without a cluster", async () => {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import { fileURLToPath } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { rheactl } from "../testing/command-run.js";
@@ -9,7 +8,7 @@ import { fakeClient } from "../testing/fake-client.js";
 // Compiling the command on demand would count against the first test's timeout.
 await import("./restore.js");
 
-const FIXTURE = fileURLToPath(new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url));
+const FIXTURE = new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url).href;
 
 /** Restores the prefix "a" into a cluster whose only key was written after the backup, and after its first `emptyScans` scans. */
 async function restore(flags: string, input: string, isTerminal: boolean, emptyScans = 0) {

@@ -17,7 +17,7 @@ describe("conformance", () => {
     check(OWN_TRANSCRIPTS);
   });
 
-  it("etcd's published transcripts come out unchanged", function () {
+  it("etcd's published transcripts come out unchanged (needs RAFT_TESTDATA)", function () {
     const path = publishedTranscripts();
     if (path === undefined) {
       console.log("      skipped: set RAFT_TESTDATA to a checkout of etcd-io/raft");

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
-import prettier from "prettier";
+import { format } from "oxfmt";
 import { emitCodecs, isBig } from "./emit-codecs.mjs";
 
 const root = path.dirname(fileURLToPath(import.meta.url));
@@ -84,10 +84,9 @@ export interface MessageCodec<T, Init> {
 ${declarations(schema.lookup(packageName))}
 `;
   writeFileSync(path.join(out, `${folder}.js`), `${header}${emitCodecs(schema.lookup(packageName))}\n`);
-  writeFileSync(
-    path.join(out, `${folder}.d.ts`),
-    await prettier.format(types, { parser: "typescript", printWidth: 120 }),
-  );
+  const { code, errors } = await format(`${folder}.d.ts`, types, { printWidth: 120 });
+  if (errors.length > 0) throw new Error(`${folder}.d.ts does not parse: ${errors[0].message}`);
+  writeFileSync(path.join(out, `${folder}.d.ts`), code);
   return { header, namespace: schema.lookup(packageName) };
 }
 

@@ -3,32 +3,41 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { ESLint } from "eslint";
 import { runCommand } from "./run-command.mjs";
 import { ROOT } from "./setup.mjs";
 import { workspaces } from "./setup/workspaces.mjs";
 
+/**
+ * Lints planted files.
+ *
+ * @param {Record<string, readonly string[]>} files their lines, by path
+ * @returns {Promise<string[][]>} for each file and line, what is said of it
+ */
+async function lint(files) {
+  const sources = Object.fromEntries(Object.entries(files).map(([path, lines]) => [path, `${lines.join("\n")}\n`]));
+  for (const path of ["oxlint.config.mjs", "scripts/lint-rules.mjs"])
+    sources[path] = readFileSync(join(ROOT, path), "utf8");
+  const { output } = await judge(sources, [
+    "oxlint",
+    "-c",
+    "oxlint.config.mjs",
+    "--format=json",
+    ...Object.keys(files),
+  ]);
+  /** @type {{ filename: string, code?: string, message: string, help?: string, labels: { span: { line: number } }[] }[]} */
+  const findings = JSON.parse(output).diagnostics;
+  return Object.entries(files).map(([path, lines]) =>
+    lines.map((_, index) =>
+      findings
+        .filter(({ filename, labels }) => filename === path && labels[0]?.span.line === index + 1)
+        .map(({ code, message, help = "" }) => `${code}: ${message} ${help}`)
+        .join("; "),
+    ),
+  );
+}
+
 describe("rules: lint @slow", function () {
   this.timeout(120_000);
-
-  const eslint = new ESLint({ cwd: ROOT });
-  /**
-   * Lints lines of code as if they were an existing file's (typed rules need a file that belongs to a project).
-   *
-   * @param {string} path
-   * @param {readonly string[]} lines
-   * @returns {Promise<string[]>} for each line, what is said of it
-   */
-  const lint = async (path, lines) => {
-    const [result] = await eslint.lintText(`${lines.join("\n")}\n`, { filePath: join(ROOT, path) });
-    assert.ok(result);
-    return lines.map((_, index) =>
-      result.messages
-        .filter(({ line }) => line === index + 1)
-        .map(({ ruleId, message }) => `${ruleId}: ${message}`)
-        .join("; "),
-    );
-  };
 
   const pure = "raft/src/index.ts";
   const edge = "common/src/env-node/index.ts";
@@ -47,6 +56,8 @@ describe("rules: lint @slow", function () {
   ]);
   const always = /** @type {const} */ ([
     ["a floating promise", "Promise.resolve(1);", /no-floating-promises/],
+    ["an unsafe use of any", 'export const n: number = JSON.parse("1");', /no-unsafe-assignment/],
+    ["a needless exception", "// oxlint-disable-line no-console", /Unused oxlint-disable/],
     ["winston outside common", 'export { format } from "winston";', /Log through the Logger/],
     [
       "the Kubernetes client outside operator/src/kube",
@@ -65,24 +76,35 @@ describe("rules: lint @slow", function () {
   let atEdge;
   /** @type {string[]} */
   let plain;
+  /** @type {string[][]} */
+  let functions;
+
+  const callOf = (/** @type {string} */ callee, /** @type {number} */ lines) => [
+    `${callee}("x", () => {`,
+    ...Array.from({ length: lines - 2 }, () => "  // x"),
+    "});",
+  ];
 
   before(async () => {
     const lines = [...environment, ...always].map(([, text]) => text);
-    inPure = await lint(pure, lines);
-    atEdge = await lint(edge, lines);
-    plain = await lint(pure, ["export const answer = 42;", ...Array.from({ length: 600 }, () => "")]);
+    [inPure = [], atEdge = [], plain = [], ...functions] = await lint({
+      [pure]: lines,
+      [edge]: lines,
+      "raft/src/plain.ts": ["export const answer = 42;", ...Array.from({ length: 600 }, () => "// x")],
+      "raft/src/long.ts": callOf("it", 71),
+      "raft/src/short.ts": callOf("it", 70),
+      "raft/src/list.ts": callOf("describe", 71),
+    });
   });
 
   it("accepts plain code", () => assert.equal(plain[0], ""));
 
   it("refuses a file of more than 600 lines", () => assert.match(plain[600] ?? "", /max-lines/));
 
-  it("refuses a function of more than 70 lines, unless it is a list of tests", async () => {
-    const first = async (/** @type {string} */ callee, /** @type {number} */ lines) =>
-      (await lint(pure, [`${callee}("x", () => {`, ...Array.from({ length: lines - 2 }, () => "  // x"), "});"]))[0];
-    assert.match((await first("it", 71)) ?? "", /max-lines-per-function/);
-    assert.equal(await first("it", 70), "");
-    assert.equal(await first("describe", 71), "");
+  it("refuses a function of more than 70 lines, unless it is a list of tests", () => {
+    const [long = "", ...allowed] = functions.map(([first]) => first);
+    assert.match(long, /max-lines-per-function/);
+    assert.deepEqual(allowed, ["", ""]);
   });
 
   for (const [index, [what, , rule]] of environment.entries()) {
@@ -104,6 +126,8 @@ function plantTree(/** @type {Record<string, string>} */ sources) {
     cpSync(join(ROOT, name), join(root, name));
   }
   mkdirSync(join(root, "node_modules", "@rhea"), { recursive: true });
+  for (const name of ["oxlint", "@types"])
+    symlinkSync(join(ROOT, "node_modules", name), join(root, "node_modules", name));
   write(root, "node_modules/yaml/package.json", '{ "name": "yaml", "version": "1.0.0", "main": "index.js" }');
   write(root, "node_modules/yaml/index.js", "");
   for (const folder of workspaces(ROOT)) {

@@ -17,7 +17,7 @@ const tools = others.filter((folder) => existsSync(join(ROOT, folder, "tsconfig.
  * @type {readonly { name: string, commands: readonly (readonly string[])[] }[]}
  */
 const CHECKS = [
-  { name: "lint", commands: [["eslint", "--max-warnings=0", "."]] },
+  { name: "lint", commands: [["oxlint", "-c", "oxlint.config.mjs"]] },
   {
     name: "types and public surface",
     commands: [
@@ -28,7 +28,7 @@ const CHECKS = [
       ["node", "--conditions=rhea-source", "--import=tsx", "scripts/surface.mjs"],
     ],
   },
-  { name: "format", commands: [["prettier", "--check", "--log-level=warn", "."]] },
+  { name: "format", commands: [["oxfmt", "--check"]] },
   { name: "dead code", commands: [["knip", "--no-config-hints"]] },
   {
     name: "arrows",

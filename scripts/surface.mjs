@@ -13,7 +13,7 @@ import { settingItems } from "./surface/settings.mjs";
 const LIBRARIES = ["client", "embedded", "raft"].map((name) => join(ROOT, name));
 
 // API Extractor reads .d.ts files, which the build does not write.
-const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+const tsc = join(ROOT, "node_modules/@typescript/native/bin/tsc");
 if (spawnSync(process.execPath, [tsc, "-b", ...LIBRARIES], { stdio: "inherit" }).status !== 0) process.exit(1);
 
 const entries = entryPoints(LIBRARIES);

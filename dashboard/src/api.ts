@@ -86,7 +86,8 @@ export interface OperatorStatus {
 
 /** The operator's status, or the reason why there is none. */
 export type OperatorReport =
-  { readonly status: OperatorStatus } | { readonly status?: undefined; readonly reason: string };
+  | { readonly status: OperatorStatus }
+  | { readonly status?: undefined; readonly reason: string };
 
 export interface Overview {
   readonly stores: readonly StoreRow[];

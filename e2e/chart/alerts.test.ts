@@ -38,7 +38,7 @@ describe("the chart's alerts (needs helm and promtool)", () => {
     const object = render({ metrics: { prometheusRule: { enabled: true } } }).find(
       ({ kind }) => kind === "PrometheusRule",
     );
-    rules = (object?.spec as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
+    rules = (object!.spec as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
   });
   beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "rhea-alerts-"))));
   afterEach(() => rmSync(folder, { recursive: true, force: true }));

@@ -2,7 +2,8 @@
 
 /** `input`: its stdin. `until`: it runs for ever, and is ended when it has printed this. `isNew`: 3.4 lacks it, or prints it otherwise. */
 export type Line =
-  string | { readonly line: string; readonly input?: string; readonly until?: RegExp; readonly isNew?: boolean };
+  | string
+  | { readonly line: string; readonly input?: string; readonly until?: RegExp; readonly isNew?: boolean };
 
 // prettier-ignore
 export const LINES: readonly Line[] = [

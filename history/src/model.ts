@@ -1,6 +1,7 @@
 /** The response of a model to one operation: the state after it, or why the observed result cannot be. */
 export type Step<State> =
-  { readonly ok: true; readonly state: State } | { readonly ok: false; readonly reason: string };
+  | { readonly ok: true; readonly state: State }
+  | { readonly ok: false; readonly reason: string };
 
 /**
  * What operations mean when they run one at a time on one copy. A model is sequential and deterministic, and knows one key at a time:

@@ -7,7 +7,9 @@ import { type Clock, InvariantError } from "@rhea/common";
  * - `failed`: it certainly did not and will not take effect.
  */
 export type Outcome<Result> =
-  { readonly kind: "open" } | { readonly kind: "ok"; readonly result: Result } | { readonly kind: "failed" };
+  | { readonly kind: "open" }
+  | { readonly kind: "ok"; readonly result: Result }
+  | { readonly kind: "failed" };
 
 /** One call of one client. */
 export interface Operation<Op, Result> {

@@ -12,7 +12,7 @@ import { withLock } from "../setup/lock.mjs";
  * @param {readonly string[]} folders
  */
 export async function emitDeclarations(folders) {
-  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+  const tsc = join(ROOT, "node_modules/@typescript/native/bin/tsc");
   await withLock(ROOT, () => {
     execFileSync(process.execPath, [tsc, "--build", "--noCheck", ...folders], { cwd: ROOT, stdio: ["ignore", 2, 2] });
   });

@@ -12,7 +12,8 @@ export interface Operation {
 
 /** `outstanding` calls at a time, or `perSecond` calls however many wait. Ends after `seconds`, or earlier on `signal`. */
 export type Load = { readonly seconds: number; readonly signal?: AbortSignal } & (
-  { readonly outstanding: number } | { readonly perSecond: number }
+  | { readonly outstanding: number }
+  | { readonly perSecond: number }
 );
 
 /** What a run measured. */

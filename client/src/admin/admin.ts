@@ -37,7 +37,13 @@ export type Origin = "operator" | "user";
 
 /** Kinds of operations that can be asked for. `add-learner` adds a read replica that stays on its store until `remove-peer`. */
 export type OperationKind =
-  "add-peer" | "add-learner" | "remove-peer" | "replace-peer" | "transfer-leader" | "split" | "merge";
+  | "add-peer"
+  | "add-learner"
+  | "remove-peer"
+  | "replace-peer"
+  | "transfer-leader"
+  | "split"
+  | "merge";
 
 export interface ChangeOptions extends CallOptions {
   /** Default "user". */

@@ -24,12 +24,12 @@ export function createLogger(options: {
     const extra = Object.keys(fields).length === 0 ? "" : ` ${JSON.stringify(fields)}`;
     return `${String(timestamp)} ${at.padEnd(5)} ${options.name} ${String(message)}${extra}`;
   });
-  /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- winston declares its transports twice */
+  /* oxlint-disable typescript/no-unsafe-class-instance-assignment -- winston declares its transports twice */
   const sink: Winston.transport =
     options.file === undefined
       ? new winston.transports.Console({ stderrLevels: Object.keys(ORDER) })
       : new winston.transports.File({ filename: options.file });
-  /* eslint-enable @typescript-eslint/no-unsafe-class-instance-assignment */
+  /* oxlint-enable typescript/no-unsafe-class-instance-assignment */
   const root = winston.createLogger({
     // `wrap` filters by level, because winston spends microseconds even on a suppressed line.
     level: "debug",

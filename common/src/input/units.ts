@@ -3,7 +3,8 @@ import { findInvisible } from "./invisible.js";
 
 /** A safe, non-negative integer, or why the text is none. `problem` is a clause for a message that names the setting and the text. */
 export type ParsedAmount =
-  { readonly value: number; readonly problem?: never } | { readonly value?: never; readonly problem: string };
+  | { readonly value: number; readonly problem?: never }
+  | { readonly value?: never; readonly problem: string };
 
 export type DurationUnit = "ms" | "s" | "m" | "h" | "d";
 

@@ -104,6 +104,7 @@ describe("scale", () => {
     );
     note("autoscale 5 -> 3", `${back.seconds} s`);
     const after = await demo().get();
-    assert.equal((after?.spec["stores"] as { replicas: number }).replicas, 4); // spec is the user's
+    assert.ok(after);
+    assert.equal((after.spec["stores"] as { replicas: number }).replicas, 4); // spec is the user's
   });
 });

@@ -99,7 +99,7 @@ describe("a keyspace with auth on", () => {
       ["Snapshot", {}],
       ["UserAdd", { name: "eve" }],
     ] as const)
-      assert.equal((await ada.ask(name, request as object)).error, DENIED, name);
+      assert.equal((await ada.ask(name, request)).error, DENIED, name);
     for (const name of ["Status", "Compact", "LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive"] as const) {
       assert.equal((await rig.at(2).ask(name, {})).error, "3 etcdserver: user name is empty", name);
       if (name !== "LeaseKeepAlive" && name !== "Compact") await ada.must(name, {});

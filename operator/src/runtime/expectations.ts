@@ -7,7 +7,8 @@ const RECHECK_MS = 500;
 
 /** Whether a reconcile may trust the caches. `waiting`: requeue after `retryAfterMs`, unless a change comes first. */
 export type CacheState =
-  { readonly kind: "satisfied" } | { readonly kind: "waiting"; readonly what: string; readonly retryAfterMs: number };
+  | { readonly kind: "satisfied" }
+  | { readonly kind: "waiting"; readonly what: string; readonly retryAfterMs: number };
 
 interface Write {
   readonly resource: Resource<KubeObject>;

@@ -58,7 +58,8 @@ export type PutOutcome =
 
 /** How a descriptor compares with the map. */
 export type Classification =
-  Exclude<PutOutcome, { kind: "stored" }> | { readonly kind: "newer"; readonly evicts: readonly RegionView[] };
+  | Exclude<PutOutcome, { kind: "stored" }>
+  | { readonly kind: "newer"; readonly evicts: readonly RegionView[] };
 
 /** What a region adds to a store's size score, in bytes. */
 export function regionScore(region: { readonly approximateSize: number }): number {

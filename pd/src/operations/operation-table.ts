@@ -39,7 +39,8 @@ export interface Influence {
 export type TakeIds = (count: number) => number | undefined;
 
 export type AddOutcome =
-  { readonly kind: "added"; readonly operation: OperationView } | { readonly kind: "refused"; readonly reason: string };
+  | { readonly kind: "added"; readonly operation: OperationView }
+  | { readonly kind: "refused"; readonly reason: string };
 
 /** An operation expires if no leader reports its region for this long. */
 const EXPIRE_MS = 30_000;

@@ -33,7 +33,8 @@ export function progressOf(operation: OperationView, region: RegionView): Progre
 
 /** What to send to the leader now: a step, or what is waited for. */
 export type NextCommand =
-  { readonly kind: "send"; readonly step: Step } | { readonly kind: "wait"; readonly reason: string };
+  | { readonly kind: "send"; readonly step: Step }
+  | { readonly kind: "wait"; readonly reason: string };
 
 /**
  * Picks the command for the current step. Unsafe ones wait: a removal or promotion that is not proven against the live voters, a

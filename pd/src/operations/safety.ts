@@ -13,7 +13,8 @@ import {
 
 /** The result of a quorum check, with the counts as text. */
 export type QuorumCheck =
-  { readonly isSafe: true; readonly rationale: string } | { readonly isSafe: false; readonly reason: string };
+  | { readonly isSafe: true; readonly rationale: string }
+  | { readonly isSafe: false; readonly reason: string };
 
 /** Whether a peer can be counted on: its store answers, its leader is in contact with it, it has its data and no fault. */
 export function isLivePeer(region: RegionView, peer: RegionPeer, view: ClusterView, nowMs: number): boolean {

@@ -21,7 +21,8 @@ export interface CoordinatorOptions extends Pick<Environment, "clock" | "schedul
   readonly hostMembers?: MemberReconciler;
   /** For the host: its guests, which are notified of member changes and require a feature level of the members. */
   readonly guests?: () =>
-    { requiredLevel(): number; coordinators(): readonly { sessions: SessionTable }[] } | undefined;
+    | { requiredLevel(): number; coordinators(): readonly { sessions: SessionTable }[] }
+    | undefined;
   /** Handlers added from outside, in front of the one named. */
   readonly extraHandlers: readonly { readonly handler: HeartbeatHandler; readonly before: string | undefined }[];
   /** The persisted metadata was replaced, so a new coordinator must load it. */

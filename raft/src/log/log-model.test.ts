@@ -14,7 +14,16 @@ const GROUPS = [1, 2, 3, 4];
 /** What to do next; numbers are reduced to what is possible when it is done. */
 interface Step {
   readonly kind:
-    "entries" | "overwrite" | "hardState" | "truncate" | "install" | "destroy" | "wait" | "tick" | "crash" | "close";
+    | "entries"
+    | "overwrite"
+    | "hardState"
+    | "truncate"
+    | "install"
+    | "destroy"
+    | "wait"
+    | "tick"
+    | "crash"
+    | "close";
   readonly groupId: number;
   readonly amount: number;
   readonly bytes: number;

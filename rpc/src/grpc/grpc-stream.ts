@@ -78,7 +78,7 @@ export function toStatus(thrown: unknown): Partial<grpc.StatusObject> {
   let json = errorToJson(error);
   if (json.length > MAX_TRAILER_BYTES) json = errorToJson(new RheaError(error.code, error.message.slice(0, 1024)));
   metadata.set(ERROR_KEY, Buffer.from(json));
-  // eslint-disable-next-line @typescript-eslint/no-unsafe-enum-assignment -- the table holds gRPC status numbers without importing gRPC
+  // oxlint-disable-next-line typescript/no-unsafe-enum-assignment -- the table holds gRPC status numbers without importing gRPC
   const code: grpc.status = ERROR_CODES[error.code].grpc;
   return { code, details: error.message.slice(0, 1024), metadata };
 }

@@ -164,7 +164,7 @@ class MeteredSocket extends Duplex {
   }
 }
 
-// eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- a throttled server runs TLS only over MeteredSockets
+// oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- a throttled server runs TLS only over MeteredSockets
 const meteredUnder = (socket: TLSSocket) => transportOf(socket) as MeteredSocket;
 
 interface ReadRules {

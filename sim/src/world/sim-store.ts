@@ -25,7 +25,8 @@ export interface SimStoreOptions extends SimContext {
   readonly flags?: Readonly<Record<string, number | string>> | undefined;
   /** What a store gets at this start beside the usual, or in its place. */
   readonly overrides?:
-    ((store: SimStore, incarnation: Incarnation) => Partial<Parameters<typeof startStore>[1]>) | undefined;
+    | ((store: SimStore, incarnation: Incarnation) => Partial<Parameters<typeof startStore>[1]>)
+    | undefined;
   /** A peer of this store begins to lead. */
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */

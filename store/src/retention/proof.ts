@@ -46,7 +46,8 @@ function voterSets({ peers }: RegionDescriptor): number[][] {
 
 /** What a quorum says of a peer: by which membership it is a member or was removed. */
 export type Membership =
-  { readonly kind: "removed" | "member"; readonly by: RegionDescriptor } | { readonly kind: "unknown" };
+  | { readonly kind: "removed" | "member"; readonly by: RegionDescriptor }
+  | { readonly kind: "unknown" };
 
 /** Whether a quorum says that a peer is no member of its region any more. `confVer`: of a membership that had it, or an older one. */
 export function removalOf(

@@ -5,6 +5,7 @@ const parser = new XMLParser({
   parseTagValue: false,
   trimValues: false,
   // Also decodes numeric references, which servers written in Go use for quotes.
+  // oxlint-disable-next-line typescript/no-deprecated -- its replacement takes a decoder from another package
   htmlEntities: true,
   isArray: (name) => name === "Contents",
 });

@@ -42,7 +42,8 @@ export function createSourceReader(source: ClusterSource): SourceReader {
 }
 
 type FileReading =
-  { readonly bytes: Buffer; readonly problem?: never } | { readonly bytes?: never; readonly problem: string };
+  | { readonly bytes: Buffer; readonly problem?: never }
+  | { readonly bytes?: never; readonly problem: string };
 
 function readFile(file: string): FileReading {
   try {

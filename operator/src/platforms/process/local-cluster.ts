@@ -230,6 +230,7 @@ class Operator implements LocalCluster {
         const { code, message } = RheaError.from(error);
         if (error instanceof InvariantError || code === "DISK_LOST") throw error;
         if (message !== failure) this.#emit(`reconcile failed, retrying: ${message}`);
+        // oxlint-disable-next-line no-useless-assignment -- the next iteration reads it
         failure = message;
       }
       await this.#wakeup.wait(isBusy ? BUSY_INTERVAL_MS : RESYNC_INTERVAL_MS);

@@ -16,7 +16,14 @@ export interface ConnectionFaults {
 
 /** How a call fails. `After`: the write took effect, and the caller does not learn it. */
 export type Failure =
-  "conflict" | "busy" | "error" | "errorAfter" | "broken" | "brokenAfter" | "timeout" | "timeoutAfter";
+  | "conflict"
+  | "busy"
+  | "error"
+  | "errorAfter"
+  | "broken"
+  | "brokenAfter"
+  | "timeout"
+  | "timeoutAfter";
 
 /** The failures that any call may meet, as often as they come. */
 export const FAILURES: readonly Failure[] = [

@@ -84,8 +84,7 @@ function isRecorded(region: RegionView, pending: PendingRead, withPrevious: bool
     value: KeepChanges.encode({ forMs: Math.ceil(LEASE_FACTOR * neededMs), withPrevious }).finish(),
   });
   const isEnough = leftMs >= WATCH_LIMITS.waitMs;
-  if (isEnough)
-    renewed.catch(() => undefined); // the next read tries again
+  if (isEnough) renewed.catch(() => undefined); // the next read tries again
   else serveAfter(region, pending, renewed);
   return isEnough;
 }

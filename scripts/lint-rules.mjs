@@ -1,0 +1,38 @@
+// The lint rules that oxlint lacks, as a plugin. oxlint.config.mjs says where they apply.
+
+/** @typedef {Parameters<import("oxlint/plugins-dev").RuleTester["run"]>[1]} Rule */
+
+/** @type {Rule} Refuses the nodes that match a selector. Each option is a `{ selector, message }`. */
+const restrictedSyntax = {
+  meta: { schema: { type: "array", items: { type: "object", required: ["selector", "message"] } } },
+  create(context) {
+    const refused = /** @type {{ selector: string, message: string }[]} */ (context.options);
+    return Object.fromEntries(
+      refused.map(({ selector, message }) => [
+        selector,
+        (/** @type {{ range: [number, number] }} */ node) => context.report({ node, message }),
+      ]),
+    );
+  },
+};
+
+/** @type {Rule} Limits functions, except lists of tests: callbacks of `describe`, and suites such as `describeRaftLog`. */
+const functionLength = {
+  meta: { schema: [{ type: "integer" }] },
+  create: (context) => ({
+    ":function"(node) {
+      const callee = node.parent?.type === "CallExpression" ? node.parent.callee : undefined;
+      if (callee?.type === "Identifier" && callee.name === "describe") return;
+      const name = node.type === "FunctionDeclaration" ? node.id?.name : undefined;
+      if (context.filename.endsWith("-suite.ts") && name?.startsWith("describe")) return;
+      const lines = node.loc.end.line - node.loc.start.line + 1;
+      const max = Number(context.options[0]);
+      if (lines > max) context.report({ node, message: `This function has ${lines} lines, and ${max} are allowed.` });
+    },
+  }),
+};
+
+export default {
+  meta: { name: "rhea" },
+  rules: { "no-restricted-syntax": restrictedSyntax, "max-lines-per-function": functionLength },
+};

@@ -479,6 +479,14 @@ spec:
                     maxLength: 100
                     pattern: ^(@[a-z]+|[^ ]+( +[^ ]+){4})$
                     type: string
+                  supersedeClusterId:
+                    description: Lets a new cluster start empty although the destination
+                      has backups of the former cluster with this ID, which the Restored
+                      condition names. They are kept. It has no effect once a later
+                      cluster has archived there, or if restoreFrom requires a backup.
+                    format: int64
+                    minimum: 1
+                    type: integer
                 required:
                 - destination
                 type: object
@@ -1322,9 +1330,9 @@ spec:
                     in [''zone'', ''rack'', ''host''])'
               restoreFrom:
                 description: RestoreSpec fills a new cluster from a backup before
-                  it serves clients. It has no effect on a cluster that already exists.
-                  It can stay in the manifest without source, sourceClusterId, time
-                  and id.
+                  it serves clients. It also acts after the loss of all volumes, but
+                  never on a cluster that has data. It can stay in the manifest without
+                  source, sourceClusterId, time and id.
                 properties:
                   id:
                     description: ID of the point to restore, from a RheaBackup's status
@@ -1332,6 +1340,12 @@ spec:
                     maxLength: 200
                     minLength: 1
                     type: string
+                  ifExists:
+                    description: Starts the cluster empty if backup.destination has
+                      no backups, and otherwise restores once the former cluster has
+                      stopped archiving there. If unset, or with source, sourceClusterId,
+                      time or id, a missing backup is a failure.
+                    type: boolean
                   podTemplate:
                     description: PodTemplate is merged over the restore pod, whose
                       container is named backup. If unset, backup.podTemplate applies.
@@ -3704,4 +3718,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 84dc2b332ae3fff6a2b443520a2e8b8d7803c5f16480b27d76ca3aa3a9899256
+# checksum: e721f3a1b6c1b4356ff024f181a975481c265a202ffed3ab095d8bb3a2babca0

@@ -23,6 +23,8 @@ spec:
         endpoint: https://s3.example.com
         credentialsSecret: demo-bucket
     retention: 7d
+  restoreFrom:
+    ifExists: true # starts empty the first time, and from the newest backup after a loss
 ---
 apiVersion: rheakv.io/v1alpha1
 kind: RheaKeyspace

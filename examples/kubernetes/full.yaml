@@ -175,6 +175,7 @@ spec:
       encryptionKeySecret: backup-key
     schedule: "0 2 * * *"
     retention: 30d
+    supersedeClusterId: 987654321 # only to start empty where this cluster has left backups
     allowedRestores:
       - { name: orders-before, keyspace: orders }
       - { name: control-plane, namespace: tenant-a }
@@ -187,7 +188,8 @@ spec:
         annotations: { example.com/owner: platform }
       spec:
         nodeSelector: { kubernetes.io/os: linux }
-  restoreFrom: # only when the cluster is created
+  restoreFrom: # only when the cluster starts on new volumes
+    ifExists: false
     source:
       s3: # or directory: { path: demo, claimName: backups }
         url: s3://backups/old

@@ -1,5 +1,5 @@
-# Survives the loss of a zone or of two stores at once. Spreads across zones first, then nodes. Adjust the sizes, StorageClass and
-# image; the rest can stay as is.
+# Survives the loss of a zone or of two stores at once. Spreads across zones first, then nodes. Adjust the sizes, StorageClass,
+# image and bucket; the rest can stay as is.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:
@@ -26,3 +26,11 @@ spec:
   failover:
     deadAfterSeconds: 300
     maxReplacements: 2
+  backup:
+    destination:
+      s3:
+        url: s3://backups/production
+        endpoint: https://s3.example.com
+        credentialsSecret: production-bucket # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  restoreFrom:
+    ifExists: true # starts empty the first time, and from the newest backup after a loss

@@ -17,6 +17,8 @@ spec:
         url: s3://backups/demo
         endpoint: https://s3.example.com
         credentialsSecret: demo-bucket
+  restoreFrom:
+    ifExists: true # starts empty the first time, and from the newest backup after a loss
   # The billing team declares its configuration from its own namespace. Its application can only read it.
   dataGrants:
     - { namespace: billing, prefix: billing/config/ }

@@ -1252,6 +1252,11 @@ spec:
                       description: How far back a restore can go, in hours or days, such as 36h or 30d. Defaults to 7d.
                       type: string
                       pattern: "^[1-9][0-9]{0,3}[hd]$"
+                    supersedeClusterId:
+                      description: Lets a new cluster start empty although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there, or if restoreFrom requires a backup.
+                      type: integer
+                      format: int64
+                      minimum: 1
                     allowedRestores:
                       description: The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart.
                       type: array
@@ -1360,12 +1365,15 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                 restoreFrom:
-                  description: RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id.
+                  description: RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id.
                   type: object
                   x-kubernetes-validations:
                     - rule: "!(has(self.time) && has(self.id))"
                       message: "restoreFrom.time and restoreFrom.id are mutually exclusive"
                   properties:
+                    ifExists:
+                      description: Starts the cluster empty if backup.destination has no backups, and otherwise restores once the former cluster has stopped archiving there. If unset, or with source, sourceClusterId, time or id, a missing backup is a failure.
+                      type: boolean
                     source:
                       description: BackupLocation is where the backup is read. If unset, backup.destination is used.
                       type: object

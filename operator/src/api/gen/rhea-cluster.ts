@@ -449,6 +449,8 @@ export interface BackupSpec {
   readonly schedule?: string;
   /** How far back a restore can go, in hours or days, such as 36h or 30d. Defaults to 7d. */
   readonly retention?: string;
+  /** Lets a new cluster start empty although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there, or if restoreFrom requires a backup. */
+  readonly supersedeClusterId?: number;
   /** The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart. */
   readonly allowedRestores?: readonly AllowedRestore[];
   /** ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits. */
@@ -457,8 +459,10 @@ export interface BackupSpec {
   readonly podTemplate?: PodTemplate;
 }
 
-/** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id. */
+/** RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id. */
 export interface RestoreSpec {
+  /** Starts the cluster empty if backup.destination has no backups, and otherwise restores once the former cluster has stopped archiving there. If unset, or with source, sourceClusterId, time or id, a missing backup is a failure. */
+  readonly ifExists?: boolean;
   /** BackupLocation is where the backup is read. If unset, backup.destination is used. */
   readonly source?: BackupLocation;
   /** Restores the last point at or before this time (RFC 3339). Without time and id, the newest point is restored. */
@@ -523,7 +527,7 @@ export interface RheaClusterSpec {
   readonly networkPolicy?: NetworkPolicySpec;
   /** BackupSpec turns on continuous backup. Changing it restarts only the backup agent. */
   readonly backup?: BackupSpec;
-  /** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id. */
+  /** RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id. */
   readonly restoreFrom?: RestoreSpec;
 }
 
@@ -2837,6 +2841,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "string",
               "pattern": "^[1-9][0-9]{0,3}[hd]$"
             },
+            "supersedeClusterId": {
+              "description": "Lets a new cluster start empty although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there, or if restoreFrom requires a backup.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 1
+            },
             "allowedRestores": {
               "description": "The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart.",
               "type": "array",
@@ -3024,7 +3034,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "restoreFrom": {
-          "description": "RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id.",
+          "description": "RestoreSpec fills a new cluster from a backup before it serves clients. It also acts after the loss of all volumes, but never on a cluster that has data. It can stay in the manifest without source, sourceClusterId, time and id.",
           "type": "object",
           "x-kubernetes-validations": [
             {
@@ -3033,6 +3043,10 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             }
           ],
           "properties": {
+            "ifExists": {
+              "description": "Starts the cluster empty if backup.destination has no backups, and otherwise restores once the former cluster has stopped archiving there. If unset, or with source, sourceClusterId, time or id, a missing backup is a failure.",
+              "type": "boolean"
+            },
             "source": {
               "description": "BackupLocation is where the backup is read. If unset, backup.destination is used.",
               "type": "object",

@@ -613,6 +613,7 @@ export interface KeyValue {
   remove: boolean;
   ttlMs: number;
   ops: number;
+  revision: number;
 }
 export interface KeyValueInit {
   readonly key?: Uint8Array | undefined;
@@ -621,6 +622,7 @@ export interface KeyValueInit {
   readonly remove?: boolean | undefined;
   readonly ttlMs?: number | undefined;
   readonly ops?: number | undefined;
+  readonly revision?: number | undefined;
 }
 export declare const KeyValue: MessageCodec<KeyValue, KeyValueInit>;
 export declare const TxnOp: {
@@ -979,6 +981,7 @@ export interface Read {
   maxStalenessMs: number;
   changes: ChangesQuery | null;
   withFeatureLevel: boolean;
+  withRevisions: boolean;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -992,6 +995,7 @@ export interface ReadInit {
   readonly maxStalenessMs?: number | undefined;
   readonly changes?: ChangesQueryInit | null | undefined;
   readonly withFeatureLevel?: boolean | undefined;
+  readonly withRevisions?: boolean | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
 export interface ChangeMark {

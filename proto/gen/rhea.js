@@ -1069,6 +1069,7 @@ function readKeyValue(r) {
   let $remove = false;
   let $ttlMs = 0;
   let $ops = 0;
+  let $revision = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1078,18 +1079,20 @@ function readKeyValue(r) {
       case 32: $remove = r.bool(); break;
       case 40: $ttlMs = r.uint64(); break;
       case 48: $ops = r.uint32(); break;
+      case 56: $revision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops };
+  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision };
 }
-function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops }, w = new Writer()) {
+function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision }, w = new Writer()) {
   if ($key != null && $key.length > 0) w.uint32(10).bytes($key);
   if ($value != null && $value.length > 0) w.uint32(18).bytes($value);
   if ($expect != null) w.uint32(26).bytes($expect);
   if ($remove != null && $remove !== false) w.uint32(32).bool($remove);
   if ($ttlMs != null && $ttlMs !== 0) w.uint32(40).uint64($ttlMs);
   if ($ops != null && $ops !== 0) w.uint32(48).uint32($ops);
+  if ($revision != null && $revision !== 0) w.uint32(56).uint64($revision);
   return w;
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
@@ -1738,6 +1741,7 @@ function readRead(r) {
   let $maxStalenessMs = 0;
   let $changes = null;
   let $withFeatureLevel = false;
+  let $withRevisions = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1752,12 +1756,13 @@ function readRead(r) {
       case 72: $maxStalenessMs = r.uint32(); break;
       case 82: { const end = r.enter(); $changes = readChangesQuery(r); r.leave(end); break; }
       case 88: $withFeatureLevel = r.bool(); break;
+      case 96: $withRevisions = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -1769,6 +1774,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($maxStalenessMs != null && $maxStalenessMs !== 0) w.uint32(72).uint32($maxStalenessMs);
   if ($changes != null) writeChangesQuery($changes, w.uint32(82).fork()).ldelim();
   if ($withFeatureLevel != null && $withFeatureLevel !== false) w.uint32(88).bool($withFeatureLevel);
+  if ($withRevisions != null && $withRevisions !== false) w.uint32(96).bool($withRevisions);
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };

@@ -7,9 +7,9 @@
  * 1: the first version. 2: commands' keys are also checked at apply. 3: sessions expire, and
  * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
  * changelog that watches read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces.
- * 8: what backup, restore and recovery need, and transactions.
+ * 8: what backup, restore and recovery need, and transactions. 9: snapshot reads and versions.
  */
-export const FEATURE_LEVEL = 8;
+export const FEATURE_LEVEL = 9;
 
 /** From this level on regions merge. */
 export const MERGE_LEVEL = 6;
@@ -29,3 +29,5 @@ export const WEIGHTS_LEVEL = 8;
 export const KEYSPACE_CLIENTS_LEVEL = 8;
 /** From this level on a command can be atomic across regions. */
 export const TRANSACTIONS_LEVEL = 8;
+/** From this level on reads can see one instant across regions, and rows can have an expiry group. */
+export const SNAPSHOTS_LEVEL = 9;

@@ -1,5 +1,5 @@
 /** What the data calls share: their dependencies, and helpers that submit an operation, encode its command and decode its result. */
-import { RheaError, type Clock, errorFromWire } from "@rhea/common";
+import { RheaError, type Clock, type Scheduler, errorFromWire } from "@rhea/common";
 import {
   Command,
   CommandResult,
@@ -10,6 +10,7 @@ import {
   type KvResult,
   type ReadResult,
 } from "@rhea/proto";
+import type { KnownCluster } from "../known-cluster.js";
 import { timeoutOf, type CallOptions, type ClientOptions } from "../options.js";
 import type { Router } from "../routing/router.js";
 import type { Operation } from "../sending/operation.js";
@@ -20,6 +21,8 @@ export interface CallContext {
   readonly sender: Sender;
   readonly router: Router;
   readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly cluster: KnownCluster;
   readonly options: ClientOptions;
 }
 

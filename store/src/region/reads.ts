@@ -282,7 +282,9 @@ function multiGet(
     const value = valueAt(region, pinned ?? overlay, DATA + key, expiryFilter);
     if (value === undefined) return;
     bytes += value.length + key.length;
-    entries.push({ key: fromLatin1(key), value: read.keysOnly ? EMPTY_BYTES : value });
+    const entry = { key: fromLatin1(key), value: read.keysOnly ? EMPTY_BYTES : value };
+    const { revision, ttlMs } = expiryFilter;
+    entries.push(read.withRevisions ? { ...entry, revision, ttlMs } : entry);
   };
   const finish = (): ReadResultInit => {
     sink.onValuesRead?.(bytes);

@@ -5,6 +5,7 @@ import {
   Command,
   CommandKind,
   CommandResult,
+  KeyValue,
   LockOwner,
   Read,
   type CommandInit,
@@ -88,14 +89,7 @@ async function readOnce(region: Region, init: ReadInit): Promise<ReadResult> {
   return {
     value: result.value ?? null,
     exists: result.exists ?? false,
-    entries: (result.entries ?? []).map(({ key, value, ttlMs }) => ({
-      key: key ?? Buffer.alloc(0),
-      value: value ?? Buffer.alloc(0),
-      expect: null,
-      remove: false,
-      ops: 0,
-      ttlMs: ttlMs ?? 0,
-    })),
+    entries: (result.entries ?? []).map((entry) => KeyValue.decode(KeyValue.encode(entry).finish())),
     lockOwner: result.lockOwner ? LockOwner.decode(LockOwner.encode(result.lockOwner).finish()) : null,
     changes: result.changes ? ChangesPage.decode(ChangesPage.encode(result.changes).finish()) : null,
     more: result.more ?? false,

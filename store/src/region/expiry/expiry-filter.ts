@@ -1,5 +1,5 @@
 /** Hides rows whose TTL has expired from one attempt of a read. */
-import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
+import { decodeEnvelope, expiryOf, revisionOf } from "../../format/value-envelope.js";
 import type { RegionTime } from "../region-time.js";
 
 /**
@@ -11,6 +11,8 @@ export class ExpiryFilter {
   isBehind = false;
   /** The remaining TTL of the row opened last; 0 if it is hidden or never expires. */
   ttlMs = 0;
+  /** The revision that wrote the row opened last. */
+  revision = 0;
   /** Size of the expired rows, which had to be read anyway. */
   expiredBytes = 0;
   readonly #time: RegionTime;
@@ -37,6 +39,7 @@ export class ExpiryFilter {
     const value = decodeEnvelope(key, envelope);
     const expiresAt = expiryOf(envelope);
     this.ttlMs = 0;
+    this.revision = revisionOf(envelope);
     if (expiresAt === Infinity) return value;
     if (expiresAt <= this.#timestamp || (this.#isStale && expiresAt <= this.requestedAt)) {
       this.expiredBytes += envelope.length;

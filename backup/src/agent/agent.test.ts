@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { RheaError, sleep } from "@rhea/common";
 import { createRandom } from "@rhea/testkit";
+import { nodeObjectCodec, openObjectStore } from "../env-node/index.js";
 import { objectCodec } from "../objects/object-codec.js";
 import { listBackups, listPoints } from "../repository/list.js";
 import { resolvePoint } from "../repository/resolve.js";
@@ -124,6 +126,77 @@ describe("BackupAgent", () => {
       assert.equal(agent.status().earliestRestorableTime, "2023-11-14T22:14:40.000Z");
       assert.deepEqual(await archivedRows(repository), Object.fromEntries(cluster.rows));
     });
+
+  it("keeps locked chains restorable, warns, and deletes them when their locks end @slow", async () => {
+    const { time, cluster, repository, store, startAgent, names } = archiveFixture();
+    const writtenMs = new Map<string, number>();
+    let lockMs = 130_000;
+    const locking: typeof store = {
+      ...store,
+      put(name, body) {
+        writtenMs.set(name, time.clock.wallMs());
+        return repository.store.put(name, body);
+      },
+      async delete(name) {
+        if (time.clock.wallMs() < writtenMs.get(name)! + lockMs) throw new RheaError("PERMISSION_DENIED", "locked");
+        await store.delete(name);
+      },
+    };
+    const agent = startAgent({
+      repository: { ...repository, store: locking },
+      schedule: everyMinute,
+      retentionMs: 20_000,
+    });
+    for (let i = 0; i < 16; i++) {
+      cluster.write("a", String(i));
+      await time.advance(20_000);
+      assert.equal(agent.status().error, undefined);
+      for (const { id } of await listBackups(store)) await verifyPoint(repository, { id });
+    }
+    assert.match(agent.status().warning ?? "", /expired backups remain/);
+    assert.ok((await names()).length < writtenMs.size);
+    lockMs = 0;
+    await time.advance(30_000);
+    assert.equal(agent.status().warning, undefined);
+    const [only, ...others] = await listBackups(store);
+    assert.deepEqual(others, []);
+    assert.deepEqual(await names("commits/"), await names(`commits/${only!.chain}`));
+  });
+
+  it("copies unchanged ranges too if bases are to be full", async () => {
+    const { time, cluster, startAgent } = archiveFixture();
+    startAgent({ schedule: everyMinute, hasFullBases: true });
+    await time.advance(65_000);
+    assert.deepEqual(cluster.copies, ["", "m", "", "m"]);
+  });
+
+  it("continues and later expires an archive of release 36656d43, whose heads name the last manifest", async () => {
+    const { time, cluster, repository, store, startAgent, names } = archiveFixture();
+    const old = openObjectStore(fileURLToPath(new URL("../repository/fixtures/format-1", import.meta.url)));
+    // Decompression would run outside virtual time.
+    for await (const { name } of old.list("")) {
+      const stored = (await old.get(name))!;
+      const isHead = name.startsWith("heads/");
+      await store.put(
+        name,
+        isHead ? stored : await repository.codec.encode(name, await nodeObjectCodec().decode(name, stored)),
+      );
+    }
+    const [before, { ranges }] = [await names(), await resolvePoint(repository)];
+    cluster.regions = ranges.map(({ start, end, revision }) => ({ start, end, revision, trackedFromRevision: 0 }));
+    cluster.write("c", "4");
+    await time.advance(60_000);
+    startAgent({ retentionMs: 20_000 });
+    await time.advance(2_000);
+    assert.deepEqual(cluster.copies, []);
+    assert.deepEqual(await archivedRows(repository), { b: "3", c: "4", z: "1" });
+    time.wallOffsetMs += 2 * 86_400_000;
+    await time.advance(60_000);
+    assert.deepEqual(
+      (await names()).filter((name) => before.includes(name)),
+      [],
+    );
+  });
 
   it("deletes nothing without a retention", async () => {
     const { time, store, startAgent, point, newWriter } = archiveFixture();

@@ -6,7 +6,6 @@ import { RheaError, type Environment } from "@rhea/common";
 import { parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";
 import { applyRetention } from "../repository/retention.js";
-import { verifyPoint } from "../repository/verify.js";
 import { cancellable, pause } from "./cancellation.js";
 import { ChainWriter, gapsError, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
@@ -15,15 +14,21 @@ import { loadNewestChain } from "./resume.js";
 import type { Schedule } from "./schedule.js";
 import type { BackupStatus } from "./status.js";
 import { TaskFailures } from "./task-failures.js";
+import { Verifier } from "./verifier.js";
 
 const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 const VERIFY_INTERVAL_MS = 6 * HOUR_MS;
+const FULL_VERIFY_INTERVAL_MS = 7 * DAY_MS;
+const MAX_BASE_BACKOFF_MS = 6 * HOUR_MS;
 const MAINTENANCE_POLL_MS = 1_000;
 const MAINTENANCE_RETRY_MS = 60_000;
 const LAST_POINT_WAIT_MS = 3_000;
 const METADATA_WAIT_MS = 3_000;
 /** A restore keeps a reference to each change block in memory, so a chain with more gets a new base early. */
 const MAX_CHANGE_BLOCKS = 1_000_000;
+const REFUSED_WARNING = "expired backups remain, because the destination locks them or denies deleting";
+const HIDDEN_WARNING = "expired backups remain as old versions, until a lifecycle rule of the bucket removes them";
 
 export interface AgentOptions extends BackupOptions {
   readonly env: Pick<Environment, "clock" | "scheduler" | "rng" | "logger">;
@@ -35,15 +40,22 @@ export interface AgentOptions extends BackupOptions {
   readonly schedule: Schedule;
   /** Without it, nothing is deleted. */
   readonly retentionMs?: number | undefined;
+  /** Whether each base copies unchanged regions too, so that it needs no object whose lock ends before its own. */
+  readonly hasFullBases?: boolean | undefined;
+  /** How often new objects are read back. Defaults to 6 hours. */
+  readonly verifyIntervalMs?: number | undefined;
+  /** How often all that the newest point needs is read back. Defaults to 7 days. */
+  readonly fullVerifyIntervalMs?: number | undefined;
 }
 
 export class BackupAgent {
   readonly #options: AgentOptions;
   readonly #failures: TaskFailures;
   readonly #metadataFailures: TaskFailures;
+  readonly #verifier: Verifier;
   readonly #ownSegments = new Set<string>();
   /** When each maintenance task may run next, in monotonic time. */
-  readonly #dueMs = { base: 0, verification: 0, retention: 0 };
+  readonly #dueMs = { base: 0, verification: 0, fullPass: 0, retention: 0 };
   #metadata: ClusterMetadata | undefined;
   #clusterId: number | undefined;
   #writer: ChainWriter | undefined;
@@ -51,6 +63,9 @@ export class BackupAgent {
   #nextWriter: ChainWriter | undefined;
   /** The newest complete point. */
   #latest: ManifestEntry | undefined;
+  /** The last point of the previous chain, until it is verified. */
+  #superseded: ManifestEntry | undefined;
+  #warning: string | undefined;
   #earliestMs: number | undefined;
   #verifiedMs: number | undefined;
   /** The last chain that failed verification, and how many did in a row. */
@@ -59,6 +74,7 @@ export class BackupAgent {
 
   constructor(options: AgentOptions) {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
+    this.#verifier = new Verifier(this.#options.repository);
     this.#failures = new TaskFailures(options.env, options.signal);
     this.#metadataFailures = new TaskFailures(options.env, options.signal);
   }
@@ -74,6 +90,7 @@ export class BackupAgent {
       }),
       ...(this.#verifiedMs !== undefined && { lastVerifiedTime: rfc3339(this.#verifiedMs) }),
       ...(error !== "" && { error }),
+      ...(this.#warning !== undefined && { warning: this.#warning }),
     };
   }
 
@@ -156,13 +173,14 @@ export class BackupAgent {
     if (entry.chain !== this.#latest?.chain) {
       this.#options.env.logger.log("info", "the chain is restorable", { chain: entry.chain, point: pointId(entry) });
       this.#dueMs.verification = 0;
+      this.#superseded = this.#damage === undefined ? this.#latest : undefined;
     }
     this.#latest = entry;
     this.#earliestMs ??= entry.timeMs;
   }
 
   async #maintain(): Promise<void> {
-    const { env, retentionMs = Infinity, intervalMs } = this.#options;
+    const { env, retentionMs = Infinity, intervalMs, verifyIntervalMs = VERIFY_INTERVAL_MS } = this.#options;
     const runIfDue = async (
       task: "base" | "verification" | "retention",
       pauseMs: number,
@@ -175,9 +193,15 @@ export class BackupAgent {
     };
     if (this.#needsBase()) await runIfDue("base", intervalMs, () => this.#buildBase());
     else this.#failures.clear("base");
+    if (env.clock.monotonicMs() >= this.#dueMs.fullPass) {
+      this.#verifier.reset();
+      this.#superseded = undefined;
+      this.#dueMs.verification = 0;
+      this.#dueMs.fullPass = env.clock.monotonicMs() + (this.#options.fullVerifyIntervalMs ?? FULL_VERIFY_INTERVAL_MS);
+    }
     const latest = this.#latest;
     if (latest !== undefined && latest.chain !== this.#damage?.chain)
-      await runIfDue("verification", VERIFY_INTERVAL_MS, () => this.#verify(latest));
+      await runIfDue("verification", verifyIntervalMs, () => this.#verify(latest));
     // While the newest chain is damaged, an expired one may be the last good backup.
     const clusterId = this.#clusterId;
     if (clusterId !== undefined && this.#writer !== undefined && this.#damage === undefined)
@@ -195,7 +219,8 @@ export class BackupAgent {
   }
 
   async #buildBase(): Promise<void> {
-    const reuse = () => (this.#damage === undefined ? this.#writer?.state : undefined);
+    const reuse = () =>
+      this.#damage === undefined && this.#options.hasFullBases !== true ? this.#writer?.state : undefined;
     const writer = (this.#nextWriter ??= this.#newWriter({ reuse }));
     await this.#completeRound(writer);
     // The first round may take minutes. The second catches up with the running chain.
@@ -205,14 +230,24 @@ export class BackupAgent {
     [this.#writer, this.#nextWriter] = [writer, undefined];
   }
 
-  async #verify(entry: ManifestEntry): Promise<void> {
-    const { repository, env } = this.#options;
+  /** Damage here is only logged, because a new base could not repair it. */
+  async #verifySuperseded(entry: ManifestEntry): Promise<void> {
     try {
-      const { id, objects, bytes } = await verifyPoint(repository, {
-        id: pointId(entry),
-        chain: entry.chain,
-      });
-      env.logger.log("info", "verified", { point: id, objects, bytes });
+      await this.#verifier.verify(entry);
+    } catch (thrown) {
+      const { code, message } = RheaError.from(thrown);
+      if (code !== "CORRUPTION") throw thrown;
+      this.#options.env.logger.log("error", `the previous chain is damaged: ${message}`, { code });
+    }
+    this.#superseded = undefined;
+  }
+
+  async #verify(entry: ManifestEntry): Promise<void> {
+    const { env } = this.#options;
+    if (this.#superseded !== undefined) await this.#verifySuperseded(this.#superseded);
+    try {
+      const { objects, bytes } = await this.#verifier.verify(entry);
+      env.logger.log("info", "verified", { point: pointId(entry), objects, bytes });
       this.#verifiedMs = env.clock.wallMs();
       this.#damage = undefined;
     } catch (thrown) {
@@ -223,7 +258,7 @@ export class BackupAgent {
       this.#nextWriter = undefined; // it may have reused the damaged object
       // Backs off, so that a destination which damages every base is not filled with them.
       this.#dueMs.base =
-        env.clock.monotonicMs() + Math.min(VERIFY_INTERVAL_MS, (2 ** count - 1) * MAINTENANCE_RETRY_MS);
+        env.clock.monotonicMs() + Math.min(MAX_BASE_BACKOFF_MS, (2 ** count - 1) * MAINTENANCE_RETRY_MS);
       this.#dueMs.retention = 0;
       throw thrown;
     }
@@ -235,8 +270,15 @@ export class BackupAgent {
       .flatMap((writer) => [writer?.segment?.chain, writer?.state?.last.entry.chain])
       .filter((chain) => chain !== undefined);
     const rules = { clusterId, nowMs: env.clock.wallMs(), retentionMs, activeChains, ownSegments: this.#ownSegments };
-    const { deleted, earliestMs } = await applyRetention(repository, rules);
+    const { deleted, earliestMs, refusal } = await applyRetention(repository, rules);
     this.#earliestMs = earliestMs ?? this.#earliestMs;
     if (deleted > 0) env.logger.log("info", "deleted expired backups", { objects: deleted });
+    const hidden = repository.store.keepsDeletedVersions?.() === true ? HIDDEN_WARNING : undefined;
+    this.#warning = refusal === undefined ? hidden : REFUSED_WARNING;
+    if (this.#warning !== undefined && (deleted > 0 || refusal !== undefined))
+      env.logger.log("warn", this.#warning, { reason: refusal?.message });
+    // Each pass lists every point, which is wasted while nothing can be deleted.
+    if (refusal !== undefined || retentionMs === Infinity)
+      this.#dueMs.retention = env.clock.monotonicMs() + Math.min(DAY_MS, retentionMs);
   }
 }

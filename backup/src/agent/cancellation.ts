@@ -29,6 +29,7 @@ export function cancellable({ store, codec }: Repository, signal: AbortSignal | 
       get: async (name) => checked().get(name),
       list: (prefix) => checked().list(prefix),
       delete: async (name) => checked().delete(name),
+      keepsDeletedVersions: () => store.keepsDeletedVersions?.() ?? false,
     },
   };
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { RheaError, silentLogger } from "@rhea/common";
-import { rejection } from "@rhea/testkit";
+import { createRandom, rejection } from "@rhea/testkit";
+import { objectCodec } from "../objects/object-codec.js";
 import { pointId } from "../repository/names.js";
 import { verifyPoint } from "../repository/verify.js";
 import { archiveFixture } from "../testing/archive-fixture.js";
@@ -36,7 +37,7 @@ describe("ChainWriter", () => {
         if (kind === "restart") writer = newWriter({ resume: await loadNewestChain(repository, 7, silentLogger) });
         if (kind === "base") writer = newWriter({ reuse: () => state });
         if (kind === "fault")
-          Object.assign(fault, { prefix: ["data", "manifests", "heads"][index % 3], isStored: key < "m" });
+          Object.assign(fault, { prefix: ["data", "manifests", "heads", "commits"][index % 4], isStored: key < "m" });
         if (!endsRound) continue;
         const last = await point(writer).catch((error: unknown) => assert.match(String(error), /is full|no leader/));
         if (last?.entry.isComplete === true) expected.set(pointId(last.entry), Object.fromEntries(cluster.rows));
@@ -50,6 +51,34 @@ describe("ChainWriter", () => {
       assert.equal(cluster.openCuts, 0);
     });
     await fc.assert(property, { numRuns: 10 });
+  });
+
+  for (const prefix of ["data", "manifests", "heads", "commits"])
+    it(`continues on a write-once store after losing the response to a put in ${prefix}/`, async () => {
+      const { cluster, repository: plain, fault, newWriter, point } = archiveFixture();
+      const keys = [{ id: "ab".repeat(8), secret: Buffer.alloc(32, 1) }];
+      const repository = { ...plain, codec: objectCodec({ encryption: { keys, rng: createRandom(1) } }) };
+      const writer = newWriter({ repository });
+      if (prefix === "commits") await point(writer);
+      Object.assign(fault, { prefix, isStored: true });
+      cluster.write("a", "2");
+      await point(writer).catch((error: unknown) => assert.match(String(error), /is full/));
+      fault.prefix = undefined;
+      cluster.write("z", "2");
+      await point(writer);
+      assert.deepEqual(await archivedRows(repository), { a: "2", z: "2" });
+    });
+
+  it("refuses a cluster that is ahead of its base but behind its last point", async () => {
+    const { cluster, newWriter, point } = archiveFixture();
+    const writer = newWriter();
+    await point(writer);
+    cluster.write("a", "2");
+    const copied = structuredClone(cluster.regions);
+    cluster.write("a", "3");
+    await point(writer);
+    Object.assign(cluster, { regions: copied, storeBoots: ["second"] });
+    await assert.rejects(point(newWriter()), /older data than its backup/);
   });
 
   it("copies nothing after a split, and only the merged region after a merge (tikv/tikv#16554)", async () => {

@@ -1,9 +1,18 @@
 /** Appends restore points to a chain (a base backup and its increments). Each round archives one consistent cut, a cluster-wide snapshot. */
-import { RheaError, type Environment } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, type Environment } from "@rhea/common";
 import type { Cut, CutSource } from "../cut/cut.js";
 import { describeGaps } from "../cut/key-ranges.js";
+import { createObject } from "../objects/create-object.js";
 import { encodeManifest, parseManifest, type Manifest, type Origin } from "../repository/manifest.js";
-import { chainName, dataName, headName, manifestEntry, newSegment, type SegmentId } from "../repository/names.js";
+import {
+  chainName,
+  commitName,
+  dataName,
+  headName,
+  manifestEntry,
+  newSegment,
+  type SegmentId,
+} from "../repository/names.js";
 import { RangeMap } from "../repository/range-map.js";
 import { objectRef } from "../repository/read-blocks.js";
 import type { ClusterMetadata, Repository } from "../repository/restore-point.js";
@@ -55,6 +64,8 @@ export class ChainWriter {
   #state: ChainState | undefined;
   /** A put that failed may have succeeded, so this manifest is retried unchanged before another cut is taken. */
   #pending: ChainState | undefined;
+  /** The last manifest that was stored. It is not put again when only its head or commit marker failed. */
+  #storedManifest: string | undefined;
   /** PD's `restoredFrom`, if that point was not found in this repository. */
   #foreignPoint: string | undefined;
 
@@ -103,7 +114,7 @@ export class ChainWriter {
     return this.#state;
   }
 
-  /** Abandons the chain if this writer's head (the pointer to its latest manifest) is missing, as when the destination was emptied. */
+  /** Abandons the chain if this writer's head is missing, as when the destination was emptied. */
   async #checkHead(): Promise<void> {
     const entry = this.#state?.last.entry;
     if (entry === undefined || entry.segment !== this.#segment?.segment) return;
@@ -118,8 +129,12 @@ export class ChainWriter {
     const { last, ranges } = this.#pending;
     await this.#uploads.flush();
     await this.#checkHead();
-    await this.#uploads.put(last.entry.name, last.content);
-    await this.#options.repository.store.put(headName(last.entry), Buffer.from(last.entry.name));
+    const { store } = this.#options.repository;
+    const { name, index } = last.entry;
+    if (this.#storedManifest !== name) await this.#uploads.put(name, last.content);
+    this.#storedManifest = name;
+    if (index === 0) await createObject(store, headName(last.entry), Buffer.from(name));
+    else await createObject(store, commitName(name), EMPTY_BYTES);
     ranges.apply(last);
     [this.#state, this.#pending] = [this.#pending, undefined];
   }

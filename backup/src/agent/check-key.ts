@@ -9,7 +9,7 @@ export async function checkKey(repository: Repository): Promise<void> {
   const { store } = repository;
   let newest: SegmentId | undefined;
   for (const id of await listHeads(store)) if (id.segment > (newest?.segment ?? "")) newest = id;
-  // A segment is what one agent process wrote. Its head object names its latest manifest.
+  // A segment is what one agent process wrote. Its head object names one of its manifests.
   const head = newest && (await store.get(headName(newest)));
   const entry = parseManifestName(head?.toString() ?? "");
   if (entry === undefined) return;

@@ -1,10 +1,10 @@
 /**
- * Relates a consistent cut (a cluster-wide snapshot) to earlier backups. The cut is pinned meanwhile, so this lists only heads: the pointers to each
- * writer's latest manifest.
+ * Relates a consistent cut (a cluster-wide snapshot) to earlier backups. The cut is pinned meanwhile, so this never
+ * lists the whole repository.
  */
 import { RheaError } from "@rhea/common";
 import type { Cut } from "../cut/cut.js";
-import { listHeads } from "../repository/catalog.js";
+import { findLastEntry, listHeads } from "../repository/catalog.js";
 import { firstReadable, type Manifest, type Origin } from "../repository/manifest.js";
 import { headName, parseChain, parseManifestName, rfc3339 } from "../repository/names.js";
 import { mapConcurrently } from "../repository/read-ahead.js";
@@ -12,8 +12,13 @@ import type { Repository } from "../repository/restore-point.js";
 
 export async function newestManifest(repository: Repository, clusterId: number): Promise<Manifest | undefined> {
   const { store } = repository;
-  const heads = await mapConcurrently(await listHeads(store, `${clusterId}-`), (id) => store.get(headName(id)));
-  const entries = heads.flatMap((head) => parseManifestName(head?.toString() ?? "") ?? []);
+  const ids = await listHeads(store, `${clusterId}-`);
+  const heads = await mapConcurrently(ids, (id) => store.get(headName(id)));
+  // A chain goes on growing while the base of the next one is copied.
+  const recent = [...new Set(ids.map(({ chain }) => chain))].filter((chain) => !parseChain(chain).isOnce).slice(-2);
+  const growing = ids.filter(({ chain }) => recent.includes(chain));
+  const tails = await mapConcurrently(growing, async (id) => (await findLastEntry(store, id)) ?? []);
+  const entries = [...heads.flatMap((head) => parseManifestName(head?.toString() ?? "") ?? []), ...tails.flat()];
   return firstReadable(
     repository,
     entries.sort((a, b) => b.timeMs - a.timeMs),

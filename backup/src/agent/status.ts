@@ -9,6 +9,8 @@ export interface BackupStatus {
   readonly lastVerifiedTime?: string;
   /** Present while archiving, a new base, verification or retention is failing. */
   readonly error?: string;
+  /** Present while the destination keeps expired backups. Archiving is unaffected. */
+  readonly warning?: string;
 }
 
 /** The output of `rheactl backup run --once -o json`. */

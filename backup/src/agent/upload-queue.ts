@@ -1,4 +1,5 @@
 import { RheaError } from "@rhea/common";
+import { createObject } from "../objects/create-object.js";
 import type { Repository } from "../repository/restore-point.js";
 
 const CONCURRENT_UPLOADS = 4;
@@ -23,8 +24,10 @@ export class UploadQueue {
 
   /** Stores an object without queueing it. */
   async put(name: string, content: Buffer): Promise<void> {
-    const stored = await this.#repository.codec.encode(name, content);
-    await this.#repository.store.put(name, stored);
+    const { store, codec } = this.#repository;
+    const stored = await codec.encode(name, content);
+    // Each encryption has its own salt, so only the decoded contents are comparable.
+    await createObject(store, name, stored, async (existing) => content.equals(await codec.decode(name, existing)));
     this.storedBytes += stored.length;
   }
 

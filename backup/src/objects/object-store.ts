@@ -1,4 +1,5 @@
 /** The storage under a backup repository: a directory, an S3 prefix or memory. */
+import { RheaError } from "@rhea/common";
 
 export interface ObjectInfo {
   readonly name: string;
@@ -9,12 +10,20 @@ export interface ObjectInfo {
 export interface ObjectStore {
   /** The path or URL, for messages. It contains no credentials. */
   readonly location: string;
-  /** Atomic, and durable once it resolves. */
+  /** Atomic, and durable once it resolves. A write-once store refuses a name that exists. */
   put(name: string, body: Uint8Array): Promise<void>;
   /** Resolves to undefined if there is no such object. */
   get(name: string): Promise<Buffer | undefined>;
   /** All objects whose names begin with `prefix`, at any depth, in ascending order. */
   list(prefix: string): AsyncIterable<ObjectInfo>;
-  /** Succeeds if there is no such object. */
+  /** Succeeds if there is no such object. A write-once store refuses, for ever or until the object's lock ends. */
   delete(name: string): Promise<void>;
+  /** Whether the last deletion only hid its object, in a versioned bucket that refused to delete the version. */
+  keepsDeletedVersions?(): boolean;
+}
+
+/** Whether a store's permissions or locks forbade the request. */
+export function isRefusal(thrown: unknown): boolean {
+  const { code } = RheaError.from(thrown);
+  return code === "PERMISSION_DENIED" || code === "OPERATION_REFUSED";
 }

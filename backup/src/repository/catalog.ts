@@ -1,14 +1,16 @@
 /**
- * Lists a repository's chains (a base backup and its increments) from object names and heads, the pointers to each writer's latest manifest. It needs no
- * encryption key.
+ * Lists a repository's chains (a base backup and its increments), and finds lost manifests through their heads and
+ * commit markers. It needs no encryption key.
  */
 import type { RheaError } from "@rhea/common";
 import type { ObjectStore } from "../objects/object-store.js";
 import { corruptObject } from "../objects/object-header.js";
 import {
+  commitName,
   headName,
   manifestPrefix,
   parseChain,
+  parseCommitName,
   parseHeadName,
   parseManifestName,
   timeOf,
@@ -27,7 +29,7 @@ interface Damage {
 
 export interface Chain extends Readonly<ReturnType<typeof parseChain>> {
   readonly name: string;
-  /** Oldest first. Includes a manifest that is missing although a head names it. */
+  /** Oldest first. Includes a manifest that is missing although a head or commit marker names it. */
   readonly entries: ManifestEntry[];
   readonly heads: string[];
   readonly damage: Damage[];
@@ -39,7 +41,7 @@ function byTime(a: ManifestEntry, b: ManifestEntry): number {
 
 interface Segment {
   readonly id: SegmentId;
-  /** The name of a manifest that was stored, usually the last. Without it, losing the newest manifests would go unnoticed. */
+  /** The name of a manifest that was stored: the first, or the last if release 36656d43 wrote the segment. */
   readonly head: string | undefined;
   readonly entries: ManifestEntry[];
 }
@@ -52,6 +54,22 @@ export async function listHeads(store: ObjectStore, prefix = ""): Promise<Segmen
     if (id !== undefined) ids.push(id);
   }
   return ids;
+}
+
+/** A segment's last manifest. It bisects by thousands, so a segment of any length takes only a few requests. */
+export async function findLastEntry(store: ObjectStore, id: SegmentId): Promise<ManifestEntry | undefined> {
+  const lastWith = async (prefix: string) => {
+    let last: ManifestEntry | undefined;
+    for await (const { name } of store.list(prefix)) last = parseManifestName(name) ?? last;
+    return last;
+  };
+  let [present, absent] = [0, Infinity];
+  while (absent > present + 1) {
+    const thousands = Math.min(2 * present + 1, Math.floor((present + absent) / 2));
+    if ((await lastWith(manifestPrefix(id, thousands * 1_000))) === undefined) absent = thousands;
+    else present = thousands;
+  }
+  return lastWith(manifestPrefix(id, present * 1_000).slice(0, -"000-".length));
 }
 
 async function listSegments(store: ObjectStore, prefix: string): Promise<Iterable<Segment>> {
@@ -72,7 +90,26 @@ async function listSegments(store: ObjectStore, prefix: string): Promise<Iterabl
   return segments.values();
 }
 
-function addSegment(chain: Chain, { id, head, entries }: Segment): void {
+/** The manifests whose names begin with `prefix` and that have a commit marker, whether or not they still exist. */
+export async function listCommitted(store: ObjectStore, prefix: string): Promise<ManifestEntry[]> {
+  const entries: ManifestEntry[] = [];
+  for await (const { name } of store.list(commitName(prefix))) {
+    const entry = parseCommitName(name);
+    if (entry !== undefined) entries.push(entry);
+  }
+  return entries;
+}
+
+/** The segment's last committed manifest, if its newest manifests are lost. No other object refers to those. */
+async function findLostTail(store: ObjectStore, { id, entries }: Segment): Promise<ManifestEntry | undefined> {
+  const [next] = await listCommitted(store, manifestPrefix(id, (entries.at(-1)?.index ?? 0) + 1));
+  // A running agent may have stored it since the listing.
+  if (next === undefined || (await store.get(next.name)) !== undefined) return undefined;
+  return (await listCommitted(store, `manifests/${id.chain}/${id.segment}/`)).at(-1);
+}
+
+function addSegment(chain: Chain, { id, head, entries }: Segment, lostTail: ManifestEntry | undefined): void {
+  let lost = lostTail;
   let previous = { index: -1, timeMs: timeOf(id.segment) - 1 };
   if (head !== undefined) {
     chain.heads.push(headName(id));
@@ -84,10 +121,11 @@ function addSegment(chain: Chain, { id, head, entries }: Segment): void {
         "is damaged, so newer points may be missing: delete it to use those that exist",
       );
       chain.damage.push({ fromMs: last.timeMs + 1, toMs: Infinity, error });
-    } else if (named.index > last.index) {
-      entries.push(named);
-      chain.damage.push({ fromMs: named.timeMs, toMs: named.timeMs, error: missing(named.name) });
-    }
+    } else if (named.index > last.index) lost ??= named;
+  }
+  if (lost !== undefined) {
+    entries.push(lost);
+    chain.damage.push({ fromMs: lost.timeMs, toMs: lost.timeMs, error: missing(lost.name) });
   }
   for (const entry of entries) {
     if (entry.index > previous.index + 1) {
@@ -103,11 +141,13 @@ function addSegment(chain: Chain, { id, head, entries }: Segment): void {
 export async function listChains(store: ObjectStore, only?: number | string): Promise<Chain[]> {
   const prefix = only === undefined ? "" : `${only}${typeof only === "number" ? "-" : "/"}`;
   const chains = new Map<string, Chain>();
-  for (const segment of await listSegments(store, prefix)) {
+  const segments = [...(await listSegments(store, prefix))];
+  const lostTails = await mapConcurrently(segments, (segment) => findLostTail(store, segment));
+  for (const [at, segment] of segments.entries()) {
     const name = segment.id.chain;
     const chain = chains.get(name) ?? { name, ...parseChain(name), entries: [], heads: [], damage: [] };
     chains.set(name, chain);
-    addSegment(chain, segment);
+    addSegment(chain, segment, lostTails[at]);
   }
   for (const { entries } of chains.values()) entries.sort(byTime);
   return [...chains.values()].sort((a, b) => a.startMs - b.startMs);

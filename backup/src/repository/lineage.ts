@@ -4,7 +4,7 @@ import type { Chain } from "./catalog.js";
 import { readManifest, type Manifest } from "./manifest.js";
 import { manifestPrefix, parseManifestName, type ManifestEntry } from "./names.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
-import type { Repository } from "./restore-point.js";
+import type { ObjectRef, Repository } from "./restore-point.js";
 
 async function findLineage(
   repository: Repository,
@@ -25,14 +25,19 @@ async function findLineage(
   return lineage.reverse();
 }
 
-/** Yields the base first and `target` last, and checks that each manifest has the hash of the one before. */
+/**
+ * Yields the base first and `target` last, and checks that each manifest has the hash of the one before.
+ * If the manifest `after` is among them, it yields only the later ones.
+ */
 export async function* readLineage(
   repository: Repository,
   chains: readonly Chain[],
   target: ManifestEntry,
+  after?: ObjectRef,
 ): AsyncGenerator<Manifest> {
-  const lineage = await findLineage(repository, chains, target);
-  let previous: Manifest["parent"];
+  const all = await findLineage(repository, chains, target);
+  const lineage = all.slice(all.findIndex(({ name }) => name === after?.name) + 1);
+  let previous = after;
   for await (const manifest of readAhead(lineage, CONCURRENT_REQUESTS, (entry) => readManifest(repository, entry))) {
     const { parent, self } = manifest;
     if (parent !== undefined && parent.sha256 !== previous?.sha256)

@@ -77,6 +77,16 @@ export function parseManifestName(name: string): ManifestEntry | undefined {
   return { chain, segment, name, index: Number(index), timeMs, isComplete: kind === "complete" };
 }
 
+/** The commit marker of a manifest, or the prefix of the markers for a prefix of manifests. */
+export function commitName(manifestName: string): string {
+  return manifestName.replace(/^manifests/, "commits");
+}
+
+/** Returns the manifest that the commit marker stands for. */
+export function parseCommitName(name: string): ManifestEntry | undefined {
+  return parseManifestName(name.replace(/^commits/, "manifests"));
+}
+
 export function headName({ chain, segment }: SegmentId): string {
   return `heads/${chain}/${segment}`;
 }

@@ -55,7 +55,7 @@ describe("resolving a restore point", () => {
 
   it("names each missing, truncated, altered or replaced object", async () => {
     const { repository, store, names, third } = await threePoints();
-    for (const name of await names()) {
+    for (const name of (await names()).filter((each) => !each.startsWith("commits/"))) {
       const intact = (await store.get(name)) ?? assert.fail();
       const variants: (Uint8Array | undefined)[] = [
         intact.subarray(0, -1),

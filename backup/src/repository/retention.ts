@@ -1,7 +1,9 @@
 /** Deletes one cluster's expired chains (a base backup and its increments). It can be interrupted, and can run concurrently with other agents. */
-import { entriesOf, listChains, type Chain } from "./catalog.js";
+import { RheaError } from "@rhea/common";
+import { isRefusal, type ObjectStore } from "../objects/object-store.js";
+import { entriesOf, listChains, listCommitted, type Chain } from "./catalog.js";
 import { readManifest } from "./manifest.js";
-import { chainOfData, manifestPrefix, parseChain } from "./names.js";
+import { chainOfData, commitName, manifestPrefix, parseChain } from "./names.js";
 import { mapConcurrently } from "./read-ahead.js";
 import { missing } from "./read-blocks.js";
 import type { Repository } from "./restore-point.js";
@@ -19,11 +21,31 @@ interface RetentionOptions {
   readonly ownSegments: ReadonlySet<string>;
 }
 
-/** Returns the number of deleted objects, and the time of the oldest complete point that remains. */
+interface RetentionResult {
+  /** The number of objects. */
+  readonly deleted: number;
+  /** The time of the oldest complete point that remains. */
+  readonly earliestMs: number | undefined;
+  /** Why expired objects remain, as they do in a write-once bucket. */
+  readonly refusal: RheaError | undefined;
+}
+
+/** A chain's objects other than data, in the order of deletion: nothing is deleted before what refers to it. */
+async function deletionSteps(store: ObjectStore, { name, heads, entries }: Chain): Promise<string[][]> {
+  const commits = (await listCommitted(store, `manifests/${name}/`)).map((entry) => commitName(entry.name)).reverse();
+  // The newest commit marker and head go first and alone. Their locks end last, so a locked chain stays restorable.
+  return [
+    commits.slice(0, 1),
+    heads.slice(-1),
+    [...commits.slice(1), ...heads.slice(0, -1)],
+    entries.map((entry) => entry.name).reverse(),
+  ];
+}
+
 export async function applyRetention(
   repository: Repository,
   { clusterId, nowMs, retentionMs, activeChains, ownSegments }: RetentionOptions,
-): Promise<{ deleted: number; earliestMs: number | undefined }> {
+): Promise<RetentionResult> {
   const { store } = repository;
   const chains = await listChains(store, clusterId);
   const isRecent = (segment: string, timeMs: number): boolean =>
@@ -38,19 +60,24 @@ export async function applyRetention(
     name === anchor?.chain ||
     isStarting(name) ||
     entries.some(({ segment, timeMs, isComplete }) => (isOnce && isComplete) || isRecent(segment, timeMs));
-  const retained = chains.filter(isRetained);
-  const retainedNames = new Set(retained.map(({ name }) => name));
 
   let deleted = 0;
-  const deleteAll = async (names: readonly string[]): Promise<void> => {
-    await mapConcurrently(names, (name) => store.delete(name));
-    deleted += names.length;
+  let refusal: RheaError | undefined;
+  const tryDelete = async (steps: readonly (readonly string[])[]): Promise<boolean> => {
+    try {
+      for (const names of steps) await mapConcurrently(names, (name) => store.delete(name).then(() => deleted++));
+      return true;
+    } catch (thrown) {
+      if (!isRefusal(thrown)) throw thrown;
+      refusal = RheaError.from(thrown);
+      return false;
+    }
   };
-  // Nothing is deleted before what refers to it.
-  for (const { heads, entries } of chains.filter(({ name }) => !retainedNames.has(name))) {
-    await deleteAll(heads);
-    await deleteAll(entries.map(({ name }) => name).reverse());
-  }
+  const retained: Chain[] = [];
+  for (const chain of chains)
+    if (isRetained(chain) || refusal !== undefined || !(await tryDelete(await deletionSteps(store, chain))))
+      retained.push(chain);
+  const retainedNames = new Set(retained.map(({ name }) => name));
   const candidates: string[] = [];
   for await (const { name } of store.list(`data/${clusterId}-`)) {
     const chain = chainOfData(name);
@@ -58,9 +85,9 @@ export async function applyRetention(
   }
   if (candidates.length > 0) {
     const reused = await reusedObjects(repository, retained);
-    await deleteAll(candidates.filter((name) => !reused.has(name)));
+    await tryDelete([candidates.filter((name) => !reused.has(name))]);
   }
-  return { deleted, earliestMs: entriesOf(retained).find(({ isComplete }) => isComplete)?.timeMs };
+  return { deleted, refusal, earliestMs: entriesOf(retained).find(({ isComplete }) => isComplete)?.timeMs };
 }
 
 /** Throws if a base cannot be read, because what it needs is then unknown. */

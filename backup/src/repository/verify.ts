@@ -1,79 +1,81 @@
-/** Reads back a point and all earlier points of its chain. */
-import { RheaError, decodeRowBlock } from "@rhea/common";
-import { corruptObject } from "../objects/object-header.js";
-import { listChains } from "./catalog.js";
-import { readLineage } from "./lineage.js";
-import { pointId, rfc3339 } from "./names.js";
-import { RangeMap } from "./range-map.js";
-import { readObjects, sliceBlock } from "./read-blocks.js";
-import type { BlockRef, ObjectRef, PointSelector, Repository } from "./restore-point.js";
+/** Verifies a restore point, and finds the last intact one if it is damaged. */
+import { RheaError } from "@rhea/common";
+import { entriesOf, listChains, type Chain } from "./catalog.js";
+import { checkPoint, type ReadCounts, type Verified } from "./check-point.js";
+import { parseChain, pointId, rfc3339, timeOf, type ManifestEntry } from "./names.js";
+import type { PointSelector, Repository } from "./restore-point.js";
 import { selectPoint } from "./select-point.js";
 
-export interface Verification {
+export interface Verification extends ReadCounts {
   readonly id: string;
   readonly time: string;
   readonly clusterId: number;
-  /** Manifests and data objects. */
-  readonly objects: number;
-  /** Copied rows and changes. */
-  readonly rows: number;
-  /** Before compression. */
-  readonly bytes: number;
   readonly warnings: readonly string[];
 }
 
-/** Decodes a block and returns its row count. */
-function checkBlock(content: Buffer, block: BlockRef): number {
-  const invalid = (problem: string) =>
-    corruptObject(block.object.name, `has an invalid block at byte ${block.offset}: ${problem}`);
-  let count = 0;
-  try {
-    const rows = decodeRowBlock(sliceBlock(content, block))[Symbol.iterator]();
-    while (rows.next().done !== true) count++;
-  } catch (thrown) {
-    const error = RheaError.from(thrown);
-    throw error.code === "VERSION_UNSUPPORTED" ? error : invalid(error.message);
+/** The newest complete point up to `limitMs` that this version and these keys can restore. */
+async function findLastIntact(
+  repository: Repository,
+  chains: readonly Chain[],
+  limitMs: number,
+  verified: Verified,
+): Promise<ManifestEntry | undefined> {
+  const isIntact = async (entry: ManifestEntry): Promise<boolean> => {
+    try {
+      await checkPoint(repository, chains, entry, verified);
+      return true;
+    } catch (thrown) {
+      if (["CORRUPTION", "INVALID_CONFIG", "VERSION_UNSUPPORTED"].includes(RheaError.from(thrown).code)) return false;
+      throw thrown;
+    }
+  };
+  const points = entriesOf(chains).filter(({ isComplete, timeMs }) => isComplete && timeMs <= limitMs);
+  let best: ManifestEntry | undefined;
+  for (const segment of new Set(points.map((entry) => entry.segment).reverse())) {
+    const afterMs = best?.timeMs ?? -1;
+    // Within a segment each point needs all earlier ones, so a binary search finds the last intact one.
+    let rest = points.filter((entry) => entry.segment === segment && entry.timeMs > afterMs);
+    for (let entry = rest[0]; entry !== undefined; entry = rest[rest.length >> 1]) {
+      const at = rest.indexOf(entry);
+      if (await isIntact(entry)) [best, rest] = [entry, rest.slice(at + 1)];
+      else rest = rest.slice(0, at);
+    }
   }
-  if (count !== block.rowCount) throw invalid(`${count} rows instead of ${block.rowCount}`);
-  return count;
+  return best;
 }
 
-/** Checks every hash and decodes every row. Throws as `resolvePoint` does, for the first damaged object. `chain` saves listing the others. */
+/**
+ * Checks every hash and decodes every row. Throws as `resolvePoint` does. A CORRUPTION names the first damaged object
+ * and the same cluster's last intact point.
+ */
 export async function verifyPoint(
   repository: Repository,
-  selector: PointSelector & { readonly chain?: string } = {},
+  selector: PointSelector = {},
   onProgress?: (doneBytes: number, totalBytes: number) => void,
 ): Promise<Verification> {
-  const chains = await listChains(repository.store, selector.chain ?? selector.clusterId);
-  const { target, warnings } = await selectPoint(repository, chains, selector);
-  const map = new RangeMap({ keepsChanges: false });
-  // Offset, size and row count of each block, flattened because a chain can have millions.
-  const requests: { object: ObjectRef; blocks: number[] }[] = [];
-  const done = { objects: 0, rows: 0, bytes: 0 };
-  let totalBytes = 0;
-  const count = ({ bytes }: ObjectRef): void => {
-    done.objects++;
-    done.bytes += bytes;
-    onProgress?.(done.bytes, totalBytes);
-  };
-  for await (const manifest of readLineage(repository, chains, target.entry)) {
-    map.apply(manifest);
-    const byObject = new Map<ObjectRef, number[]>(manifest.objects.map((object) => [object, []]));
-    for (const block of manifest.updates.flatMap(({ blocks }) => blocks)) {
-      if (block.object === manifest.self) done.rows += checkBlock(manifest.content, block);
-      else byObject.get(block.object)?.push(block.offset, block.bytes, block.rowCount);
-    }
-    for (const [object, blocks] of byObject) requests.push({ object, blocks });
-    totalBytes += manifest.objects.reduce((sum, { bytes }) => sum + bytes, manifest.self.bytes);
-    count(manifest.self);
+  const chains = await listChains(repository.store, selector.clusterId);
+  const verified: Verified = { data: new Map() };
+  try {
+    const { target, warnings } = await selectPoint(repository, chains, selector);
+    const counts = await checkPoint(repository, chains, target.entry, verified, onProgress);
+    return {
+      id: pointId(target.entry),
+      time: rfc3339(target.timeMs),
+      clusterId: target.clusterId,
+      ...counts,
+      warnings,
+    };
+  } catch (cause) {
+    const { code, message, details } = RheaError.from(cause);
+    if (code !== "CORRUPTION" || details.file === undefined) throw cause;
+    const { clusterId } = parseChain(details.file.split("/")[1] ?? "");
+    const own = chains.filter((chain) => chain.clusterId === clusterId);
+    const limitMs = selector.id === undefined ? (selector.atMs ?? Infinity) : timeOf(selector.id);
+    const intact = await findLastIntact(repository, own, limitMs, verified);
+    const advice =
+      intact === undefined
+        ? "no earlier point is intact"
+        : `the last intact point is of ${rfc3339(intact.timeMs)}: use --id ${pointId(intact)}`;
+    throw new RheaError(code, `${message}; ${advice}`, { cause, details });
   }
-  map.pointRanges(target);
-  for await (const [{ object, blocks }, content] of readObjects(repository, requests)) {
-    for (let at = 0; at < blocks.length; at += 3) {
-      const [offset = 0, bytes = 0, rowCount = 0] = blocks.slice(at, at + 3);
-      done.rows += checkBlock(content, { object, offset, bytes, rowCount });
-    }
-    count(object);
-  }
-  return { id: pointId(target.entry), time: rfc3339(target.timeMs), clusterId: target.clusterId, ...done, warnings };
 }

@@ -26,7 +26,21 @@ export function archiveFixture() {
       if (fails) throw new RheaError("DISK_FULL", "the destination is full");
     },
   };
-  const repository = { store, codec: objectCodec() };
+  /** The names of the objects that were downloaded. */
+  const reads: string[] = [];
+  // The code under test gets a write-once store. Tests damage objects through `store`.
+  const writeOnce: ObjectStore = {
+    ...store,
+    async put(name, body) {
+      if ((await store.get(name)) !== undefined) throw new RheaError("PERMISSION_DENIED", `${name} exists`);
+      await store.put(name, body);
+    },
+    get(name) {
+      reads.push(name);
+      return store.get(name);
+    },
+  };
+  const repository = { store: writeOnce, codec: objectCodec() };
   const logs: string[] = [];
   const logger = { ...silentLogger, log: (_level: string, message: string) => void logs.push(message) };
   const env = { clock: time.clock, scheduler: time.scheduler, rng: createRandom(1), logger };
@@ -44,6 +58,7 @@ export function archiveFixture() {
     repository,
     fault,
     logs,
+    reads,
     once: () => time.finish(backupOnce(options)),
     newWriter: (more: Partial<ChainWriterOptions> = {}) => new ChainWriter({ ...options, ...more }),
     /** Archives a point five seconds from now. */

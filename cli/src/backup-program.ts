@@ -16,6 +16,11 @@ export function addBackupCommands(program: Command, run: Runner): void {
     .option("--interval <time>", "time between restore points, default 5s")
     .option("--schedule <cron>", 'when to take a new base, in UTC, default "0 0 * * *"')
     .option("--retention <time>", "how far back a restore can go, such as 7d; without it, nothing is deleted")
+    .option("--full-bases", "copy unchanged regions into each base too; for buckets that lock objects for a time")
+    .option("--verify-interval <time>", "how often to read back new objects, default 6h")
+    .option("--full-verify-interval <time>", "how often to read back all that the newest point needs, default 7d")
+    .option("--s3-sse <algorithm>", "ask for server-side encryption: AES256, aws:kms or aws:kms:dsse")
+    .option("--s3-sse-kms-key-id <key>", "the KMS key for server-side encryption; --s3-sse then defaults to aws:kms")
     .option("--status-listen <address>", "serve /healthz and /status on host:port")
     .action(run(lazy(async () => (await import("./backup/run.js")).runBackup)));
   backup

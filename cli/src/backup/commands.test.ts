@@ -23,6 +23,10 @@ describe("rheactl backup", () => {
     const cases = [
       ["run --to x --once --retention 1d", /--retention .* cannot be used with --once/],
       ["run --to x --retention 7", /--retention: "7"/],
+      ["run --to x --once --verify-interval 1h", /--verify-interval .* cannot be used with --once/],
+      ["run --to x --full-verify-interval 0s", /--full-verify-interval: .* at least 1s/],
+      ["run --to x --s3-sse AES256", /--s3-sse was given, but x is a directory/],
+      ["run --to x --s3-sse-kms-key-id k", /--s3-sse-kms-key-id was given/],
       ["run --to x --interval 1h", /at most 1m/],
       ["run --to x --schedule nightly", /five cron fields/],
       ["run --to x --status-listen 8080", /expected host:port/],

@@ -25,7 +25,7 @@ describe("the repository flags", () => {
   });
 
   it("refuse S3 flags with a directory", async () => {
-    for (const flag of ["--s3-endpoint", "--s3-region"])
+    for (const flag of ["--s3-endpoint", "--s3-region", "--s3-addressing-style", "--s3-proxy"])
       await assert.rejects(open(flag, "x"), new RegExp(`${flag} was given, but .* is a directory`));
   });
 });

@@ -6,6 +6,11 @@ import type { CliEnvironment } from "../environment.js";
 export interface RepositoryFlags {
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
+  readonly s3AddressingStyle?: string;
+  readonly s3Proxy?: string;
+  /** Only `backup run` uploads, so only it has the flags for server-side encryption. */
+  readonly s3Sse?: string;
+  readonly s3SseKmsKeyId?: string;
   readonly encryptionKeyFile?: string;
 }
 
@@ -13,6 +18,8 @@ export function withRepositoryFlags(command: Command): Command {
   return command
     .option("--s3-endpoint <url>", "an S3-compatible server; default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or AWS")
     .option("--s3-region <region>", "the bucket's region; default: AWS_REGION or us-east-1")
+    .option("--s3-addressing-style <style>", "path or virtual (BUCKET.HOST); default: virtual on AWS, otherwise path")
+    .option("--s3-proxy <url>", "an HTTP proxy for S3 and STS; default: HTTPS_PROXY or HTTP_PROXY, with NO_PROXY")
     .option("--encryption-key-file <file>", "keys from openssl rand -hex 32, one per line; the first encrypts");
 }
 
@@ -20,12 +27,21 @@ export function withRepositoryFlags(command: Command): Command {
 export async function openRepositoryStorage(
   { env }: Pick<CliEnvironment, "env">,
   location: string,
-  { s3Endpoint, s3Region, encryptionKeyFile }: RepositoryFlags,
+  { s3Endpoint, s3Region, s3AddressingStyle, s3Proxy, s3Sse, s3SseKmsKeyId, encryptionKeyFile }: RepositoryFlags,
   signal?: AbortSignal,
 ): Promise<{ store: ObjectStore; codec: ObjectCodec }> {
   const { nodeObjectCodec, openObjectStore } = await import("@rhea/backup/env-node");
   return {
-    store: openObjectStore(location, { s3Endpoint, s3Region, env, signal }),
+    store: openObjectStore(location, {
+      s3Endpoint,
+      s3Region,
+      s3AddressingStyle,
+      s3Proxy,
+      s3Sse,
+      s3SseKmsKeyId,
+      env,
+      signal,
+    }),
     codec: nodeObjectCodec(encryptionKeyFile),
   };
 }

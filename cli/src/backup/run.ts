@@ -25,6 +25,9 @@ interface RunFlags extends RepositoryFlags {
   readonly interval?: string;
   readonly schedule?: string;
   readonly retention?: string;
+  readonly fullBases?: boolean;
+  readonly verifyInterval?: string;
+  readonly fullVerifyInterval?: string;
   readonly statusListen?: string;
 }
 
@@ -65,8 +68,16 @@ function withBackupOptions<T>(
 }
 
 async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> {
-  const { interval, schedule, retention, statusListen } = flags;
-  for (const [flag, value] of Object.entries({ interval, schedule, retention, "status-listen": statusListen }))
+  const continuous = {
+    interval: flags.interval,
+    schedule: flags.schedule,
+    retention: flags.retention,
+    "full-bases": flags.fullBases,
+    "verify-interval": flags.verifyInterval,
+    "full-verify-interval": flags.fullVerifyInterval,
+    "status-listen": flags.statusListen,
+  };
+  for (const [flag, value] of Object.entries(continuous))
     if (value !== undefined)
       throw new RheaError("INVALID_ARGUMENT", `--${flag} is for continuous archiving, and cannot be used with --once`);
   const progress = startProgress(context);
@@ -84,10 +95,15 @@ async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> 
 async function runAgent(context: CommandContext, flags: RunFlags): Promise<void> {
   const { interval = "5s", schedule = "0 0 * * *", retention, statusListen } = flags;
   if (flags.resultFile !== undefined) throw new RheaError("INVALID_ARGUMENT", "--result-file needs --once");
+  const optionalMs = (text: string | undefined, flag: string): number | undefined =>
+    text === undefined ? undefined : durationMs(text, flag, { minMs: 1_000 });
   const settings = {
     intervalMs: durationMs(interval, "--interval", INTERVAL_LIMITS),
     schedule: parseSchedule(schedule),
-    retentionMs: retention === undefined ? undefined : durationMs(retention, "--retention", { minMs: 1_000 }),
+    retentionMs: optionalMs(retention, "--retention"),
+    hasFullBases: flags.fullBases,
+    verifyIntervalMs: optionalMs(flags.verifyInterval, "--verify-interval"),
+    fullVerifyIntervalMs: optionalMs(flags.fullVerifyInterval, "--full-verify-interval"),
   };
   if (statusListen !== undefined && !(Number(/:(\d+)$/.exec(statusListen)?.[1]) <= 65_535))
     throw new RheaError(

@@ -11,7 +11,10 @@ export interface SeaweedFs {
   readonly endpoint: string;
   /** Exists and is empty. */
   readonly bucket: string;
-  /** The endpoint, and credentials that may read, write and list. The access key `reader` has the same secret and may not write. */
+  /**
+   * The endpoint, and credentials that may read, write and list. Two more access keys have the same secret: `reader`
+   * may not write, and `admin` may create and configure buckets.
+   */
   readonly env: Readonly<
     Record<"AWS_ACCESS_KEY_ID" | "AWS_SECRET_ACCESS_KEY" | "AWS_REGION" | "AWS_ENDPOINT_URL", string>
   >;
@@ -29,13 +32,14 @@ const FLAGS = [
   "-master.telemetry=false",
   "-master.peers=none",
   "-master.volumeSizeLimitMB=1024",
-  "-volume.max=32",
+  "-volume.max=64",
   "-volume.minFreeSpace=0",
   "-filer",
   "-filer.localSocket=filer.sock",
   "-s3",
   "-s3.config=s3.json",
   "-s3.localSocket=s3.sock",
+  "-s3.domainName=s3.localhost",
   "-s3.iam=false",
   "-s3.port.iceberg=0",
 ];
@@ -83,9 +87,11 @@ async function isReady(endpoint: string, filerPort: number): Promise<boolean> {
 export async function startSeaweedFs({ host = "127.0.0.1" }: { host?: string } = {}): Promise<SeaweedFs> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-s3-"));
   const secretKey = randomUUID();
-  const identities = Object.entries({ writer: ["Read", "List", "Write"], reader: ["Read", "List"] }).map(
-    ([name, actions]) => ({ name, actions, credentials: [{ accessKey: name, secretKey }] }),
-  );
+  const identities = Object.entries({
+    writer: ["Read", "List", "Write"],
+    reader: ["Read", "List"],
+    admin: ["Admin"],
+  }).map(([name, actions]) => ({ name, actions, credentials: [{ accessKey: name, secretKey }] }));
   writeFileSync(join(folder, "s3.json"), JSON.stringify({ identities }));
   const ports = await choosePorts();
   const flags = [...FLAGS, `-s3.ip.bind=${host}`, ...[...ports].map(([flag, port]) => `-${flag}=${port}`)];

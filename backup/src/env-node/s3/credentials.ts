@@ -1,9 +1,9 @@
 /** AWS credentials from environment variables: explicit keys, else a web identity, else a container endpoint. */
 import { RheaError } from "@rhea/common";
 import { readTextFile } from "@rhea/common/env-node";
-import { send, type HttpOptions, type HttpResponse } from "./http.js";
+import { proxyAgentFor, send, type HttpOptions, type HttpResponse } from "./http.js";
 import { parseFailure } from "./response-errors.js";
-import { parseHttpUrl, stsUrl, variable, type Variables } from "./settings.js";
+import { parseHttpUrl, stsUrl, variable, type S3Settings, type Variables } from "./settings.js";
 import { child, childText, parseXml } from "./xml.js";
 
 interface Credentials {
@@ -17,6 +17,7 @@ interface TemporaryCredentials {
   readonly expiresAtMs: number;
 }
 
+type Options = HttpOptions & Pick<S3Settings, "s3Proxy">;
 type CredentialsSource = () => Promise<TemporaryCredentials>;
 
 const REFRESH_MARGIN_MS = 5 * 60_000;
@@ -55,11 +56,12 @@ function readCredentials(node: unknown, tokenField: string, source: string): Tem
   throw new RheaError("INVALID_CONFIG", `the response of ${source} lacks the keys, the token or the expiration`);
 }
 
-function webIdentitySource(env: Variables, region: string, options: HttpOptions): CredentialsSource | undefined {
+function webIdentitySource(env: Variables, region: string, options: Options): CredentialsSource | undefined {
   const identity = variablePair(env, "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE");
   if (identity === undefined) return undefined;
   const [role, tokenFile] = identity;
   const url = stsUrl(env, region);
+  const agent = proxyAgentFor(url, { ...options, env });
   const source = `STS at ${url.origin} for role ${role}`;
   return async () => {
     const body = new URLSearchParams({
@@ -71,7 +73,7 @@ function webIdentitySource(env: Variables, region: string, options: HttpOptions)
       WebIdentityToken: readTextFile(tokenFile).trim(),
     }).toString();
     const headers = { "content-type": "application/x-www-form-urlencoded" };
-    const response = await send({ method: "POST", url, headers, body }, options);
+    const response = await send({ method: "POST", url, headers, body, agent }, options);
     requireSuccess(response, source);
     const path = ["AssumeRoleWithWebIdentityResponse", "AssumeRoleWithWebIdentityResult", "Credentials"];
     return readCredentials(child(parseXml(response.body), ...path), "SessionToken", source);
@@ -124,7 +126,7 @@ function cached(source: CredentialsSource): () => Promise<Credentials> {
 }
 
 /** Checks the variables at once (INVALID_CONFIG), and makes no request until the result is called. The caller retries. */
-export function credentialsProvider(env: Variables, region: string, options: HttpOptions): () => Promise<Credentials> {
+export function credentialsProvider(env: Variables, region: string, options: Options): () => Promise<Credentials> {
   const keys = variablePair(env, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY");
   if (keys) {
     const token = variable(env, "AWS_SESSION_TOKEN");

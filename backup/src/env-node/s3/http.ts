@@ -4,6 +4,9 @@ import { request as httpsRequest } from "node:https";
 import { setTimeout } from "node:timers/promises";
 import { RheaError } from "@rhea/common";
 import { systemErrorCode } from "../system-error.js";
+import { chooseProxy } from "./proxy-settings.js";
+import { ProxyAgent, proxyRefusal } from "./proxy.js";
+import type { S3Settings } from "./settings.js";
 
 export interface HttpOptions {
   /** Ends current and later requests with CANCELLED. */
@@ -19,6 +22,8 @@ interface HttpRequest {
   readonly url: URL;
   readonly headers: Record<string, string>;
   readonly body?: Uint8Array | string | undefined;
+  /** From {@link proxyAgentFor}. Without it, the connection is direct. */
+  readonly agent?: ProxyAgent | undefined;
 }
 
 export interface HttpResponse {
@@ -27,11 +32,21 @@ export interface HttpResponse {
   readonly body: Buffer;
 }
 
+const IDLE_TIMEOUT_MS = 20_000;
 const MAX_ATTEMPTS = 8;
 /** No retry starts later than this after the first failure. */
 const RETRY_WINDOW_MS = 30_000;
 
-function connectionError({ origin }: URL, cause: unknown): RheaError {
+/** Undefined if `target` is reached without a proxy. Throws INVALID_CONFIG. */
+export function proxyAgentFor(target: URL, options: HttpOptions & S3Settings): ProxyAgent | undefined {
+  const { signal, idleTimeoutMs: timeout = IDLE_TIMEOUT_MS } = options;
+  const proxy = chooseProxy(target, options);
+  return proxy && new ProxyAgent(proxy, target, { signal, timeout });
+}
+
+function connectionError(url: URL, proxy: URL | undefined, cause: unknown): RheaError {
+  if (cause instanceof RheaError) return cause;
+  const origin = proxy === undefined ? url.origin : `${url.origin} through the proxy ${proxy.origin}`;
   const code = systemErrorCode(cause);
   const reason = RheaError.from(cause).message.trim() || code;
   const misconfigured = (message: string) => new RheaError("INVALID_CONFIG", message, { cause });
@@ -49,13 +64,16 @@ function connectionError({ origin }: URL, cause: unknown): RheaError {
 
 /** One attempt. Resolves once the whole response has arrived, whatever its status. */
 export function send(
-  { method, url, headers, body }: HttpRequest,
-  { signal, idleTimeoutMs = 20_000 }: HttpOptions,
+  { method, url, headers, body, agent }: HttpRequest,
+  { signal, idleTimeoutMs = IDLE_TIMEOUT_MS }: HttpOptions,
 ): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    const fail = (cause: unknown) => reject(connectionError(url, cause));
+    const fail = (cause: unknown) => reject(connectionError(url, agent?.proxy, cause));
     const open = url.protocol === "https:" ? httpsRequest : httpRequest;
-    const request = open(url, { method, headers, signal, timeout: idleTimeoutMs }, (response) => {
+    const options = { method, headers, signal, timeout: idleTimeoutMs };
+    const request = agent?.request(url, options) ?? open(url, options);
+    request.on("response", (response) => {
+      if (agent && response.statusCode === 407) fail(proxyRefusal(agent.proxy, url, 407));
       const chunks: Buffer[] = [];
       response.on("error", fail);
       response.on("data", (chunk: Buffer) => chunks.push(chunk));

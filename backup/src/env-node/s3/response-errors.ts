@@ -6,12 +6,20 @@ import { child, childText, parseXml } from "./xml.js";
 /** S3's limit on the age of a signature. */
 const MAX_SKEW_MS = 15 * 60_000;
 const THROTTLED = ["SlowDown", "Throttling", "ThrottlingException", "RequestLimitExceeded"];
-const TRANSIENT = ["RequestTimeout", "IncompleteBody", "BadDigest", "OperationAborted", "IDPCommunicationError"];
+const TRANSIENT = [
+  "RequestTimeout",
+  "IncompleteBody",
+  "BadDigest",
+  "OperationAborted",
+  "ConditionalRequestConflict",
+  "IDPCommunicationError",
+];
 const KNOWN = new Map<string, [ErrorCode, string]>([
   ["NoSuchBucket", ["NOT_FOUND", "the bucket does not exist: create it, or check its name and the endpoint"]],
   ["InvalidAccessKeyId", ["PERMISSION_DENIED", "wrong credentials: check AWS_ACCESS_KEY_ID and the endpoint"]],
   ["SignatureDoesNotMatch", ["PERMISSION_DENIED", "wrong credentials: check AWS_SECRET_ACCESS_KEY"]],
   ["InvalidToken", ["PERMISSION_DENIED", "wrong credentials: check AWS_SESSION_TOKEN"]],
+  ["PreconditionFailed", ["OPERATION_REFUSED", "the object exists, and the bucket forbids overwriting it"]],
   ["ExpiredToken", ["PERMISSION_DENIED", "the credentials have expired: renew them"]],
 ]);
 

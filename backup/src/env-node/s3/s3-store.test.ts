@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "@rhea/testkit";
+import { createObject } from "../../objects/create-object.js";
 import { describeObjectStore, listNames } from "../../objects/object-store-suite.js";
 import { openObjectStore } from "../open-object-store.js";
 import type { S3Options } from "./s3-store.js";
+import { signedSender } from "./signed-sender.js";
 import { errorXml, forward, reply, serversPerTest } from "./testing/servers.js";
 
 describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
@@ -16,6 +19,22 @@ describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
     openObjectStore(location, { backoffMs: 1, ...options, env: { ...server!.env, ...options.env } });
   const proxy = (fault?: Parameters<typeof forward>[1]) => forward(server!.endpoint, fault);
   const afterFaults = async (...faults: RequestListener[]) => open({ s3Endpoint: await serve(...faults, proxy()) });
+  const asAdmin = async (bucket: string, method: string, path: string, xml = "", headers = {}) => {
+    const request = signedSender(bucket, { env: { ...server!.env, AWS_ACCESS_KEY_ID: "admin" } });
+    const digest = { "content-md5": createHash("md5").update(xml).digest("base64") };
+    const response = await request(method, path, { ...headers, ...digest }, Buffer.from(xml));
+    assert.ok(response.status < 300, response.body.toString());
+    return response;
+  };
+  const enableVersioning = (bucket: string) =>
+    asAdmin(
+      bucket,
+      "PUT",
+      "?versioning",
+      "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+    );
+  const versionsIn = async (bucket: string) =>
+    ((await asAdmin(bucket, "GET", "?versions")).body.toString().match(/<(Version|DeleteMarker)>/g) ?? []).sort();
 
   before(async function () {
     if (!hasSeaweedFs()) this.skip();
@@ -65,6 +84,78 @@ describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
   it("repeats an upload that was altered in transit", async () => {
     await (await afterFaults(proxy("alter"))).put("a", body);
     assert.ok((await open().get("a"))?.equals(body));
+  });
+
+  it("deletes all versions of an object, but none behind another's delete marker", async () => {
+    await asAdmin("versioned", "PUT", "");
+    const store = open({}, "s3://versioned");
+    await store.put("a", body);
+    await enableVersioning("versioned");
+    for (const name of ["a", "a", "b"]) await store.put(name, body);
+    await asAdmin("versioned", "DELETE", "/b");
+    assert.equal((await versionsIn("versioned")).length, 5);
+    for (const name of ["a", "a", "b"]) await store.delete(name);
+    assert.deepEqual(await versionsIn("versioned"), ["<DeleteMarker>", "<Version>"]);
+    assert.equal(store.keepsDeletedVersions?.(), false);
+  });
+
+  it("hides an object whose versions it may not delete, and says so", async () => {
+    await asAdmin("guarded", "PUT", "");
+    await enableVersioning("guarded");
+    const deny = {
+      Effect: "Deny",
+      Principal: "*",
+      Action: "s3:DeleteObjectVersion",
+      Resource: "arn:aws:s3:::guarded/*",
+    };
+    await asAdmin("guarded", "PUT", "?policy", JSON.stringify({ Version: "2012-10-17", Statement: [deny] }));
+    const store = open({}, "s3://guarded");
+    await store.put("a", body);
+    await store.delete("a");
+    assert.deepEqual(await versionsIn("guarded"), ["<DeleteMarker>", "<Version>"]);
+    assert.equal(store.keepsDeletedVersions?.(), true);
+  });
+
+  it("writes under Object Lock, and leaves a locked object readable", async () => {
+    await asAdmin("locked", "PUT", "", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    const rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>";
+    const lock = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`;
+    await asAdmin("locked", "PUT", "?object-lock", lock);
+    const store = open({}, "s3://locked");
+    await store.put("a", body);
+    await assert.rejects(store.delete("a"), { code: "OPERATION_REFUSED", message: /locked until/ });
+    assert.deepEqual(await store.get("a"), body);
+  });
+
+  it("writes where a policy demands If-None-Match, and survives a repeated upload", async () => {
+    let denials = 0;
+    const policy: RequestListener = (request, response) => {
+      const isDenied = request.method === "PUT" && request.headers["if-none-match"] !== "*";
+      if (isDenied) denials++;
+      (isDenied ? reply(403, errorXml("AccessDenied")) : proxy())(request, response);
+    };
+    const store = open({ s3Endpoint: await serve(policy) });
+    for (const name of ["a", "b", "a"]) await createObject(store, name, Buffer.of(1));
+    await assert.rejects(createObject(store, "a", Buffer.of(2)), /forbids overwriting/);
+    assert.equal(denials, 1);
+  });
+
+  it("asks for server-side encryption", async () => {
+    const store = open({ s3Sse: "AES256" }, `s3://${server!.bucket}/sse`);
+    await store.put("a", body);
+    await store.put("empty", Buffer.of());
+    assert.equal((await asAdmin(server!.bucket, "HEAD", "/sse/a")).headers["x-amz-server-side-encryption"], "AES256");
+    assert.deepEqual(await store.get("a"), body);
+  });
+
+  it("reaches a virtual-hosted bucket through a proxy", async () => {
+    const s3Endpoint = server!.endpoint.replace("127.0.0.1", "s3.localhost");
+    const store = open({ s3Endpoint, s3AddressingStyle: "virtual", s3Proxy: await serve(proxy()) });
+    await store.put("a", body);
+    assert.deepEqual(await open().get("a"), body);
+    assert.deepEqual(await listNames(store), ["a"]);
+    await store.delete("a");
+    assert.equal(await store.get("a"), undefined);
   });
 
   it("names a missing bucket", async () => {

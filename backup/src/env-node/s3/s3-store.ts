@@ -1,15 +1,15 @@
 /** Objects under a prefix of an S3 bucket. All four calls are idempotent, so each can be retried. */
 import { createHash } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { AwsV4Signer } from "aws4fetch";
 import { RheaError } from "@rhea/common";
 import { checkObjectName } from "../../objects/object-name.js";
 import type { ObjectStore } from "../../objects/object-store.js";
 import type { S3Location } from "../location.js";
-import { credentialsProvider } from "./credentials.js";
-import { send, withRetries, type HttpOptions, type HttpResponse } from "./http.js";
+import { deleteVersions } from "./delete-versions.js";
+import { withRetries, type HttpOptions, type HttpResponse } from "./http.js";
 import { parseFailure, s3Error } from "./response-errors.js";
-import { bucketUrl, resolveRegion, type S3Settings } from "./settings.js";
+import { encryptionHeaders, resolveRegion, type S3Settings } from "./settings.js";
+import { signedSender, uriEncode, type Sender } from "./signed-sender.js";
 import { child, childText, parseXml } from "./xml.js";
 
 export type S3Options = S3Settings & HttpOptions;
@@ -21,28 +21,23 @@ interface ListPage {
   readonly nextToken: string;
 }
 
-/** The percent-encoding of Signature Version 4. */
-function uriEncode(text: string): string {
-  return encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
-}
-
-/** Returns a function that signs and sends one attempt. Its `path` is relative to the bucket. */
-function signedSender(bucket: string, options: S3Options) {
-  const region = resolveRegion(options);
-  const base = bucketUrl(bucket, options);
-  const credentials = credentialsProvider(options.env ?? {}, region, options);
-  const cache = new Map<string, ArrayBuffer>();
-  return async (method: string, path: string, body?: Uint8Array): Promise<HttpResponse> => {
+/**
+ * Returns a function that makes one upload attempt. A write-once bucket policy denies uploads without `If-None-Match`,
+ * and some servers reject that header, so it is sent only after a denial, and from then on if it helped.
+ */
+function uploader(request: Sender, options: S3Options): (path: string, body: Uint8Array) => Promise<HttpResponse> {
+  const encryption = encryptionHeaders(options);
+  let needsCondition = false;
+  return async (path, body) => {
     // The server checks the upload against this signed digest, which buckets with Object Lock require.
-    const headers: Record<string, string> = body
-      ? { "content-md5": createHash("md5").update(body).digest("base64") }
-      : {};
-    const url = base + path;
-    const signer = new AwsV4Signer({ ...(await credentials()), service: "s3", region, cache, method, url, headers });
-    return send(
-      { method, url: new URL(url), headers: Object.fromEntries((await signer.sign()).headers), body },
-      options,
-    );
+    const headers = { ...encryption, "content-md5": createHash("md5").update(body).digest("base64") };
+    const putIfAbsent = () => request("PUT", path, { ...headers, "if-none-match": "*" }, body);
+    if (needsCondition) return putIfAbsent();
+    const plain = await request("PUT", path, headers, body);
+    if (plain.status !== 403 || parseFailure(plain).code !== "AccessDenied") return plain;
+    const conditional = await putIfAbsent();
+    if (conditional.status === 200) needsCondition = true;
+    return conditional.status === 200 || parseFailure(conditional).isTransient ? conditional : plain;
   };
 }
 
@@ -69,10 +64,18 @@ function isMissingKey(response: HttpResponse): boolean {
   return response.status === 404 && parseFailure(response).code === "NoSuchKey";
 }
 
+function hasVersion({ headers }: HttpResponse): boolean {
+  return (headers["x-amz-version-id"] ?? "null") !== "null";
+}
+
 export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3Options): ObjectStore {
   const location = `s3://${bucket}/${root}`.slice(0, -1);
   const region = resolveRegion(options);
   const request = signedSender(bucket, options);
+  const upload = uploader(request, options);
+  // Learned from responses, because asking for the bucket's versioning needs another permission.
+  let isVersioned = false;
+  let keepsVersions = false;
   // Each concurrent request listens to the signal.
   if (options.signal) setMaxListeners(Infinity, options.signal);
 
@@ -92,16 +95,19 @@ export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3O
 
   return {
     location,
+    keepsDeletedVersions: () => keepsVersions,
     put: (name, body) =>
       withPath("write", name, async (path) => {
-        const response = await request("PUT", path, body);
+        const response = await upload(path, body);
+        isVersioned ||= hasVersion(response);
         // A web console on the wrong port may answer 200 to everything, but with a page and no ETag.
         const isStored = response.status === 200 && response.headers.etag !== undefined;
-        if (!isStored) throw s3Error(response, region, "s3:PutObject");
+        if (!isStored) throw s3Error(response, region, "s3:PutObject, with any encryption that the bucket demands");
       }),
     get: (name) =>
       withPath("read", name, async (path) => {
         const response = await request("GET", path);
+        isVersioned ||= hasVersion(response);
         if (response.status === 200) return response.body;
         if (isMissingKey(response)) return undefined;
         throw s3Error(response, region, "s3:GetObject and s3:ListBucket");
@@ -122,6 +128,8 @@ export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3O
     },
     delete: (name) =>
       withPath("delete", name, async (path) => {
+        keepsVersions = isVersioned && !(await deleteVersions(request, path, region));
+        if (isVersioned && !keepsVersions) return;
         const response = await request("DELETE", path);
         if (response.status >= 300 && !isMissingKey(response)) throw s3Error(response, region, "s3:DeleteObject");
       }),

@@ -1,5 +1,20 @@
 import assert from "node:assert/strict";
-import { bucketUrl } from "./settings.js";
+import { bucketUrl, encryptionHeaders } from "./settings.js";
+
+describe("server-side encryption", () => {
+  it("uses KMS if there is a key id", () => {
+    assert.deepEqual(encryptionHeaders({}), {});
+    assert.deepEqual(encryptionHeaders({ s3SseKmsKeyId: "alias/a" }), {
+      "x-amz-server-side-encryption": "aws:kms",
+      "x-amz-server-side-encryption-aws-kms-key-id": "alias/a",
+    });
+  });
+
+  it("refuses invalid and conflicting settings", () => {
+    for (const settings of [{ s3Sse: "kms" }, { s3Sse: "AES256", s3SseKmsKeyId: "a" }, { s3SseKmsKeyId: "a\n" }])
+      assert.throws(() => encryptionHeaders(settings), { code: "INVALID_CONFIG", message: /--s3-sse/ });
+  });
+});
 
 describe("the URL of a bucket", () => {
   it("is virtual-hosted on AWS, unless the name has dots", () => {
@@ -12,6 +27,16 @@ describe("the URL of a bucket", () => {
     assert.equal(bucketUrl("b", { env, s3Endpoint: "https://[::1]:9000/base/" }), "https://[::1]:9000/base/b");
     assert.equal(bucketUrl("b", { env }), "http://s3/b");
     assert.equal(bucketUrl("b", { env: { ...env, AWS_ENDPOINT_URL_S3: "" } }), "http://general/b");
+  });
+
+  it("follows the addressing style", () => {
+    const virtual = { s3AddressingStyle: "virtual", s3Endpoint: "https://oss.example:8443/" };
+    assert.equal(bucketUrl("b", virtual), "https://b.oss.example:8443");
+    assert.equal(bucketUrl("b", { s3AddressingStyle: "path" }), "https://s3.us-east-1.amazonaws.com/b");
+    assert.throws(() => bucketUrl("B_1", virtual), /DNS name/);
+    for (const s3Endpoint of ["http://127.0.0.1", "http://[::1]"])
+      assert.throws(() => bucketUrl("b", { ...virtual, s3Endpoint }), /DNS name/);
+    assert.throws(() => bucketUrl("b", { s3AddressingStyle: "dns" }), /expected one of path, virtual/);
   });
 
   it("needs a valid endpoint and region", () => {

@@ -1,4 +1,5 @@
-/** Endpoints and the region, from flags and the standard AWS variables. */
+/** Endpoints, the region and server-side encryption, from flags and the standard AWS variables. */
+import { isIP } from "node:net";
 import { RheaError, invisibleHint } from "@rhea/common";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -8,6 +9,13 @@ export interface S3Settings {
   readonly s3Endpoint?: string | undefined;
   /** Defaults to AWS_REGION, AWS_DEFAULT_REGION, or us-east-1. */
   readonly s3Region?: string | undefined;
+  /** `path` for HOST/BUCKET, or `virtual` for BUCKET.HOST. See {@link bucketUrl} for the default. */
+  readonly s3AddressingStyle?: string | undefined;
+  /** An HTTP proxy for S3 and STS. Defaults to HTTPS_PROXY or HTTP_PROXY, subject to NO_PROXY. */
+  readonly s3Proxy?: string | undefined;
+  /** The server-side encryption that uploads ask for. Defaults to `aws:kms` with a key id, and otherwise to none. */
+  readonly s3Sse?: string | undefined;
+  readonly s3SseKmsKeyId?: string | undefined;
   /** Environment variables. Defaults to none, not to those of the process. */
   readonly env?: Variables;
 }
@@ -53,11 +61,48 @@ export function stsUrl(env: Variables, region: string): URL {
   return customEndpoint(env, "STS") ?? new URL(`https://${awsHost("sts", region)}`);
 }
 
-/** Has no final slash. Path style for a custom endpoint, and for names that AWS's wildcard certificate does not cover. */
+function checkChoice(flag: string, value: string | undefined, choices: readonly string[]): void {
+  if (value === undefined || choices.includes(value)) return;
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `${flag}: ${JSON.stringify(value)} given, expected one of ${choices.join(", ")}`,
+  );
+}
+
+/**
+ * Has no final slash. The default is path style for a custom endpoint, and for names that AWS's wildcard certificate
+ * does not cover.
+ */
 export function bucketUrl(bucket: string, settings: S3Settings): string {
-  const { s3Endpoint, env = {} } = settings;
+  const { s3Endpoint, s3AddressingStyle, env = {} } = settings;
+  checkChoice("--s3-addressing-style", s3AddressingStyle, ["path", "virtual"]);
   const endpoint = s3Endpoint === undefined ? customEndpoint(env, "S3") : parseHttpUrl(s3Endpoint, "--s3-endpoint");
-  if (endpoint) return `${endpoint.origin}${endpoint.pathname.replace(/\/+$/, "")}/${bucket}`;
-  const host = awsHost("s3", resolveRegion(settings));
-  return /^[a-z\d-]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`;
+  const url = endpoint ?? new URL(`https://${awsHost("s3", resolveRegion(settings))}`);
+  const path = url.pathname.replace(/\/+$/, "");
+  const style = s3AddressingStyle ?? (endpoint === undefined && /^[a-z\d-]+$/.test(bucket) ? "virtual" : "path");
+  if (style === "path") return `${url.origin}${path}/${bucket}`;
+  if (isIP(hostOf(url)) === 0 && /^[a-z\d.-]+$/.test(bucket)) return `${url.protocol}//${bucket}.${url.host}${path}`;
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `virtual-hosted addressing needs a lower-case DNS name, which ${bucket}.${url.hostname} is not: use path style`,
+  );
+}
+
+/** The name or address, without the brackets of IPv6. */
+export function hostOf(url: URL): string {
+  return url.hostname.replace(/^\[|\]$/g, "");
+}
+
+/** The headers with which an upload asks for server-side encryption. Downloads need none. */
+export function encryptionHeaders({ s3Sse, s3SseKmsKeyId: keyId }: S3Settings): Record<string, string> {
+  const header = "x-amz-server-side-encryption";
+  checkChoice("--s3-sse", s3Sse, ["AES256", "aws:kms", "aws:kms:dsse"]);
+  if (keyId === undefined) return s3Sse === undefined ? {} : { [header]: s3Sse };
+  if (s3Sse === "AES256")
+    throw new RheaError("INVALID_CONFIG", "--s3-sse AES256 uses no KMS key: omit it, or --s3-sse-kms-key-id");
+  if (/^[!-~]+$/.test(keyId)) return { [header]: s3Sse ?? "aws:kms", [`${header}-aws-kms-key-id`]: keyId };
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `--s3-sse-kms-key-id: ${JSON.stringify(keyId)} given, expected a key's id, alias or ARN${invisibleHint(keyId)}`,
+  );
 }

@@ -1,6 +1,45 @@
-/** The opaque version of a key's value. */
+/**
+ * A version is the cluster's id and the revision that wrote a value. The revision of a key's region only rises. The id
+ * tells apart clusters that were restored from one backup, whose revisions may meet.
+ */
+import { RheaError } from "@rhea/common";
+import { VERSIONS_LEVEL } from "@rhea/proto";
+import { mismatch } from "./arguments/checks.js";
 
-/** `revision`: the region's revision that wrote the value. Another cluster may count the same revisions again. */
-export function encodeVersion(clusterId: number, revision: number): string {
-  return `v${clusterId.toString(36)}-${revision.toString(36)}`;
+/** Identifies one write of a key, and never repeats for that key. Opaque: compare versions only for equality. */
+export type Version = string;
+
+/** A condition on a key's version. */
+export interface VersionCondition {
+  /** The version that the key must have, or null if it must be absent. Undefined is refused as a likely mistake. */
+  readonly version: Version | null;
+}
+
+export interface ParsedVersion {
+  readonly clusterId: number;
+  readonly revision: number;
+}
+
+const RADIX = 36;
+const FORMAT = /^v([\da-z]{1,11})-([\da-z]{1,11})$/;
+
+/** The error for a store whose build has no versions. */
+export function versionsUnsupported(cause?: unknown): RheaError {
+  const message = `versions and lock checks need feature level ${VERSIONS_LEVEL}: upgrade all stores and PD members`;
+  return new RheaError("VERSION_UNSUPPORTED", message, { cause });
+}
+
+/** Throws VERSION_UNSUPPORTED for revision 0, which is what an older store reports. */
+export function encodeVersion(clusterId: number, revision: number): Version {
+  if (revision === 0) throw versionsUnsupported();
+  return `v${clusterId.toString(RADIX)}-${revision.toString(RADIX)}`;
+}
+
+/** Throws INVALID_ARGUMENT, naming `path`, for anything that {@link encodeVersion} cannot return. */
+export function parseVersion(version: unknown, path: string): ParsedVersion {
+  const match = typeof version === "string" ? FORMAT.exec(version) : null;
+  const [clusterId = NaN, revision = NaN] = match?.slice(1).map((digits) => parseInt(digits, RADIX)) ?? [];
+  const isInRange = Number.isSafeInteger(clusterId) && Number.isSafeInteger(revision) && revision > 0;
+  if (isInRange && encodeVersion(clusterId, revision) === version) return { clusterId, revision };
+  throw mismatch(path, version, "a version that a read returned, or null for a key that must be absent");
 }

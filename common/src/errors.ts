@@ -89,6 +89,12 @@ export const ERROR_CODES = {
   },
   NOT_FOUND: { grpc: 5, exit: 1, retryable: false, when: "the named store, region, peer or operation does not exist" },
   ALREADY_EXISTS: { grpc: 6, exit: 1, retryable: false, when: "the thing to be created exists with other contents" },
+  CONDITION_FAILED: {
+    grpc: 9,
+    exit: 1,
+    retryable: false,
+    when: "the key does not have the version that a put or delete requires; nothing was written",
+  },
   NOT_BOOTSTRAPPED: { grpc: 9, exit: 4, retryable: true, when: "the cluster has no first region yet" },
   PD_NOT_LEADER: {
     grpc: 9,

@@ -225,7 +225,7 @@ export function describeClient(name: string, open: (borders: readonly string[]) 
       await kv.atomic().put("a", "1").put("b", "").put("z", "1").commit();
       const watch = await other.watch({ key: "a" });
       const failed = await kv.atomic().put("a", "lost").check("z", undefined).get("a").commit();
-      assert.deepEqual(failed, { ok: false, values: [] });
+      assert.deepEqual(failed, { ok: false, values: [], failedCheck: { index: 0, key: Buffer.from("z") } });
       const swap = kv.atomic().check("a", "1").put("a", "2", { ttlMs: 600_000 }).delete("z");
       const { ok, values } = await swap.get("z").get("b").get("c").commit();
       assert.deepEqual([ok, ...values.map(text)], [true, "1", "", undefined]);

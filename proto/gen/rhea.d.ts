@@ -631,6 +631,7 @@ export declare const TxnOp: {
   readonly TXN_GET: 2;
   readonly TXN_PUT: 4;
   readonly TXN_DELETE: 8;
+  readonly TXN_CHECK_REVISION: 16;
 };
 export type TxnOp = (typeof TxnOp)[keyof typeof TxnOp];
 export interface TxnValue {
@@ -643,10 +644,12 @@ export declare const TxnValue: MessageCodec<TxnValue, TxnValueInit>;
 export interface TxnResult {
   values: TxnValue[];
   tokens: number[];
+  failedEntry: number | null;
 }
 export interface TxnResultInit {
   readonly values?: readonly TxnValueInit[] | undefined;
   readonly tokens?: readonly number[] | undefined;
+  readonly failedEntry?: number | null | undefined;
 }
 export declare const TxnResult: MessageCodec<TxnResult, TxnResultInit>;
 export declare const TxnStepKind: {
@@ -672,6 +675,7 @@ export interface TxnStep {
   startKey: Uint8Array;
   term: number;
   failure: TxnFailure;
+  failedEntry: number | null;
 }
 export interface TxnStepInit {
   readonly kind?: TxnStepKind | undefined;
@@ -682,6 +686,7 @@ export interface TxnStepInit {
   readonly startKey?: Uint8Array | undefined;
   readonly term?: number | undefined;
   readonly failure?: TxnFailure | undefined;
+  readonly failedEntry?: number | null | undefined;
 }
 export declare const TxnStep: MessageCodec<TxnStep, TxnStepInit>;
 export interface TxnIntent {

@@ -1097,7 +1097,7 @@ function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $rem
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
 
-export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8};
+export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16};
 
 function readTxnValue(r) {
   let $value = null;
@@ -1119,20 +1119,23 @@ export const TxnValue = { encode: writeTxnValue, decode: (bytes) => readTxnValue
 function readTxnResult(r) {
   let $values = [];
   let $tokens = [];
+  let $failedEntry = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $values.push(readTxnValue(r)); r.leave(end); break; }
       case 16: $tokens.push(r.uint64()); break;
       case 18: { const end = r.enter(); while (r.pos < r.len) $tokens.push(r.uint64()); r.leave(end); break; }
+      case 24: $failedEntry = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { values: $values, tokens: $tokens };
+  return { values: $values, tokens: $tokens, failedEntry: $failedEntry };
 }
-function writeTxnResult({ values: $values, tokens: $tokens }, w = new Writer()) {
+function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failedEntry }, w = new Writer()) {
   if ($values != null) for (let i = 0; i < $values.length; i++) writeTxnValue($values[i], w.uint32(10).fork()).ldelim();
   if ($tokens != null && $tokens.length > 0) { w.uint32(18).fork(); for (const v of $tokens) w.uint64(v); w.ldelim(); }
+  if ($failedEntry != null) w.uint32(24).uint32($failedEntry);
   return w;
 }
 export const TxnResult = { encode: writeTxnResult, decode: (bytes) => readTxnResult(readerOf(bytes)) };
@@ -1150,6 +1153,7 @@ function readTxnStep(r) {
   let $startKey = NO_BYTES;
   let $term = 0;
   let $failure = 0;
+  let $failedEntry = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1162,12 +1166,13 @@ function readTxnStep(r) {
       case 50: $startKey = r.bytes(); break;
       case 56: $term = r.uint64(); break;
       case 64: $failure = r.int32(); break;
+      case 96: $failedEntry = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure };
+  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry };
 }
-function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure }, w = new Writer()) {
+function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(26).bytes($primaryKey);
@@ -1176,6 +1181,7 @@ function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $
   if ($startKey != null && $startKey.length > 0) w.uint32(50).bytes($startKey);
   if ($term != null && $term !== 0) w.uint32(56).uint64($term);
   if ($failure != null && $failure !== 0) w.uint32(64).int32($failure);
+  if ($failedEntry != null) w.uint32(96).uint32($failedEntry);
   return w;
 }
 export const TxnStep = { encode: writeTxnStep, decode: (bytes) => readTxnStep(readerOf(bytes)) };

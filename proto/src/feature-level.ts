@@ -31,3 +31,5 @@ export const KEYSPACE_CLIENTS_LEVEL = 8;
 export const TRANSACTIONS_LEVEL = 8;
 /** From this level on reads can see one instant across regions, and rows can have an expiry group. */
 export const SNAPSHOTS_LEVEL = 9;
+/** From this level on transactions can check versions and locks, name a failed check, and take shared intents. */
+export const VERSIONS_LEVEL = 9;

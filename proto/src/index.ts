@@ -27,6 +27,7 @@ export {
   SEVERAL_CHILDREN_LEVEL,
   SNAPSHOTS_LEVEL,
   TRANSACTIONS_LEVEL,
+  VERSIONS_LEVEL,
   WEIGHTS_LEVEL,
 } from "./feature-level.js";
 export { TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "./tenant-weight.js";

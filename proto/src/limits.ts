@@ -69,6 +69,8 @@ export const TRANSACTION_LIMITS = {
   requestBytes: 8 << 20,
   /** The values that its gets return. Enforced at apply, so changing it takes a feature level. */
   resultBytes: 1 << 20,
+  /** The values in one region whose versions it checks, which apply has to read. Changing it takes a feature level. */
+  versionedBytes: 32 << 20,
 } as const;
 
 /** The most keys that one command of a kind may list. Checked before the command enters the log, never at apply. */

@@ -23,6 +23,13 @@ describe("a command in the log", () => {
     assert.throws(() => decodeLoggedCommand(bytes, 5));
   });
 
+  it("of level 8 has the fields of a transaction step, but none that came later", () => {
+    const [entry, txn] = [{ key, ops: 1 }, { term: 7, failure: 1 } as const];
+    const bytes = Command.encode({ entries: [{ ...entry, revision: 5 }], txn: { ...txn, failedEntry: 1 } }).finish();
+    assert.deepEqual(decodeLoggedCommand(bytes, 8), Command.decode(Command.encode({ entries: [entry], txn }).finish()));
+    assert.deepEqual(decodeLoggedCommand(bytes, 9), Command.decode(bytes));
+  });
+
   it("of level 3 keeps every field of that level", () => {
     const bytes = Command.encode({
       entries: [{ key, value: key, expect: key }],

@@ -6,6 +6,9 @@ import { Reader } from "./wire.js";
 const LEVEL_3_FIELDS = { command: 16, inner: 3 };
 const LEVEL_4_FIELDS = { command: 17, inner: 5 };
 const LEVEL_7_FIELDS = { command: 18, inner: 5 };
+const LEVEL_8_FIELDS = { command: 20, inner: 6 };
+/** `Command.txn`, which has more fields at level 8 than the other messages. */
+const TXN_STEP = { field: 20, inner: 8 };
 /** Protobuf lets no message have this number. */
 const UNUSED_FIELD = 19_000;
 
@@ -13,10 +16,12 @@ const UNUSED_FIELD = 19_000;
 class EarlierReader extends Reader {
   readonly #known: typeof LEVEL_3_FIELDS;
   #depth = 0;
+  #isInStep = false;
 
   constructor(bytes: Uint8Array, featureLevel: number) {
     super(bytes);
-    this.#known = featureLevel > 4 ? LEVEL_7_FIELDS : featureLevel > 3 ? LEVEL_4_FIELDS : LEVEL_3_FIELDS;
+    if (featureLevel > 7) this.#known = LEVEL_8_FIELDS;
+    else this.#known = featureLevel > 4 ? LEVEL_7_FIELDS : featureLevel > 3 ? LEVEL_4_FIELDS : LEVEL_3_FIELDS;
   }
 
   override enter(): number {
@@ -31,7 +36,8 @@ class EarlierReader extends Reader {
 
   override tag(): number {
     const tag = super.tag();
-    const known = this.#depth === 0 ? this.#known.command : this.#known.inner;
+    if (this.#depth === 0) this.#isInStep = tag >>> 3 === TXN_STEP.field;
+    const known = this.#depth === 0 ? this.#known.command : (this.#isInStep ? TXN_STEP : this.#known).inner;
     const wireType = tag & 7;
     // No field is a group, so a group is skipped anyway; the numbers at its ends must match.
     return tag >>> 3 <= known || wireType === 3 || wireType === 4 ? tag : UNUSED_FIELD * 8 + wireType;
@@ -43,5 +49,5 @@ class EarlierReader extends Reader {
  * `featureLevel`: of the entry. Throws for malformed bytes.
  */
 export function decodeLoggedCommand(bytes: Uint8Array, featureLevel: number): Command {
-  return Command.decode(featureLevel > 7 ? bytes : (new EarlierReader(bytes, featureLevel) as unknown as Uint8Array));
+  return Command.decode(featureLevel > 8 ? bytes : (new EarlierReader(bytes, featureLevel) as unknown as Uint8Array));
 }

@@ -12,15 +12,17 @@ import {
   unchecked,
   type Check,
 } from "./checks.js";
+import { ENTRY_CONDITIONS, STATE_CONDITIONS, exceptIfAbsent } from "./conditions.js";
 import * as options from "./data-options.js";
 import { shape, type UnsupportedOption } from "./shape.js";
 import { asyncCall, generatorCall, syncCall, type Signature } from "./signature.js";
 
-const [key, value] = [unchecked, unchecked];
+const [key, value, version] = [unchecked, unchecked, unchecked];
 const ttlMs = [unchecked, options.TTL_ALIASES] as const;
 
 /** An undefined `expect` or `update` has a meaning, so a misnamed one would write or delete the wrong thing. */
 const COMPARISON: readonly UnsupportedOption[] = [
+  ...STATE_CONDITIONS,
   {
     names: "expected expectValue expectedValue old oldValue prev prevValue previous compare",
     advice: "use expect",
@@ -34,7 +36,7 @@ const COMPARISON: readonly UnsupportedOption[] = [
 ];
 const PUT_ENTRY = shape(
   { key: [bytes, "k"], value: [bytes, "v val update"], ttlMs: [milliseconds, options.TTL_ALIASES] },
-  [options.CONDITION, options.IF_ABSENT],
+  ENTRY_CONDITIONS,
   ["key", "value"],
 );
 const COMPARE_ENTRY = shape({ key: bytes, expect: bytes, update: bytes, ttlMs }, COMPARISON, ["key"]);
@@ -42,6 +44,7 @@ const PROCEDURE_CALL = shape(
   { name: unchecked, version: unchecked, keys: [unchecked, "key"], args: [bytes, "arg argv arguments params input"] },
   [
     options.NO_PROCEDURE_TTL,
+    ...ENTRY_CONDITIONS,
     { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the second argument" },
   ],
 );
@@ -51,20 +54,24 @@ const PER_BATCH: UnsupportedOption = {
   advice: "pass it in the options of the batch",
 };
 const KEY_OPERATION = shape({ key }, [PER_BATCH, ...options.rangeRefusals("scan")]);
-const PUT_OPERATION = shape({ key, value, ttlMs }, [PER_BATCH, options.CONDITION, options.IF_ABSENT]);
+const PUT_OPERATION = shape({ key, value, ttlMs }, [PER_BATCH, ...ENTRY_CONDITIONS]);
 
 /** By type. Wrong values are left to each operation, which fails on its own. */
 const BATCH_OPERATIONS = {
   get: KEY_OPERATION,
   containsKey: KEY_OPERATION,
   ttl: KEY_OPERATION,
-  put: PUT_OPERATION,
-  putIfAbsent: shape({ key, value, ttlMs }, [PER_BATCH, options.CONDITION]),
+  put: shape({ key, value, ttlMs, version }, [PER_BATCH, ...ENTRY_CONDITIONS]),
+  putIfAbsent: shape({ key, value, ttlMs }, [PER_BATCH, ...exceptIfAbsent(ENTRY_CONDITIONS)]),
   getAndPut: PUT_OPERATION,
   merge: PUT_OPERATION,
   compareAndPut: shape({ key, expect: value, update: value, ttlMs }, [PER_BATCH, ...COMPARISON]),
-  delete: shape({ key }, [PER_BATCH, options.CONDITION, ...options.rangeRefusals("deleteRange")]),
-  getSequence: shape({ key, step: [unchecked, "steps count by increment"] }, [PER_BATCH, options.NO_SEQUENCE_TTL]),
+  delete: shape({ key, version }, [PER_BATCH, ...ENTRY_CONDITIONS, ...options.rangeRefusals("deleteRange")]),
+  getSequence: shape({ key, step: [unchecked, "steps count by increment"] }, [
+    PER_BATCH,
+    options.NO_SEQUENCE_TTL,
+    ...ENTRY_CONDITIONS,
+  ]),
   getLatestSequence: KEY_OPERATION,
 };
 const OPERATION_CHECKS = new Map<unknown, Check>(Object.entries(BATCH_OPERATIONS));
@@ -108,14 +115,15 @@ export const TRANSACTION_CALLS = {
 export const DATA_CALLS = {
   atomic: syncCall({}),
   get: read,
+  getEntry: read,
   containsKey: read,
   ttl: read,
-  put: asyncCall({ key, value, options: options.PUT }),
+  put: asyncCall({ key, value, options: options.VERSIONED_PUT }),
   merge: asyncCall({ key, value, options: options.PUT }),
   putIfAbsent: asyncCall({ key, value, options: options.PUT_IF_ABSENT }),
   getAndPut: asyncCall({ key, value, options: options.GET_AND_PUT }),
   compareAndPut: asyncCall({ key, expect: value, update: value, options: options.COMPARE }),
-  delete: asyncCall({ key, options: options.DELETE }),
+  delete: asyncCall({ key, options: options.VERSIONED_DELETE }),
   getSequence: asyncCall({ key, step: optional(number), options: options.SEQUENCE }),
   getLatestSequence: read,
   resetSequence: asyncCall({ key, options: options.RESET_SEQUENCE }),

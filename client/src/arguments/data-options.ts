@@ -1,6 +1,7 @@
 /** The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place. */
 import { RheaError } from "@rhea/common";
 import { abortSignal, boolean, bytes, milliseconds, unchecked, unsigned, type Check } from "./checks.js";
+import { CONDITIONS, exceptIfAbsent } from "./conditions.js";
 import { shape, type UnsupportedOption } from "./shape.js";
 
 export const CALL_FIELDS = {
@@ -36,14 +37,6 @@ const SCAN_FIELDS = {
 const LEASE = [milliseconds, `ttl duration leaseTime ${TTL_ALIASES}`] as const;
 
 export const DRY_RUN: UnsupportedOption = { names: "dryRun preview", advice: "this call has no dry run" };
-export const CONDITION: UnsupportedOption = {
-  names: "xx ifExists expect expected prevValue ifMatch",
-  advice: "pass the expected value to compareAndPut",
-};
-export const IF_ABSENT: UnsupportedOption = {
-  names: "nx ifAbsent ifNotExists onlyIfAbsent",
-  advice: "use putIfAbsent",
-};
 const PREVIOUS: UnsupportedOption = {
   names: "prevKv get",
   advice: "getAndPut returns the previous value",
@@ -68,7 +61,7 @@ const WRITES = [
   DRY_RUN,
   { names: "keepTtl ignoreLease", advice: "read the TTL with ttl and pass it as ttlMs" },
 ];
-const PUTS = [...WRITES, CONDITION, IF_ABSENT, PREVIOUS];
+const PUTS = [...WRITES, ...CONDITIONS, PREVIOUS];
 const OTHER_RANGE: UnsupportedOption = {
   names: "range key",
   advice: "use prefix, or start and end",
@@ -116,18 +109,22 @@ export function rangeRefusals(call: string): UnsupportedOption[] {
 export const CALL = shape(CALL_FIELDS);
 export const READ = shape(READ_FIELDS, [...READS, ...rangeRefusals("scan")]);
 export const PUT = shape(WRITE_FIELDS, PUTS);
-export const PUT_IF_ABSENT = shape(WRITE_FIELDS, [...WRITES, CONDITION]);
-export const GET_AND_PUT = shape(WRITE_FIELDS, [...WRITES, CONDITION, IF_ABSENT]);
-export const COMPARE = shape(WRITE_FIELDS, [...WRITES, PREVIOUS]);
-export const COMPARE_ALL = shape({ perRegion: boolean, ...WRITE_FIELDS }, [...WRITES, PREVIOUS]);
+export const VERSIONED_PUT = shape({ ...WRITE_FIELDS, version: unchecked }, PUTS);
+export const PUT_IF_ABSENT = shape(WRITE_FIELDS, [...WRITES, ...exceptIfAbsent(CONDITIONS)]);
+export const GET_AND_PUT = shape(WRITE_FIELDS, [...WRITES, ...CONDITIONS]);
+export const COMPARE = shape(WRITE_FIELDS, PUTS);
+export const COMPARE_ALL = shape({ perRegion: boolean, ...WRITE_FIELDS }, PUTS);
 export const BATCH = shape({ ...WRITE_FIELDS, ...READ_FIELDS }, [
   ...PUTS,
   ...READS,
   { names: "atomic", advice: "use atomic(), compareAndPutAll or execute" },
 ]);
-export const DELETE = shape(CALL_FIELDS, [DRY_RUN, CONDITION, PREVIOUS, ...rangeRefusals("deleteRange")]);
+const DELETES = [DRY_RUN, ...CONDITIONS, PREVIOUS, ...rangeRefusals("deleteRange")];
+export const DELETE = shape(CALL_FIELDS, DELETES);
+export const VERSIONED_DELETE = shape({ ...CALL_FIELDS, version: unchecked }, DELETES);
 export const DELETE_RANGE = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
   DRY_RUN,
+  ...CONDITIONS,
   PREVIOUS,
   OTHER_RANGE,
   { names: `limit ${LIMIT_ALIASES}`, advice: "scan with a limit and pass the keys to deleteAll" },
@@ -140,20 +137,23 @@ export const RANGE_TO_DELETE: Check = (range, path) => {
     throw new RheaError("INVALID_ARGUMENT", `${path}.${unknown} is not supported: use only prefix, start and end`);
 };
 export const NO_SEQUENCE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "sequences never expire" };
-export const SEQUENCE = shape(CALL_FIELDS, [NO_SEQUENCE_TTL]);
+export const SEQUENCE = shape(CALL_FIELDS, [NO_SEQUENCE_TTL, ...CONDITIONS]);
 export const RESET_SEQUENCE = shape(CALL_FIELDS, [
+  ...CONDITIONS,
   { names: "to value", advice: "a sequence restarts at 0; advance it with getSequence", when: Boolean },
 ]);
 export const NO_PROCEDURE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "a call of a procedure takes no TTL" };
-export const EXECUTE = shape(CALL_FIELDS, [DRY_RUN, NO_PROCEDURE_TTL]);
+export const EXECUTE = shape(CALL_FIELDS, [DRY_RUN, NO_PROCEDURE_TTL, ...CONDITIONS]);
+const AS_CHECKS = CONDITIONS.map((condition) => ({ ...condition, advice: "add a check to the transaction" }));
 export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
   ...WRITES,
-  { names: `${CONDITION.names} ${IF_ABSENT.names}`, advice: "add a check to the transaction" },
+  ...AS_CHECKS,
   { ...PREVIOUS, advice: "add a get to the transaction" },
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal to commit" },
 ]);
 export const COMMIT = shape(CALL_FIELDS, [
   DRY_RUN,
+  ...AS_CHECKS,
   { names: TTL_NAMES, advice: "pass ttlMs to each put" },
   { names: "readFrom readOnlySafe maxStalenessMs", advice: "a transaction always reads from the leaders" },
 ]);

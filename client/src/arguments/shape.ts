@@ -18,6 +18,8 @@ export interface UnsupportedOption {
   readonly advice: string;
   /** Whether ignoring this value would change the result. Default: unless it is false. */
   readonly when?: (value: unknown, object: Properties) => boolean;
+  /** Whether null and undefined count as values too; default false. */
+  readonly includesNullish?: boolean;
 }
 
 /** Bounds the memory for objects whose property names are data. */
@@ -78,9 +80,10 @@ export function shape(
         if (value !== undefined && value !== null) check(value, `${path}.${name}`);
         continue;
       }
-      for (const { advice, when } of cache.get(name) ?? refusalsOf(name)) {
+      for (const { advice, when, includesNullish = false } of cache.get(name) ?? refusalsOf(name)) {
         const value = object[name];
-        if (value !== undefined && value !== null && (when?.(value, object) ?? value !== false))
+        const isGiven = includesNullish || (value !== undefined && value !== null);
+        if (isGiven && (when?.(value, object) ?? value !== false))
           throw new RheaError("INVALID_ARGUMENT", `${path}.${name} is not supported: ${advice}`);
       }
     }

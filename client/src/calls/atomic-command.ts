@@ -26,18 +26,21 @@ interface AtomicCall {
 /** The clients whose cluster is known to support transactions. A feature level never falls. */
 const withTransactions = new WeakSet<CallContext>();
 
-/** An operation for the region of the highest key, whose leader coordinates the other regions. */
+/**
+ * An operation for the region of the highest key, whose leader coordinates the other regions. `command` is called once
+ * the route is known.
+ */
 export function crossRegionOperation(
   ctx: CallContext,
-  { name, keys, command, isReadOnly = false }: AtomicCall,
+  { name, keys, command, isReadOnly = false }: Omit<AtomicCall, "command"> & { readonly command: () => CommandBody },
   outcome: Pick<OperationInit, "resolve" | "reject">,
 ): Operation {
-  const body = { ...command, crossRegion: true };
+  const body = (): CommandBody => ({ ...command(), crossRegion: true });
   return new Operation({
     name,
     routeKey: keys.reduce((highest, key) => (key > highest ? key : highest)),
     isReadOnly,
-    encode: (operation) => (isReadOnly ? setCommand(operation, body) : encodeCommand(ctx, operation, body)),
+    encode: (operation) => (isReadOnly ? setCommand(operation, body()) : encodeCommand(ctx, operation, body())),
     decode: commandResult,
     ...outcome,
   });
@@ -61,7 +64,7 @@ export function sendAtomic(
         const why = `its keys lie in several regions, and below feature level ${TRANSACTIONS_LEVEL} it is atomic within one only; ${advice}`;
         throw describeFailure(previous, "INVALID_ARGUMENT", why);
       }
-      const next = crossRegionOperation(ctx, call, { resolve, reject });
+      const next = crossRegionOperation(ctx, { ...call, command: () => command }, { resolve, reject });
       // An attempt from before a split may have been applied.
       next.identity = previous.identity;
       return next;

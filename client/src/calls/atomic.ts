@@ -1,12 +1,28 @@
 /** `atomic`: builds a transaction and sends it as one command. The stores coordinate it, so a client that dies blocks nothing. */
 import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
-import { CommandKind, TRANSACTION_LIMITS, TxnOp, TxnResult, type CommandResult, type KeyValueInit } from "@rhea/proto";
+import { TRANSACTION_LIMITS, TxnOp, TxnResult } from "@rhea/proto";
+import { isObject } from "../arguments/checks.js";
 import { TRANSACTION_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
-import { ttlOf, type CallOptions } from "../options.js";
-import { crossRegionOperation } from "./atomic-command.js";
-import { submit, type CallContext } from "./call-context.js";
+import type { CallOptions } from "../options.js";
+import type { VersionCondition } from "../version.js";
+import type { CallContext } from "./call-context.js";
+import {
+  deleteOf,
+  isWrite,
+  putOf,
+  sendTransaction,
+  versionCheck,
+  type TransactionEntry,
+} from "./transaction-command.js";
+
+/** The check that refused a commit. */
+export interface FailedCheck {
+  /** Its position among the transaction's checks, in call order, from 0. */
+  readonly index: number;
+  readonly key: Buffer;
+}
 
 /** The outcome of {@link Transaction.commit}. */
 export interface TransactionResult {
@@ -14,6 +30,8 @@ export interface TransactionResult {
   readonly ok: boolean;
   /** One for each `get`, in call order; undefined for an absent key. Empty unless `ok`. */
   readonly values: (Buffer | undefined)[];
+  /** Unless `ok`, from feature level 9: a check that failed. */
+  readonly failedCheck?: FailedCheck;
 }
 
 /**
@@ -21,8 +39,8 @@ export interface TransactionResult {
  * Checks and gets see the state before the writes, in whatever order they were added. The last write of a key wins.
  */
 export interface Transaction {
-  /** Requires the key to have this value, or with undefined, to be absent. Needs only a read grant. */
-  check(key: Key, value: Value | undefined): Transaction;
+  /** Requires the key to have this value or `{ version }`, or with undefined, to be absent. Needs only a read grant. */
+  check(key: Key, value: Value | VersionCondition | undefined): Transaction;
   /** Adds the key's value to the result. Needs only a read grant. */
   get(key: Key): Transaction;
   /** Without `ttlMs` the key never expires. */
@@ -41,40 +59,50 @@ export interface AtomicCalls {
   atomic(): Transaction;
 }
 
-type Entry = KeyValueInit & { readonly key: Buffer; readonly ops: TxnOp };
-
 function checkLimit(what: "keys" | "operations", count: number): void {
   if (count <= TRANSACTION_LIMITS[what]) return;
   const message = `atomic: ${count} ${what}, ${TRANSACTION_LIMITS[what]} are allowed: use several transactions`;
   throw new RheaError("BATCH_TOO_LARGE", message);
 }
 
-async function commit(ctx: CallContext, entries: readonly Entry[], options?: CallOptions): Promise<TransactionResult> {
+async function commit(
+  ctx: CallContext,
+  entries: readonly TransactionEntry[],
+  options?: CallOptions,
+): Promise<TransactionResult> {
   if (entries.length === 0) return { ok: true, values: [] };
   const keys = [...new Set(entries.map(({ key }) => toLatin1(key)))];
   checkLimit("keys", keys.length);
   checkLimit("operations", entries.length);
-  const isReadOnly = entries.every(({ ops }) => ops === TxnOp.TXN_CHECK || ops === TxnOp.TXN_GET);
-  const call = { name: "atomic", keys, command: { kind: CommandKind.CMD_TRANSACTION, entries }, isReadOnly };
-  const result = await new Promise<CommandResult>((resolve, reject) =>
-    submit(ctx, crossRegionOperation(ctx, call, { resolve, reject }), options),
-  );
-  const { values } = TxnResult.decode(result.value ?? EMPTY_BYTES);
-  return { ok: result.applied, values: values.map(({ value }) => (value === null ? undefined : detach(value))) };
+  const result = await sendTransaction(ctx, "atomic", entries, options);
+  const { values, failedEntry } = TxnResult.decode(result.value ?? EMPTY_BYTES);
+  if (!result.applied) return refusal(entries, failedEntry === null ? undefined : entries[failedEntry]);
+  return { ok: true, values: values.map(({ value }) => (value === null ? undefined : detach(value))) };
+}
+
+function refusal(entries: readonly TransactionEntry[], failed: TransactionEntry | undefined): TransactionResult {
+  if (failed === undefined) return { ok: false, values: [] };
+  const index = entries.filter((entry) => !isWrite(entry) && entry.ops !== TxnOp.TXN_GET).indexOf(failed);
+  return { ok: false, values: [], failedCheck: { index, key: Buffer.from(failed.key) } };
+}
+
+function checkOf(key: Buffer, expected: Value | VersionCondition | undefined): TransactionEntry {
+  if (isObject(expected)) return versionCheck(key, expected["version"], "check: version");
+  return { ops: TxnOp.TXN_CHECK, key, expect: expected === undefined ? null : encodeValue(expected as Value) };
 }
 
 function begin(ctx: CallContext): Transaction {
-  const entries: Entry[] = [];
-  const add = (ops: TxnOp, key: Key, fields?: KeyValueInit): Transaction => {
-    entries.push({ ...fields, ops, key: encodeKey(key) });
+  const entries: TransactionEntry[] = [];
+  const add = (entry: TransactionEntry): Transaction => {
+    entries.push(entry);
     return transaction;
   };
   const transaction = withChecks<Transaction>(
     {
-      check: (key, value) => add(TxnOp.TXN_CHECK, key, { expect: value === undefined ? null : encodeValue(value) }),
-      get: (key) => add(TxnOp.TXN_GET, key),
-      put: (key, value, options) => add(TxnOp.TXN_PUT, key, { value: encodeValue(value), ttlMs: ttlOf(options) }),
-      delete: (key) => add(TxnOp.TXN_DELETE, key),
+      check: (key, value) => add(checkOf(encodeKey(key), value)),
+      get: (key) => add({ ops: TxnOp.TXN_GET, key: encodeKey(key) }),
+      put: (key, value, options) => add(putOf(key, value, options)),
+      delete: (key) => add(deleteOf(key)),
       commit: (options) => commit(ctx, [...entries], options),
     },
     TRANSACTION_CALLS,

@@ -2,6 +2,7 @@
 import { checkBatchOperation } from "../arguments/data-calls.js";
 import { encodeKey, copyBytes, type Key, type Value } from "../keys.js";
 import type { ReadOptions, WriteOptions } from "../options.js";
+import type { Version } from "../version.js";
 import type { Sequence, SingleKeyCalls } from "./single-key.js";
 
 /** One operation of a batch: a call's name with its arguments. Its own `ttlMs` goes before that of the batch. */
@@ -10,7 +11,14 @@ export type BatchOperation =
   | { readonly type: "containsKey"; readonly key: Key }
   | { readonly type: "ttl"; readonly key: Key }
   | {
-      readonly type: "put" | "putIfAbsent" | "getAndPut" | "merge";
+      readonly type: "put";
+      readonly key: Key;
+      readonly value: Value;
+      readonly ttlMs?: number | undefined;
+      readonly version?: Version | null;
+    }
+  | {
+      readonly type: "putIfAbsent" | "getAndPut" | "merge";
       readonly key: Key;
       readonly value: Value;
       readonly ttlMs?: number | undefined;
@@ -22,7 +30,7 @@ export type BatchOperation =
       readonly update?: Value | undefined;
       readonly ttlMs?: number | undefined;
     }
-  | { readonly type: "delete"; readonly key: Key }
+  | { readonly type: "delete"; readonly key: Key; readonly version?: Version | null }
   | { readonly type: "getSequence"; readonly key: Key; readonly step?: number }
   | { readonly type: "getLatestSequence"; readonly key: Key };
 
@@ -81,7 +89,8 @@ function run(
   ofBatch: (WriteOptions & ReadOptions) | undefined,
 ): Promise<BatchValue> {
   const ttlMs = "ttlMs" in operation ? operation.ttlMs : undefined;
-  const options = ttlMs === undefined ? ofBatch : { ...ofBatch, ttlMs };
+  const withTtl = ttlMs === undefined ? ofBatch : { ...ofBatch, ttlMs };
+  const options = "version" in operation ? { ...withTtl, version: operation.version } : withTtl;
   switch (operation.type) {
     case "get":
       return calls.get(operation.key, options);

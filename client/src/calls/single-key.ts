@@ -5,6 +5,7 @@ import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js
 import { DEFAULT_MAX_OUTSTANDING, ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { Operation } from "../sending/operation.js";
+import { encodeVersion, type Version, type VersionCondition } from "../version.js";
 import {
   commandResult,
   readResult,
@@ -13,6 +14,16 @@ import {
   type CommandBody,
   type CallContext,
 } from "./call-context.js";
+import { deleteOf, putOf, writeIfVersion } from "./transaction-command.js";
+
+/** A key's value with its version. */
+export interface VersionedEntry {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly version: Version;
+  /** The ms until it expires; absent if it never does. */
+  readonly ttlMs?: number;
+}
 
 /** A block of sequence numbers: [start, end). */
 export interface Sequence {
@@ -59,10 +70,13 @@ interface WriteInput {
 export interface SingleKeyCalls {
   /** Returns the value, undefined if the key is absent. */
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
+  /** Returns the value with its version, undefined if the key is absent. Needs feature level 9. */
+  getEntry(key: Key, options?: ReadOptions): Promise<VersionedEntry | undefined>;
   containsKey(key: Key, options?: ReadOptions): Promise<boolean>;
   /** Returns the ms until the key expires, at least 1; Infinity if it never does, undefined if it is absent. */
   ttl(key: Key, options?: ReadOptions): Promise<number | undefined>;
-  put(key: Key, value: Value, options?: WriteOptions): Promise<void>;
+  /** With `version`, rejects with CONDITION_FAILED unless the key has that version. */
+  put(key: Key, value: Value, options?: WriteOptions & Partial<VersionCondition>): Promise<void>;
   /**
    * Appends "," and `value` to the key's value, or writes `value` if the key is absent. Without `ttlMs` the key keeps its expiry. Rejects with
    * VALUE_TOO_LARGE, and changes nothing, if the result would be over 6 MiB.
@@ -82,8 +96,8 @@ export interface SingleKeyCalls {
     update: Value | undefined,
     options?: WriteOptions,
   ): Promise<boolean>;
-  /** Deletes the key; fine if it is absent. */
-  delete(key: Key, options?: CallOptions): Promise<void>;
+  /** Deletes the key; fine if it is absent. With `version`, rejects with CONDITION_FAILED unless the key has it. */
+  delete(key: Key, options?: CallOptions & Partial<VersionCondition>): Promise<void>;
   /**
    * Takes `step` (1 to 2^53-1, default 1) numbers: [start, end), rising over all clients. Sequences have a namespace of their own and saturate at
    * 2^53-1 instead of wrapping: then the block is shorter than asked for, in the end empty.
@@ -98,6 +112,21 @@ export interface SingleKeyCalls {
 function checkStep(step: number): number {
   if (Number.isSafeInteger(step) && step >= 1) return step;
   throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} given, expected a whole number in 1..2^53-1`);
+}
+
+/** Also for `version: undefined`, which is refused: `entry?.version` must not turn into an unconditional write. */
+const hasVersion = <T extends object>(options: T | undefined): options is T & { readonly version: unknown } =>
+  options !== undefined && "version" in options;
+
+function entryOf({ cluster }: CallContext, result: KvResult): VersionedEntry | undefined {
+  const [row] = readResult(result).entries;
+  if (row === undefined) return undefined;
+  const entry = {
+    key: detach(row.key),
+    value: detach(row.value),
+    version: encodeVersion(cluster.clusterId, row.revision),
+  };
+  return row.ttlMs === 0 ? entry : { ...entry, ttlMs: row.ttlMs };
 }
 
 /** None of the calls is an async function: that would cost a second promise and three microtasks. */
@@ -137,14 +166,19 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
       const routeKey = toLatin1(bytes);
       const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
       const request = { kind, key: bytes, stale, maxStalenessMs };
+      if (kind === ReadKind.READ_MULTI_GET) Object.assign(request, { keys: [bytes], withRevisions: true });
       const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject } as const;
       submit(ctx, new Operation(init), options);
     });
 
   return {
     get: (key, options) => read("get", ReadKind.READ_GET, key, decodeValue, options),
+    getEntry: (key, options) => read("getEntry", ReadKind.READ_MULTI_GET, key, (found) => entryOf(ctx, found), options),
     containsKey: (key, options) => read("containsKey", ReadKind.READ_CONTAINS_KEY, key, decodeExists, options),
-    put: (key, value, options) => write(key, { name: "put", kind: CommandKind.CMD_PUT, value }, decodeNothing, options),
+    put: (key, value, options) =>
+      hasVersion(options)
+        ? writeIfVersion(ctx, "put", () => putOf(key, value, options), options)
+        : write(key, { name: "put", kind: CommandKind.CMD_PUT, value }, decodeNothing, options),
     ttl: (key, options) => read("ttl", ReadKind.READ_TTL, key, decodeTtl, options),
     merge: (key, value, options) =>
       write(key, { name: "merge", kind: CommandKind.CMD_MERGE, value }, decodeNothing, options),
@@ -159,7 +193,10 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
         decodeApplied,
         options,
       ),
-    delete: (key, options) => write(key, { name: "delete", kind: CommandKind.CMD_DELETE }, decodeNothing, options),
+    delete: (key, options) =>
+      hasVersion(options)
+        ? writeIfVersion(ctx, "delete", () => deleteOf(key), options)
+        : write(key, { name: "delete", kind: CommandKind.CMD_DELETE }, decodeNothing, options),
     async getSequence(key, step = 1, options) {
       const input = { name: "getSequence", kind: CommandKind.CMD_GET_SEQUENCE, step: checkStep(step) };
       return write(key, input, decodeSequence, options);

@@ -119,6 +119,39 @@ describe("arguments from plain JavaScript", () => {
     assert.equal(proxy.lookups, 0);
   });
 
+  it("never lose a condition on a write", async () => {
+    const { client, proxy, time } = await makeSimulation();
+    const versions = [{ version: 9 }, { version: undefined }, { cas: 0 }, { revision: 9 }, { mod_revision: 0 }];
+    for (const condition of [...versions, { ifMatch: "x" }, { prevExist: false }, { fencingToken: 0 }]) {
+      const [comparison, procedure] = [
+        { key: "k", update: "v" },
+        { name: "p", version: 1, keys: ["k"] },
+      ];
+      const calls: (readonly [string, ...unknown[]])[] = [
+        ...["put", "merge", "putIfAbsent", "getAndPut", "deleteRange", "txn.put"].map(
+          (name) => [name, "k", "v", condition] as const,
+        ),
+        ...["delete", "resetSequence", "txn.delete", "txn.check"].map((name) => [name, "k", condition] as const),
+        ["compareAndPut", "k", "u", "v", condition],
+        ["getSequence", "k", 1, condition],
+        ["putAll", [ENTRY], condition],
+        ["putAll", [{ ...ENTRY, ...condition }]],
+        ["deleteAll", ["k"], condition],
+        ["compareAndPutAll", [comparison], condition],
+        ["compareAndPutAll", [{ ...comparison, ...condition }]],
+        ["batch", [{ type: "put", ...ENTRY }], condition],
+        ["batch", [{ type: "merge", ...ENTRY, ...condition }]],
+        ["execute", procedure, condition],
+        ["txn.commit", condition],
+      ];
+      for (const [path, ...args] of calls) {
+        const refused = time.finish(call({ ...client, txn: client.atomic() }, path, ...args));
+        await assert.rejects(refused, { code: "INVALID_ARGUMENT" }, `${path} ${inspect(args)}`);
+      }
+    }
+    assert.equal(proxy.lookups, 0);
+  });
+
   it("may have fields of the caller's own, and be shared between calls", async () => {
     const { client, time } = await makeSimulation();
     const shared = {
@@ -137,6 +170,8 @@ describe("arguments from plain JavaScript", () => {
     };
     const row = { ...ENTRY, id: 7, type: "user", title: "x", expiresAt: 0, lease: 0, ttl: -1 };
     await time.finish(client.putAll([row], shared));
+    const event = { ...ENTRY, kind: "put", revision: 7 };
+    await time.finish(client.putAll([event], shared));
     assert.equal(await time.finish(client.ttl("k", shared)), 1_000);
     assert.equal(keysOf(await time.finish(client.scan(shared))), "k");
     assert.equal(await time.finish(client.lock("k", shared).tryLock(shared)), true);

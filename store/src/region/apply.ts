@@ -260,6 +260,8 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
     revision: region.revision + 1,
     procedures,
     sequenceFloor: region.sequenceFloor,
+    featureLevel,
+    revisionOf: view.revisionOf,
   });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
   // Builds at earlier feature levels logged a TTL but ignored it.

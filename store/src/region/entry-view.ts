@@ -1,11 +1,12 @@
 /** Prefetches and caches the values that one raft entry's commands read, and limits their total size. Deterministic across replicas. */
-import type { Command } from "@rhea/proto";
+import { TRANSACTION_LIMITS, type Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { eachInSlices } from "../base/time-slices.js";
-import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
+import { decodeEnvelope, expiryOf, revisionOf } from "../format/value-envelope.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { View } from "./commands/decision.js";
 import { ruleOf } from "./commands/table.js";
+import { isRevisionCheck } from "./transactions/operations.js";
 
 /** From this feature level on, an entry stops reading after MAX_BYTES read or returned: a thousand small commands could each read 6 MiB. */
 const BOUNDS_READS = 3;
@@ -23,6 +24,7 @@ export class EntryView {
   readonly #known = new Map<string, Buffer | undefined>();
   /** Expiry time and length of the cached values that have a TTL. */
   #expiring: Map<string, { readonly expiresAt: number; readonly bytes: number }> | undefined;
+  #revisions: Map<string, number> | undefined;
   /** Keys that were skipped because the limit was reached. */
   readonly #unread = new Set<string>();
   #returnedBytes = 0;
@@ -51,7 +53,8 @@ export class EntryView {
     for (const command of others) if (command !== undefined) for (const key of readKeysOf(command)) ofOthers.add(key);
     const viewed = first === undefined ? [] : readKeysOf(first);
     const ofFirst = viewed.length > 1 ? viewed.toSorted() : [];
-    const enoughBytes = (first && ruleOf(first).viewedBytes) ?? entryBytes;
+    const versionedBytes = first?.entries.some(isRevisionCheck) === true ? TRANSACTION_LIMITS.versionedBytes : 0;
+    const enoughBytes = ((first && ruleOf(first).viewedBytes) ?? entryBytes) + versionedBytes;
     let [firstBytes, expiredBytes, bytes] = [0, 0, 0];
     // Its comparisons end at the first value that differs, so at the latest when they are longer than the entry. But any expired value equals "absent".
     const readForFirst = (key: string): void => {
@@ -84,6 +87,9 @@ export class EntryView {
     this.viewedBytes += value?.length ?? this.#expiredBytes(key);
     return value;
   };
+
+  /** The revision that wrote the value that `get` has just given. */
+  readonly revisionOf = (key: string): number | undefined => this.#revisions?.get(key);
 
   /** When the value expires that `get` has just given; undefined: never, or it gave none. */
   expiryOf(key: string): number | undefined {
@@ -120,6 +126,7 @@ export class EntryView {
     const envelope = this.#state.get(key);
     if (envelope === undefined) return undefined;
     const value = decodeEnvelope(key, envelope);
+    (this.#revisions ??= new Map()).set(key, revisionOf(envelope));
     const expiresAt = expiryOf(envelope);
     if (expiresAt !== Infinity) (this.#expiring ??= new Map()).set(key, { expiresAt, bytes: value.length });
     return expiresAt > this.#timestamp ? value : undefined;

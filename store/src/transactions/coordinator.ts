@@ -76,8 +76,9 @@ export class TransactionCoordinator {
     const values: TxnValue[] = [];
     let bytes = 0;
     for await (const result of this.router.inOrder({ ...attempt, kind: TxnStepKind.TXN_PREPARE }, operations)) {
-      if (!result.applied) return { failure: TxnFailure.TXN_CHECK_FAILED };
       const part = TxnResult.decode(result.value ?? EMPTY_BYTES);
+      const failedEntry = part.failedEntry === null ? null : tokens.length + part.failedEntry;
+      if (!result.applied) return { failure: TxnFailure.TXN_CHECK_FAILED, failedEntry };
       tokens.push(...part.tokens);
       values.push(...part.values);
       for (const { value } of part.values) bytes += value?.length ?? 0;

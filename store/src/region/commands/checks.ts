@@ -27,11 +27,13 @@ export function checkValue(value: Uint8Array | null, kind: string): void {
 
 export function checkEntries(command: Command, kind: string): void {
   if (command.entries.length === 0) throw new RheaError("INVALID_ARGUMENT", `${kind} without entries`);
-  for (const { key, value, remove, ttlMs, ops } of command.entries) {
+  for (const { key, value, remove, ttlMs, ops, revision } of command.entries) {
     checkKey(key);
     checkValue(value, kind);
     if (ttlMs !== 0) throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has a TTL: set it on the command`);
     if (ops !== 0) throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has ops, which need CMD_TRANSACTION`);
+    if (revision !== 0)
+      throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has a revision, which needs CMD_TRANSACTION`);
     if (remove && command.kind !== CommandKind.CMD_COMPARE_AND_WRITE_ALL)
       throw new RheaError("INVALID_ARGUMENT", `${kind}: an entry has remove, which needs CMD_COMPARE_AND_WRITE_ALL`);
   }

@@ -15,6 +15,10 @@ export interface ApplyContext {
   readonly sequenceFloor?: number;
   /** The code of the stored procedures that the entry calls; default: none. */
   readonly procedures?: readonly ProcedureCode[];
+  /** The entry's feature level; default 1. */
+  readonly featureLevel?: number;
+  /** The revision that wrote the value which the view has just returned for an engine key. */
+  readonly revisionOf?: (key: string) => number | undefined;
 }
 
 /** A write: engine key and new value, undefined to delete. */

@@ -8,6 +8,7 @@ import {
   SEVERAL_CHILDREN_LEVEL,
   TRANSACTIONS_LEVEL,
   TxnStepKind,
+  VERSIONS_LEVEL,
   maxKeysOf,
   type Command,
   type KeyValue,
@@ -31,7 +32,7 @@ import {
 import { EXECUTE_RULE } from "./execute.js";
 import { LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
-import { CROSS_REGION_KINDS, isPut } from "../transactions/operations.js";
+import { CROSS_REGION_KINDS, isPut, usesRevision } from "../transactions/operations.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
 
 /** The feature level from which a write may have a TTL. */
@@ -268,6 +269,7 @@ export function needsSpace(command: Command): boolean {
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
+  if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(usesRevision)) return VERSIONS_LEVEL;
   if (command.crossRegion) return TRANSACTIONS_LEVEL;
   if (command.split !== null && command.split.furtherChildren.length > 0) return SEVERAL_CHILDREN_LEVEL;
   return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);

@@ -1,15 +1,28 @@
 /** The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure. */
 import { RheaError, prefixedLatin1, toLatin1 } from "@rhea/common";
-import { CommandKind, TRANSACTION_LIMITS, TxnOp, TxnResult, toBytes } from "@rhea/proto";
+import { CommandKind, TRANSACTION_LIMITS, TxnOp, TxnResult, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { checkKey, checkKeyCount, checkTtl, checkValue } from "../commands/checks.js";
-import { NOT_APPLIED, inKeyOrder, matches, type Change, type Decision, type View } from "../commands/decision.js";
+import {
+  NOT_APPLIED,
+  inKeyOrder,
+  matches,
+  type ApplyContext,
+  type Change,
+  type Decision,
+  type View,
+} from "../commands/decision.js";
 
-const READS = TxnOp.TXN_CHECK | TxnOp.TXN_GET;
+const CHECKS = TxnOp.TXN_CHECK | TxnOp.TXN_CHECK_REVISION;
+const READS = CHECKS | TxnOp.TXN_GET;
 const WRITES = TxnOp.TXN_PUT | TxnOp.TXN_DELETE;
 
-const isCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK) !== 0;
+const hasSeveralBits = (bits: number): boolean => (bits & (bits - 1)) !== 0;
+const isCheck = ({ ops }: KeyValue): boolean => (ops & CHECKS) !== 0;
+export const isRevisionCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_REVISION) !== 0;
+export const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry);
+const isValueCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK) !== 0;
 export const isGet = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_GET) !== 0;
 export const isPut = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_PUT) !== 0;
 export const isWrite = ({ ops }: KeyValue): boolean => (ops & WRITES) !== 0;
@@ -24,7 +37,7 @@ export const CROSS_REGION_KINDS: ReadonlySet<CommandKind> = new Set([
 ]);
 
 /** Sessions keep results, so the wording is replicated state: changing it takes a feature level. */
-export const RESULT_TOO_LARGE: Decision = {
+const RESULT_TOO_LARGE: Decision = {
   result: {
     error: {
       code: "BATCH_TOO_LARGE",
@@ -34,17 +47,38 @@ export const RESULT_TOO_LARGE: Decision = {
   changes: [],
 };
 
+const VERSIONED_TOO_LARGE: Decision = {
+  result: {
+    error: {
+      code: "BATCH_TOO_LARGE",
+      message:
+        `atomic: the values to return exceed ${TRANSACTION_LIMITS.resultBytes} bytes, or those whose versions ` +
+        `are checked exceed ${TRANSACTION_LIMITS.versionedBytes}: use fewer keys`,
+    },
+  },
+  changes: [],
+};
+
+/** The result of operations that read too much. */
+export function tooLarge(operations: readonly KeyValue[]): Decision {
+  return operations.some(isRevisionCheck) ? VERSIONED_TOO_LARGE : RESULT_TOO_LARGE;
+}
+
 /** Validates a client's CMD_TRANSACTION before it is proposed. Throws the caller's error. */
 export function checkTransaction(command: Command): void {
   const { entries } = command;
   if (entries.length === 0) throw new RheaError("INVALID_ARGUMENT", "atomic without entries");
   for (const entry of entries) {
-    const { key, value, expect, ops, remove, ttlMs } = entry;
+    const { key, value, expect, ops, remove, ttlMs, revision } = entry;
     checkKey(key);
     checkValue(value, "atomic");
-    if (ops === 0 || ops >= WRITES)
-      throw new RheaError("INVALID_ARGUMENT", `atomic: ops ${ops} is not a set of TxnOp with at most one write`);
-    if (remove || (expect !== null && !isCheck(entry)) || (value.length + ttlMs > 0 && !isPut(entry)))
+    if (ops === 0 || ops > (READS | WRITES) || hasSeveralBits(ops & WRITES) || hasSeveralBits(ops & CHECKS))
+      throw new RheaError(
+        "INVALID_ARGUMENT",
+        `atomic: ops ${ops} is not a set of TxnOp with at most one check and one write`,
+      );
+    const hasStrayCondition = (expect !== null && !isValueCheck(entry)) || (revision !== 0 && !usesRevision(entry));
+    if (remove || hasStrayCondition || (value.length + ttlMs > 0 && !isPut(entry)))
       throw new RheaError("INVALID_ARGUMENT", `atomic: an entry has a field that its ops (${ops}) do not use`);
     if (ttlMs > 0) checkTtl({ ...command, ttlMs }, true);
   }
@@ -84,8 +118,36 @@ export function readKeys(operations: readonly KeyValue[]): string[] {
   return operations.filter(({ ops }) => (ops & READS) !== 0).map(dataKey);
 }
 
-export function checksHold(view: View, operations: readonly KeyValue[]): boolean {
-  return inKeyOrder(operations.filter(isCheck)).every((entry) => matches(view(dataKey(entry)), entry.expect));
+/** The result of a command whose check has failed. It names the entry, if that is one of the command's own. */
+export function checkFailed({ entries }: Command, failed: KeyValue | undefined, context: ApplyContext): Decision {
+  const failedEntry = failed === undefined ? -1 : entries.indexOf(failed);
+  if (failedEntry < 0 || (context.featureLevel ?? 1) < VERSIONS_LEVEL) return NOT_APPLIED;
+  return { result: { applied: false, value: toBytes(TxnResult, { failedEntry }) }, changes: [] };
+}
+
+/**
+ * Evaluates the checks among a command's `operations`, and returns its result unless all hold. Key order makes the
+ * first failure the same wherever the regions' boundaries are.
+ */
+export function refusalByChecks(
+  view: View,
+  command: Command,
+  operations: readonly KeyValue[],
+  context: ApplyContext,
+): Decision | undefined {
+  let versionedBytes = 0;
+  for (const entry of inKeyOrder(operations.filter(isCheck))) {
+    const value = view(dataKey(entry));
+    if (!holds(entry, value, context)) return checkFailed(command, entry, context);
+    if (isRevisionCheck(entry)) versionedBytes += value?.length ?? 0;
+    if (versionedBytes > TRANSACTION_LIMITS.versionedBytes) return VERSIONED_TOO_LARGE;
+  }
+  return undefined;
+}
+
+function holds(check: KeyValue, value: Buffer | undefined, { revisionOf }: ApplyContext): boolean {
+  if (isValueCheck(check)) return matches(value, check.expect);
+  return value !== undefined && revisionOf?.(dataKey(check)) === check.revision;
 }
 
 /** The results of the gets, or undefined if they exceed the limit. */
@@ -111,13 +173,16 @@ export function changeOf(key: string, write: KeyValue, nowMs: number): Change {
   return { key, value: write.value, expiresAt: write.ttlMs === 0 ? undefined : nowMs + write.ttlMs };
 }
 
-/** Evaluates the checks and writes of `local`, and the gets of `all`. */
-export function evaluate(view: View, local: readonly KeyValue[], nowMs: number, all = local): Decision {
-  if (!checksHold(view, local)) return NOT_APPLIED;
+/** Evaluates a command's checks and writes in this region, and all its gets. */
+export function evaluate(view: View, command: Command, context: ApplyContext): Decision {
+  const all = operationsOf(command);
+  const local = localEntries(command, all);
+  const refusal = refusalByChecks(view, command, local, context);
+  if (refusal !== undefined) return refusal;
   const values = readValues(view, all);
-  if (values === undefined) return RESULT_TOO_LARGE;
+  if (values === undefined) return tooLarge(all);
   return {
     result: { applied: true, value: values.length === 0 ? null : toBytes(TxnResult, { values }) },
-    changes: [...lastWrites(local)].map(([key, write]) => changeOf(key, write, nowMs)),
+    changes: [...lastWrites(local)].map(([key, write]) => changeOf(key, write, context.timestamp)),
   };
 }

@@ -17,8 +17,8 @@ describe("transaction commands", () => {
   it("refuse fields that would be ignored", () => {
     const invalid: CommandInit[] = [
       { entries: [] },
-      ...[0, 12, 16].map((ops) => ({ entries: [{ key, ops }] })),
-      ...[{ value: key }, { expect: key }, { ttlMs: 1 }, { remove: true }].map((field) => ({
+      ...[0, 12, 17, 64].map((ops) => ({ entries: [{ key, ops }] })),
+      ...[{ value: key }, { expect: key }, { ttlMs: 1 }, { remove: true }, { revision: 1 }].map((field) => ({
         entries: [{ key, ops: TxnOp.TXN_GET, ...field }],
       })),
       { ttlMs: 1 },

@@ -7,20 +7,12 @@ import { CommandKind, TRANSACTIONS_LEVEL, TRANSACTION_LIMITS, toBytes } from "@r
 import { TxnFailure, TxnIntent, TxnOp, TxnRecord, TxnResult, TxnStepKind } from "@rhea/proto";
 import type { Command, KeyValue, KeyValueInit, TxnStep } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../../format/keys.js";
-import {
-  NOT_APPLIED,
-  applied,
-  type Change,
-  type Decision,
-  type ApplyContext,
-  type View,
-} from "../commands/decision.js";
+import { applied, type Change, type Decision, type ApplyContext, type View } from "../commands/decision.js";
 import { EXECUTE_RULE, valuesTooLarge } from "../commands/execute.js";
 import {
-  RESULT_TOO_LARGE,
   changeOf,
+  checkFailed,
   checkTransaction,
-  checksHold,
   dataKey,
   evaluate,
   isGet,
@@ -30,7 +22,9 @@ import {
   operationsOf,
   readKeys,
   readValues,
+  refusalByChecks,
   remoteOperations,
+  tooLarge,
 } from "./operations.js";
 
 const intentKey = ({ key }: KeyValue): string => prefixedLatin1(INTENTS, key);
@@ -47,12 +41,14 @@ function intentAt(view: View, entry: KeyValue): TxnIntent | undefined {
 }
 
 /** Writes all intents or none. A repeated prepare keeps the existing ones, with their tokens. */
-function prepare(view: View, command: Command, { revision }: ApplyContext): Decision {
+function prepare(view: View, command: Command, context: ApplyContext): Decision {
+  const { revision } = context;
   const { entries } = command;
   const { id, primaryKey } = stepOf(command);
-  if (!checksHold(view, entries)) return NOT_APPLIED;
+  const refusal = refusalByChecks(view, command, entries, context);
+  if (refusal !== undefined) return refusal;
   const values = readValues(view, entries);
-  if (values === undefined) return RESULT_TOO_LARGE;
+  if (values === undefined) return tooLarge(entries);
   const writes = lastWrites(entries);
   const missing = new Map<string, KeyValue | undefined>();
   const tokens = entries.map((entry) => {
@@ -69,21 +65,20 @@ function prepare(view: View, command: Command, { revision }: ApplyContext): Deci
 
 /** The commit point: evaluates the client's command, writes this region's keys, and stores the transaction record. */
 function commit(localView: View, command: Command, context: ApplyContext): Decision {
-  const { id, failure, startKey, tokens, values } = stepOf(command);
+  const { id, failure, failedEntry, startKey, tokens, values } = stepOf(command);
   const isProcedure = command.kind === CommandKind.CMD_EXECUTE;
-  if (failure === TxnFailure.TXN_CHECK_FAILED) return NOT_APPLIED;
-  if (failure === TxnFailure.TXN_RESULT_TOO_LARGE) return isProcedure ? valuesTooLarge(command, 0) : RESULT_TOO_LARGE;
+  if (failure === TxnFailure.TXN_RESULT_TOO_LARGE)
+    return isProcedure ? valuesTooLarge(command, 0) : tooLarge(command.entries);
   const remote = remoteOperations(command, startKey);
+  if (failure === TxnFailure.TXN_CHECK_FAILED)
+    return checkFailed(command, failedEntry === null ? undefined : remote[failedEntry], context);
   const intents = new Map(remote.map((entry, at) => [dataKey(entry), { key: entry.key, token: tokens[at] ?? 0 }]));
   const remoteValues = new Map(remote.filter(isGet).map((entry, at) => [dataKey(entry), values[at]?.value]));
   const view: View = (key) => {
     const value = intents.has(key) ? remoteValues.get(key) : localView(key);
     return value ? asBuffer(value) : undefined;
   };
-  const all = operationsOf(command);
-  const decision = isProcedure
-    ? EXECUTE_RULE.decide(view, command, context)
-    : evaluate(view, localEntries(command, all), context.timestamp, all);
+  const decision = isProcedure ? EXECUTE_RULE.decide(view, command, context) : evaluate(view, command, context);
   const computed = new Map(decision.changes.filter(({ key }) => intents.has(key)).map((one) => [one.key, one]));
   // Committing an intent without a write is the same as aborting it, which needs no record.
   if (decision.result.applied !== true || (computed.size === 0 && !remote.some(isWrite))) return decision;
@@ -152,7 +147,7 @@ export const TRANSACTION_RULE = {
   blindly: "deletes",
   check: checkTransaction,
   readSet: ({ entries }: Command) => readKeys(entries),
-  decide: (view: View, { entries }: Command, context: ApplyContext) => evaluate(view, entries, context.timestamp),
+  decide: evaluate,
 } as const;
 
 export const STEP_RULES = {

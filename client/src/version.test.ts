@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { encodeVersion, parseVersion } from "./version.js";
+
+describe("a version", () => {
+  it("keeps its cluster and revision", () => {
+    const positive = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
+    fc.assert(
+      fc.property(positive, positive, (clusterId, revision) => {
+        assert.deepEqual(parseVersion(encodeVersion(clusterId, revision), "v"), { clusterId, revision });
+      }),
+    );
+  });
+
+  it("has only one spelling", () => {
+    for (const other of [undefined, 7, "", "7", "v1-0", "v1-01", "V1-1", "v1-1\n", "v1-zzzzzzzzzzz", ["v1-1"]])
+      assert.throws(() => parseVersion(other, "put"), { code: "INVALID_ARGUMENT", message: /^put: / });
+  });
+
+  it("is not made up for an older store's row", () => {
+    assert.throws(() => encodeVersion(1, 0), { code: "VERSION_UNSUPPORTED" });
+  });
+});

@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { makeSimulation } from "./testing/simulation.js";
+
+const FAILED = { code: "CONDITION_FAILED" };
+
+async function start(...how: Parameters<typeof makeSimulation>) {
+  const sim = await makeSimulation(...how);
+  const run = <T>(work: Promise<T>): Promise<T> => sim.time.finish(work);
+  const write = async (key: string, value: string | Buffer = "1"): Promise<string> => {
+    await run(sim.client.put(key, value));
+    return (await run(sim.client.getEntry(key)))!.version;
+  };
+  return { ...sim, kv: sim.client, run, write };
+}
+
+describe("a version as a condition", () => {
+  it("lets one of several concurrent writers win, also in a client's first call", async () => {
+    const { run, write, makeClient } = await start();
+    const [version, kv] = [await write("a"), makeClient()];
+    const results = await run(Promise.allSettled([1, 2, 3].map(() => kv.put("a", "1", { version }))));
+    assert.deepEqual(results.map(({ status }) => status).sort(), ["fulfilled", "rejected", "rejected"]);
+  });
+
+  it("fails once the key was deleted, recreated or has expired", async () => {
+    const { kv, run, write, time } = await start();
+    const version = await write("a");
+    await assert.rejects(run(kv.put("a", "2", { version: null })), { ...FAILED, message: /"a" exists/ });
+    await run(kv.delete("a", { version }));
+    await assert.rejects(run(kv.put("a", "2", { version })), FAILED);
+    await run(kv.put("a", "1", { version: null, ttlMs: 500 }));
+    await assert.rejects(run(kv.delete("a", { version })), FAILED);
+    const entry = (await run(kv.getEntry("a")))!;
+    assert.deepEqual([String(entry.key), String(entry.value), entry.ttlMs! <= 500], ["a", "1", true]);
+    await time.advance(600);
+    await assert.rejects(run(kv.put("a", "2", { version: entry.version })), FAILED);
+    assert.equal(await run(kv.getEntry("a")), undefined);
+  });
+
+  it("fails if it comes from another cluster", async () => {
+    const { kv, run, write } = await start();
+    const version = (await write("a")).replace("v1-", "v2-");
+    await assert.rejects(run(kv.put("a", "2", { version })), FAILED);
+    assert.equal((await run(kv.atomic().check("a", { version }).commit())).ok, false);
+  });
+
+  it("holds for the puts and deletes of a batch", async () => {
+    const { kv, run, write, stores } = await start();
+    const put = { type: "put", key: "a", value: "2", version: await write("a") } as const;
+    const unset = { ...put, value: "4", version: undefined as never };
+    const results = await run(kv.batch([put, { ...put, value: "3" }, unset, { ...put, type: "delete" }]));
+    assert.deepEqual(
+      results.map(({ status }) => status),
+      ["fulfilled", "rejected", "rejected", "rejected"],
+    );
+    assert.deepEqual(await stores.data(), { a: "2" });
+  });
+
+  it("is refused below feature level 9, where a failed check has no name", async () => {
+    const { kv, run } = await start(["m"], { timeoutMs: 1_000 }, 3, { featureLevel: 8 });
+    await assert.rejects(run(kv.put("a", "1", { version: "v1-1" })), { code: "VERSION_UNSUPPORTED" });
+    assert.deepEqual(await run(kv.atomic().check("a", "1").put("z", "1").commit()), { ok: false, values: [] });
+  });
+});
+
+for (const splitKeys of [[], ["g", "p"]])
+  describe(`checks in ${splitKeys.length + 1} regions`, function () {
+    this.timeout(60_000);
+
+    it("name the one that failed", async () => {
+      const { kv, run, write } = await start(splitKeys);
+      const keys = ["i", "z", "b", "h", "a"];
+      const versions: string[] = [];
+      for (const key of keys) versions.push(await write(key));
+      for (const isWriting of [false, true])
+        for (const index of [...keys.keys(), -1]) {
+          const transaction = isWriting ? kv.atomic().get("a").put("c", "1") : kv.atomic().get("a");
+          for (const [at, key] of keys.entries())
+            transaction.check(key, { version: at === index ? "v1-zz" : versions[at]! });
+          const { ok, failedCheck } = await run(transaction.commit());
+          assert.deepEqual(
+            [ok, failedCheck],
+            index < 0 ? [true, undefined] : [false, { index, key: Buffer.from(keys[index]!) }],
+          );
+        }
+    });
+  });

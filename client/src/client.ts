@@ -135,7 +135,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...createAtomicCalls(ctx),
     ...createExecuteCalls(ctx),
     ...createBatchCalls(singleKey),
-    ...createWatchCalls(ctx, env.scheduler, cluster),
+    ...createWatchCalls(ctx, env, cluster),
     admin: createAdminCalls(pd, resolved.timeoutMs, env),
     ready: async (call) => waitReady(router, env, timeoutOf(call, resolved.timeoutMs), call?.signal),
     stats: () => ({ ...sender.stats(), ...router.stats }),

@@ -1,5 +1,5 @@
 /** The client's injected dependencies, and the connect timeout and backoff that its connections share. */
-import type { Clock, Net, Rng, Scheduler } from "@rhea/common";
+import type { Clock, Net, RheaError, Rng, Scheduler } from "@rhea/common";
 
 export interface ClientEnvironment {
   readonly net: Net;
@@ -8,6 +8,8 @@ export interface ClientEnvironment {
   readonly rng: Rng;
   /** Default: no cache. */
   readonly storeCache?: StoreCache | undefined;
+  /** Receives background failures for which the program has set no callback. `connect` emits a process warning. */
+  readonly warn?: ((error: RheaError) => void) | undefined;
 }
 
 /** Persists the store addresses, as opaque text, for a later client with the same options. Neither call may throw. */

@@ -31,6 +31,7 @@ export type { Election, Leadership } from "./locks/election.js";
 export { CompactedError, type Watch, type WatchEvent, type WatchEventBase } from "./watch/watch.js";
 export type { TimestampCalls } from "./timestamps/timestamp-calls.js";
 export { timestampOf, timestampParts, type TimestampParts } from "./timestamps/timestamp.js";
+export type { StalenessOptions } from "./watch/retries.js";
 export type { WatchCalls } from "./watch/watch-calls.js";
 export type { WatchOptions } from "./watch/watch-options.js";
 export type {

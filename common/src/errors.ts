@@ -202,6 +202,8 @@ export interface ErrorDetails {
   readonly retryAfterMs?: number;
   /** Whether a write that ended with this error may have been applied. */
   readonly maybeApplied?: boolean;
+  /** For UNAVAILABLE: one side of this process's connection did not accept the other's certificate. */
+  readonly isCertificateRefused?: boolean;
   /** For SESSION_EXPIRED: the attempt was refused only for its issue time, and can be retried with this one. Unix ms. */
   readonly issueAt?: number;
   /** File and byte offset, for CORRUPTION. */

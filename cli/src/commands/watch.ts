@@ -2,7 +2,7 @@
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { Watch, WatchEvent, WatchOptions } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
-import { startProgress, warn } from "../diagnostics.js";
+import { startProgress, warn, type Progress } from "../diagnostics.js";
 import { jsonBytes, keyText, renderRecord, write } from "../output.js";
 import { interruptible, optionalNumber, type CommandContext } from "./context.js";
 import { rangeOf, type BytesOptions, type RangeOptions } from "./data.js";
@@ -44,16 +44,22 @@ function recordOf(event: WatchEvent, position: string, isBase64: boolean): objec
   };
 }
 
-/** Ends with exit code 130 on Ctrl-C. Throws COMPACTED. */
+/** Ends with exit code 130 on Ctrl-C. Throws COMPACTED, or a lasting refusal. */
 export async function watch(context: CommandContext, key: string | undefined, flags: WatchFlags): Promise<void> {
   const options = { ...targetOf(key, flags), from: flags.from, previous: flags.previous };
   const limit = optionalNumber(flags.limit, "--limit") ?? Infinity;
   const client = await context.client();
   await interruptible(context.cli, async ({ signal }) => {
+    const progress = startProgress(context);
     let events: Watch | undefined;
     try {
-      events = await client.watch({ ...options, signal });
-      await printEvents(context, events, limit, flags.base64 === true);
+      events = await client.watch({
+        ...options,
+        signal,
+        onStale: ({ message, code }) => progress.warn(message, { code }),
+        onRecovered: () => progress.warn("the watch has reconnected"),
+      });
+      await printEvents(context, progress, events, limit, flags.base64 === true);
     } catch (thrown) {
       const error = RheaError.from(thrown);
       // Not by its class: loading the client for that would slow the start of every command.
@@ -71,9 +77,14 @@ export async function watch(context: CommandContext, key: string | undefined, fl
 }
 
 /** Takes the next event only when the last one is written, so a slow reader slows the watch and fills no memory. */
-async function printEvents(context: CommandContext, events: Watch, limit: number, isBase64: boolean): Promise<void> {
+async function printEvents(
+  context: CommandContext,
+  progress: Progress,
+  events: Watch,
+  limit: number,
+  isBase64: boolean,
+): Promise<void> {
   const { cli, output } = context;
-  const progress = startProgress(context);
   progress.show("the watch has begun");
   let count = 0;
   try {

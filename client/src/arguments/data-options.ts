@@ -202,6 +202,8 @@ export const WATCH = shape({
   previous: [unchecked, "prevKv prevValue withPrevious"],
   onProgress: [unchecked, "progressNotify"],
   progressMs: milliseconds,
+  onStale: [unchecked, "onError onDisconnect"],
+  onRecovered: [unchecked, "onReconnect"],
   ...CALL_FIELDS,
 });
 

@@ -22,6 +22,8 @@ const callScheduler: Scheduler = {
   },
 };
 
+const warn = ({ message, code }: RheaError): void => process.emitWarning(message, { type: "RheaWarning", code });
+
 /** How a client in Node connects. */
 export interface Connection {
   /** Mutual TLS: the cluster's CA, your certificate and key. The files are read again when they change. Absent: plain text. */
@@ -46,7 +48,7 @@ function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientE
     );
   }
   const net = environment.net ?? grpcNet({ tls, dial });
-  return { clock: nodeClock, scheduler: callScheduler, rng: nodeRng, ...environment, net };
+  return { clock: nodeClock, scheduler: callScheduler, rng: nodeRng, warn, ...environment, net };
 }
 
 /**

@@ -68,6 +68,14 @@ export class PageRequests {
     }
   }
 
+  /**
+   * Fetches a page within the client's timeout. A retry must pass 0 for `waitMs`, because only a linearizable read
+   * distinguishes an invalid position from a stale leader.
+   */
+  poll(request: PageRequest, waitMs: number, maxBytes: number): Promise<Page | Halves> {
+    return this.fetchPage(request, { waitMs, maxBytes, timeoutMs: waitMs + this.#ctx.options.timeoutMs });
+  }
+
   #operationFor(
     request: PageRequest,
     { waitMs, maxBytes }: PollOptions,

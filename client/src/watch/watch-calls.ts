@@ -1,11 +1,14 @@
 /** `watch`: starts a watch, and resolves once every region in its range has responded. */
-import { RheaError, type Scheduler } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";
+import type { ClientEnvironment } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import { timeoutOf } from "../options.js";
 import { fetchFirstPages } from "./first-pages.js";
 import { PageRequests } from "./page-requests.js";
 import { encodePosition } from "./position.js";
+import { RefusalProbe } from "./refusal-probe.js";
+import { Retries, rateLimited } from "./retries.js";
 import { planWatch, type WatchOptions } from "./watch-options.js";
 import { CompactedError, RunningWatch, type Watch } from "./watch.js";
 
@@ -18,7 +21,10 @@ export interface WatchCalls {
   watch(options: WatchOptions): Promise<Watch>;
 }
 
-export function createWatchCalls(ctx: CallContext, scheduler: Scheduler, cluster: KnownCluster): WatchCalls {
+export function createWatchCalls(ctx: CallContext, env: ClientEnvironment, cluster: KnownCluster): WatchCalls {
+  const { clock, scheduler } = env;
+  const warn = rateLimited(clock, (error) => env.warn?.(error));
+  const shared = { clock, scheduler, warn, probe: new RefusalProbe(ctx, env, cluster) };
   return {
     async watch(options) {
       const plan = planWatch(options);
@@ -35,7 +41,11 @@ export function createWatchCalls(ctx: CallContext, scheduler: Scheduler, cluster
         const { clusterId } = cluster;
         if (pages.some(({ oldest }) => oldest !== undefined))
           throw new CompactedError(encodePosition(position, clusterId));
-        return new RunningWatch({ ctx, scheduler, requests, plan, clusterId }, position, pages);
+        return new RunningWatch(
+          { ctx, retries: new Retries(shared, plan), requests, plan, clusterId },
+          position,
+          pages,
+        );
       } catch (cause) {
         cancel();
         throw plan.signal?.aborted === true

@@ -5,9 +5,10 @@ import { encodeBound, encodeKey, encodeRange, keyAfter, type Key, type KeyRange 
 import { integerOption } from "../option-range.js";
 import type { CallOptions } from "../options.js";
 import { clipTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
+import type { StalenessOptions } from "./retries.js";
 
 /** What to watch: one of `key`, `prefix` and `range`, or `from` alone. `timeoutMs` is the time for it to begin; `signal` also ends it later. */
-export interface WatchOptions extends CallOptions {
+export interface WatchOptions extends CallOptions, StalenessOptions {
   readonly key?: Key | undefined;
   /** All keys that begin with it; `""`: all keys. */
   readonly prefix?: Key | undefined;
@@ -26,7 +27,7 @@ export interface WatchOptions extends CallOptions {
   readonly progressMs?: number | undefined;
 }
 
-export interface WatchPlan {
+export interface WatchPlan extends StalenessOptions {
   readonly range: Range;
   /** The position to resume from, which belongs to exactly that range. */
   readonly from: { readonly position: Position; readonly clusterId: number } | undefined;
@@ -36,7 +37,19 @@ export interface WatchPlan {
   readonly signal: AbortSignal | undefined;
 }
 
-const NAMES = ["key", "prefix", "range", "from", "previous", "onProgress", "progressMs", "timeoutMs", "signal"];
+const NAMES = [
+  "key",
+  "prefix",
+  "range",
+  "from",
+  "previous",
+  "onProgress",
+  "progressMs",
+  "onStale",
+  "onRecovered",
+  "timeoutMs",
+  "signal",
+];
 
 const isPlain = (value: unknown): boolean => Object.prototype.toString.call(value) === "[object Object]";
 
@@ -44,12 +57,13 @@ const invalid = (why: string): RheaError => new RheaError("INVALID_ARGUMENT", `w
 
 /** Throws INVALID_ARGUMENT, KEY_TOO_LARGE. */
 export function planWatch(options: WatchOptions | undefined): WatchPlan {
-  const { previous = false, onProgress, signal } = options ?? {};
+  const { previous = false, onProgress, onStale, onRecovered, signal } = options ?? {};
   const unknown = Object.keys(options ?? {}).find((name) => !NAMES.includes(name));
   if (unknown !== undefined) throw invalid(`there is no option ${unknown}; there are ${NAMES.join(", ")}`);
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalid("signal must be an AbortSignal");
   if (typeof previous !== "boolean") throw invalid("previous must be true or false");
-  if (onProgress !== undefined && typeof onProgress !== "function") throw invalid("onProgress must be a function");
+  for (const [name, callback] of Object.entries({ onProgress, onStale, onRecovered }))
+    if (callback !== undefined && typeof callback !== "function") throw invalid(`${name} must be a function`);
   const progressMs = integerOption(options?.progressMs, "progressMs", WATCH_LIMITS.waitMs, 100, WATCH_LIMITS.waitMs);
   const earlier = options?.from === undefined ? undefined : decodePosition(options.from);
   const range = requestedRange(options ?? {}) ?? (earlier && rangeOf(earlier.position));
@@ -58,7 +72,7 @@ export function planWatch(options: WatchOptions | undefined): WatchPlan {
   const known = from === undefined ? range : rangeOf(from.position);
   if (from?.position.length === 0 || known.start !== range.start || known.end !== range.end)
     throw invalid("the position is of other keys: resume with the keys of the watch that gave it, or with fewer");
-  return { range, from, withPrevious: previous, onProgress, progressMs, signal };
+  return { range, from, withPrevious: previous, onProgress, progressMs, onStale, onRecovered, signal };
 }
 
 function requestedRange({ key, prefix, range }: WatchOptions): Range | undefined {

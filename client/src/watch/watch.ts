@@ -1,5 +1,5 @@
 /** A running watch: long-polls each region for pages of changes, and queues them for the caller's iterator. */
-import { RheaError, sleep, type ErrorCode, type Scheduler } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { ChangeKind, WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import { detach } from "../keys.js";
@@ -7,6 +7,7 @@ import { coversRange } from "../routing/route.js";
 import { MIN_PAGE_BYTES, fetchFirstPages } from "./first-pages.js";
 import type { Page, PageRequests, PageRequest } from "./page-requests.js";
 import { advance, encodePosition, isSameMark, coalesce, type Part } from "./position.js";
+import type { Retries } from "./retries.js";
 import type { WatchPlan } from "./watch-options.js";
 
 /** What all events have. */
@@ -27,11 +28,14 @@ export type WatchEvent =
 
 /**
  * Iterate over it once. It continues through leader changes, splits, merges and outages, and ends when it is closed or the loop is left. The loop throws
- * {@link CompactedError}, PERMISSION_DENIED, CANCELLED (the signal) or SHUTTING_DOWN (the client was closed).
+ * {@link CompactedError}, PERMISSION_DENIED (a grant or a certificate), CLUSTER_MISMATCH, CANCELLED (the signal) or
+ * SHUTTING_DOWN (the client was closed).
  */
 export interface Watch extends AsyncIterable<WatchEvent> {
   /** Pass it as `from` to resume right after the last event that the loop was given; also in another process, and after the watch has ended. */
   readonly position: string;
+  /** True between `onStale` and `onRecovered`: a region cannot be reached, so its changes are delayed. */
+  readonly isStale: boolean;
   /** Ends the loop without an error. Idempotent. */
   close(): void;
 }
@@ -52,13 +56,10 @@ export class CompactedError extends RheaError {
 
 /** Approximate limit on a watch's queued pages. Each region's page holds at least one change. */
 const BUFFER_BYTES = 8 << 20;
-/** A request that ends with one of these is made again. */
-const RETRYABLE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
-const PAUSE_MS = 250;
 
 export interface WatchDependencies {
   readonly ctx: CallContext;
-  readonly scheduler: Scheduler;
+  readonly retries: Retries;
   readonly requests: PageRequests;
   readonly plan: WatchPlan;
   readonly clusterId: number;
@@ -103,6 +104,10 @@ export class RunningWatch implements Watch {
       advance(position, { start: page.start, end: page.end, from });
     }
     return encodePosition(position, this.#deps.clusterId);
+  }
+
+  get isStale(): boolean {
+    return this.#deps.retries.isStale;
   }
 
   [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
@@ -170,29 +175,19 @@ export class RunningWatch implements Watch {
 
   /** Gets the next page of a range, however long that takes. */
   async #follow(request: PageRequest): Promise<void> {
-    const { ctx, scheduler, requests, plan } = this.#deps;
+    const { retries, requests, plan } = this.#deps;
     const maxBytes = Math.min(Math.max(BUFFER_BYTES / this.#regions, MIN_PAGE_BYTES), WATCH_LIMITS.pageBytes);
     const isWanted = (): boolean => this.#ending === undefined && this.#pending.get(request.end) === request;
     this.#pending.set(request.end, request);
-    // A retry reads linearizably, which distinguishes an invalid position from a stale leader.
-    for (let waitMs = plan.progressMs; isWanted(); waitMs = 0) {
-      try {
-        const poll = { waitMs, timeoutMs: waitMs + ctx.options.timeoutMs, maxBytes: Math.floor(maxBytes) };
-        const response = await requests.fetchPage(request, poll);
-        if (!isWanted()) return;
-        this.#pending.delete(request.end);
-        if ("changes" in response) this.#take(response);
-        else this.#divide(response);
-        return;
-      } catch (thrown) {
-        const error = RheaError.from(thrown);
-        if (!isWanted()) return;
-        if (!RETRYABLE.has(error.code)) {
-          this.#enqueue(error);
-          return;
-        }
-      }
-      await sleep(scheduler, PAUSE_MS);
+    try {
+      const attempt = (isRetry: boolean) => requests.poll(request, isRetry ? 0 : plan.progressMs, Math.floor(maxBytes));
+      const response = await retries.run({ key: request.start, isWanted, attempt });
+      if (!isWanted()) return;
+      this.#pending.delete(request.end);
+      if ("changes" in response) this.#take(response);
+      else this.#divide(response);
+    } catch (thrown) {
+      if (isWanted()) this.#enqueue(RheaError.from(thrown));
     }
   }
 

@@ -52,7 +52,10 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
     connect: (address) => (address === node.address ? node.local : remote).connect(address),
   };
   const stores = [...new Set([node.address, ...layout.initialServerList])];
-  const connecting = connect({ ...plan.client, ...options.client, stores }, { net });
+  const connecting = connect(
+    { ...plan.client, ...options.client, stores },
+    { net, warn: ({ message, code }) => logger.log("warn", message, { code }) },
+  );
   let client: RheaClient;
   try {
     client = await Promise.race([connecting, node.failed]);

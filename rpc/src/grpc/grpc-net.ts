@@ -158,7 +158,9 @@ class GrpcChannel implements RpcChannel {
     } else if (closeReason !== undefined && !/ECONNREFUSED|UNREACH|resolution/.test(details)) {
       details = closeReason;
     }
-    return fromStatus(error, `${what}${where}`, details);
+    const failure = fromStatus(error, `${what}${where}`, details);
+    if (!this.#security.isCertificateRefused) return failure;
+    return new RheaError(failure.code, failure.message, { cause: error, details: { isCertificateRefused: true } });
   }
 
   unary<ReqInit, Req, ResInit, Res>(

@@ -62,6 +62,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
   /** Pending connections. grpc-js 1.14 leaks them if their channel is closed before the HTTP/2 session exists. */
   readonly #pending = new Set<Socket>();
   #isReleased = false;
+  #isCertificateRefused = false;
 
   /** `address`: host:port as the caller named it; the server's certificate must be for this host, wherever the channel dials. */
   constructor(address: string, source: TlsSource | undefined, keepalive: KeepaliveMonitor) {
@@ -85,6 +86,11 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
   /** The likely cause, if the peer closed the latest attempt without an error message. */
   get closeReason(): string | undefined {
     return this.#closeReason;
+  }
+
+  /** Whether the latest attempt failed because one side did not accept the other's certificate. */
+  get isCertificateRefused(): boolean {
+    return this.#isCertificateRefused;
   }
 
   /** The channel calls this when grpc-js reports READY. */
@@ -134,6 +140,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
       },
       waitForReady: () => {
         this.#progress = "waiting"; // a new attempt
+        this.#isCertificateRefused = false;
         return Promise.resolve();
       },
       getCallCredentials: () => callCredentials ?? grpc.CallCredentials.createEmpty(),
@@ -145,6 +152,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     const { context, identity } = source.material;
     return new Promise((resolve, reject) => {
       const fail = (error: NodeJS.ErrnoException | undefined): void => {
+        this.#isCertificateRefused ||= /CERT|UNABLE_TO|INVALID_CA|INVALID_PURPOSE|UNKNOWN_CA/.test(error?.code ?? "");
         reject(new Error(this.#explain(error, identity), { cause: error }));
       };
       const secured = tls.connect(
@@ -177,6 +185,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     const noteEnd = (): void => {
       if (this.#newest !== socket || this.#progress !== "preface") return;
       this.#progress = "waiting";
+      this.#isCertificateRefused = this.#source !== undefined;
       this.#closeReason =
         this.#source === undefined
           ? `${this.#address} closed a plain-text connection without a response: it may require TLS (a CA, a certificate and a key), or has just stopped`

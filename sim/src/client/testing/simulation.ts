@@ -1,6 +1,6 @@
 /** The simulation for client tests: a client, real stores, and a fault-injecting proxy between them. */
 import { createClient, type ConnectOptions } from "@rhea/client";
-import type { Net, RpcChannel } from "@rhea/common";
+import type { Net, RheaError, RpcChannel } from "@rhea/common";
 import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
 import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, Stores } from "./stores.js";
@@ -69,9 +69,17 @@ export async function makeSimulation(
     };
     return { cancel };
   };
-  const environment = { net, clock: time.clock, scheduler: { ...time.scheduler, setTimer }, rng: createRandom(7) };
+  const warnings: RheaError[] = [];
+  const warn = (error: RheaError): void => void warnings.push(error);
+  const environment = {
+    net,
+    warn,
+    clock: time.clock,
+    scheduler: { ...time.scheduler, setTimer },
+    rng: createRandom(7),
+  };
   const makeClient = () => createClient({ pd: [addressOf(PD)], ...options }, environment);
-  return { time, stores, proxy, sockets, timers, client: makeClient(), makeClient };
+  return { time, stores, proxy, sockets, timers, warnings, client: makeClient(), makeClient };
 }
 
 /** A simulation whose client has written "0" to "a", so it has a session, a route and a stream. */

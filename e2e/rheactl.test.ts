@@ -11,6 +11,11 @@ import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 // The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are loaded on demand.
 const { runCli } = await import("@rhea/cli");
 
+interface Bench {
+  readonly total: { readonly succeeded: number; readonly failed: number };
+  readonly errors: object;
+}
+
 interface Top {
   readonly regions: readonly { readonly perSecond: { readonly keysWritten: number } }[];
 }
@@ -40,7 +45,14 @@ describe("the tools of rheactl", function () {
     const flags = ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60000", "-o", "json"];
     const own = [...flags, "--prefix", "team/"];
 
-    const load = "--rate 200 --keys 100 --mix put=8,get,scan --duration 600".split(" ");
+    // A starved cluster falls behind any fixed rate, and the client then sheds calls beyond 256 outstanding ones. So
+    // the run at a fixed rate makes fewer calls than that, and the endless run is a closed loop.
+    const pace = "--rate 200 --keys 100 --mix put=8,get,scan --duration 1".split(" ");
+    const paced = await run(PROGRAMS.rheactl, ["bench", ...own, ...pace], { timeoutMs: 60_000 });
+    assert.equal(paced.code, 0, paced.out + paced.err);
+    assert.equal((JSON.parse(paced.out) as Bench).total.succeeded, 200);
+
+    const load = "--concurrency 2 --keys 100 --mix put=8,get,scan --duration 600".split(" ");
     const bench = launch(PROGRAMS.rheactl, ["bench", ...own, ...load, "--progress"]);
     const checked = await run(PROGRAMS.rheactl, ["check", ...own, "--duration", "2"], { timeoutMs: 60_000 });
     assert.equal(checked.code, 0, checked.out + checked.err);
@@ -56,8 +68,8 @@ describe("the tools of rheactl", function () {
       60_000,
     );
     const { code, out } = await bench.stop("SIGINT");
-    const { total } = JSON.parse(out) as { total: { succeeded: number; failed: number } };
-    assert.deepEqual([code, total.succeeded > 0, total.failed], [130, true, 0]);
+    const { total, errors } = JSON.parse(out) as Bench;
+    assert.deepEqual([code, total.succeeded > 0, total.failed, errors], [130, true, 0, {}]);
 
     let said = "";
     const output = new Writable({

@@ -122,16 +122,65 @@ spec:
             type: object
           status:
             default:
+              observedGeneration: -1
               phase: Pending
             description: RheaBackupStatus is the progress or result of the backup.
               Read-only.
             properties:
+              conditions:
+                description: Current conditions, Ready, Reconciling and Stalled. They
+                  follow kstatus.
+                items:
+                  description: RheaBackupCondition describes one aspect of the object's
+                    state and when it last changed.
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed (RFC 3339).
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details, and what to do.
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that this condition reflects.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason for the status, in CamelCase.
+                      type: string
+                    status:
+                      description: Whether the condition holds.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
               error:
                 description: Why the backup has failed or cannot start.
                 type: string
               id:
                 description: ID of the restore point, for restoreFrom.id.
                 type: string
+              observedGeneration:
+                default: -1
+                description: The metadata.generation that this status reflects; -1
+                  until the operator has seen the object.
+                format: int64
+                type: integer
               phase:
                 description: Completed and Failed are final. To try again, create
                   another RheaBackup.
@@ -594,9 +643,10 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               deletionPolicy:
-                description: What happens to the volumes when the RheaCluster is deleted.
-                  Retain keeps them for a new cluster of the same name to adopt; Delete
-                  removes them. Defaults to Retain.
+                description: What happens to the volumes, and to the Secrets of the
+                  CA and the users, when the RheaCluster is deleted. Retain keeps
+                  them for a new cluster of the same name to adopt; Delete removes
+                  them. Defaults to Retain.
                 enum:
                 - Retain
                 - Delete
@@ -2104,6 +2154,19 @@ spec:
                       minLength: 1
                       pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                       type: string
+                    secretNamespaces:
+                      description: Other namespaces in which the operator keeps a
+                        copy of the user's Secret up to date. Each must have an empty
+                        Secret of the same name, whose annotation rheakv.io/copy-from
+                        is this cluster's NAMESPACE/NAME. Removing a namespace does
+                        not revoke its copy.
+                      items:
+                        maxLength: 63
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: set
                     weight:
                       description: Share of a busy store's time, relative to other
                         keyspaces and users. Defaults to 1.
@@ -3376,9 +3439,53 @@ spec:
             - ordinal
             type: object
           status:
+            default:
+              observedGeneration: -1
             description: RheaStoreStatus is the most recently observed state of the
               store. Read-only.
             properties:
+              conditions:
+                description: Current conditions, Ready, Reconciling and Stalled. They
+                  follow kstatus.
+                items:
+                  description: RheaStoreCondition describes one aspect of the object's
+                    state and when it last changed.
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed (RFC 3339).
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details, and what to do.
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that this condition reflects.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason for the status, in CamelCase.
+                      type: string
+                    status:
+                      description: Whether the condition holds.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
               initialised:
                 description: Whether the store has ever registered. If so, its volume
                   holds data and is never replaced with an empty one. Defaults to
@@ -3395,6 +3502,12 @@ spec:
                 description: Node the store is running on, or that its volume is bound
                   to.
                 type: string
+              observedGeneration:
+                default: -1
+                description: The metadata.generation that this status reflects; -1
+                  until the operator has seen the object.
+                format: int64
+                type: integer
               ready:
                 description: Whether the store is serving requests. Defaults to false.
                 type: boolean
@@ -3633,6 +3746,7 @@ spec:
   template:
     metadata:
       annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         kubectl.kubernetes.io/default-container: operator
       labels:
         app.kubernetes.io/component: operator
@@ -3718,4 +3832,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: e721f3a1b6c1b4356ff024f181a975481c265a202ffed3ab095d8bb3a2babca0
+# checksum: e4adf568e5f44651ade0202711644e380a7e37df2134f61c4df771edceab1336

@@ -681,7 +681,7 @@ spec:
                       type: string
                       maxLength: 256
                 deletionPolicy:
-                  description: What happens to the volumes when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain.
+                  description: What happens to the volumes, and to the Secrets of the CA and the users, when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain.
                   type: string
                   enum: [Retain, Delete]
                 tls:
@@ -728,6 +728,15 @@ spec:
                         type: integer
                         minimum: 1
                         maximum: 100
+                      secretNamespaces:
+                        description: Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy.
+                        type: array
+                        x-kubernetes-list-type: set
+                        maxItems: 16
+                        items:
+                          type: string
+                          maxLength: 63
+                          pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
                       grants:
                         description: Keys the user can read or write.
                         type: array

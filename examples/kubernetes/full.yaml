@@ -132,6 +132,7 @@ spec:
   users:
     - name: billing
       weight: 2 # defaults to 1
+      secretNamespaces: [billing]
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }

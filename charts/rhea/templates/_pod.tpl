@@ -40,7 +40,7 @@ securityContext:
 
 {{/* Metadata of the operator's pods. It omits the chart's version, so that a new chart alone restarts nothing. */}}
 {{- define "rhea.podMetadata" -}}
-{{- $annotations := mergeOverwrite (dict "kubectl.kubernetes.io/default-container" "operator") (.Values.podAnnotations | default dict) -}}
+{{- $annotations := mergeOverwrite (dict "kubectl.kubernetes.io/default-container" "operator" "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") (.Values.podAnnotations | default dict) -}}
 {{- $metadata := include "rhea.metadata" (list . (dict "labels" .Values.podLabels "annotations" $annotations)) | fromYaml -}}
 {{- range $key, $value := include "rhea.selectorLabels" . | fromYaml -}}
 {{- if ne (get $metadata.labels $key) $value -}}

@@ -123,7 +123,8 @@ export interface DesiredCluster {
   readonly suspend: boolean;
   readonly deletionPolicy: "Retain" | "Delete";
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
-  readonly users: readonly UserSpec[];
+  /** As PD keeps them. */
+  readonly users: readonly Omit<UserSpec, "secretNamespaces">[];
   /** Absent: no keyspace is served. */
   readonly etcd?: DesiredEtcd;
   readonly procedures: ProceduresSpec;
@@ -204,7 +205,7 @@ export function resolveCluster(
       ...(tls.issuerSecret === undefined ? {} : { issuerSecret: tls.issuerSecret }),
       leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
     },
-    users: cluster.spec.users ?? [],
+    users: (cluster.spec.users ?? []).map(({ secretNamespaces: _namespaces, ...user }) => user),
     ...(cluster.spec.etcd?.enabled === true ? { etcd: etcdOf(cluster.spec) } : {}),
     procedures: cluster.spec.procedures ?? {},
     plugins: cluster.spec.plugins ?? {},

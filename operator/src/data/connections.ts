@@ -42,6 +42,12 @@ export class DataConnections {
     return connection;
   }
 
+  /** The address with which `open` returns the object's current connection; undefined if it has none. */
+  addressOf(key: string): StoreAddress | undefined {
+    const connection = this.#byObject.get(key);
+    return connection && { id: connection.id, connect: () => connection.store };
+  }
+
   release(key: string): void {
     const connection = this.#byObject.get(key);
     if (connection === undefined) return;

@@ -145,7 +145,8 @@ function findKeyConflict(state: State): Refusal | undefined {
       if (values.get(key)?.equals(value) === false) existing.push(key);
     } else if (!isSameObject(applier, owner)) {
       const other = `RheaData ${owner.name} (prefix ${JSON.stringify(owner.prefix)}, managed by ${owner.manager})`;
-      return refusal("Blocked", `key ${JSON.stringify(key)} belongs to ${other}: remove it from one of the two`);
+      const message = `key ${JSON.stringify(key)} belongs to ${other}: remove it from one of the two`;
+      return { ...refusal("Blocked", message), owner };
     }
   }
   if (existing.length === 0 || desired.adoptionPolicy === "Overwrite") return undefined;

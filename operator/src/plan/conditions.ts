@@ -44,7 +44,9 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
   });
   const isReady = input.isConverged && !isSuspended && !input.isPartial;
   const blocking = input.blocked.filter(({ isWaiting }) => isWaiting !== true);
-  const stuck = blocking.filter(({ nextTryMs }) => nextTryMs === undefined);
+  // Suspension is no failure, although whatever keeps a member from stopping is.
+  const isSuspension = ({ object }: Blocked) => isSuspended && !input.isDeleted && object === "cluster";
+  const stuck = blocking.filter((each) => each.nextTryMs === undefined && !isSuspension(each));
   const isStalled = !isReady && actions.length === 0 && stuck.length > 0;
   const isReconciling = !isReady && !isStalled && !isSuspended && mode === "Reconcile";
   // An incomplete list of regions can prove a condition false, but never true.

@@ -187,6 +187,13 @@ describe("plan of processes", () => {
     assert.deepEqual(actionsOf(observed({ stores: last }), wanted({ suspend: true })), []);
   });
 
+  it("is not Stalled when suspended, unless a member cannot stop", () => {
+    const stalled = (more: Parameters<typeof pdRecord>[1]) =>
+      conditionOf(observed({ pds: [pdRecord(0, more)], stores: [] }), "Stalled", wanted({ suspend: true }));
+    assert.match(stalled({ process: { kind: "stopped" } }), /^False/);
+    assert.match(stalled({ directory: "terminating" }), /^True/);
+  });
+
   it("does not stop, suspended or not, what has a volume that goes as soon as it stops", () => {
     const terminating = { directory: "terminating" } as const;
     const seen = observed({

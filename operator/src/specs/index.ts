@@ -65,10 +65,10 @@ export { buildBackupNetworkPolicy, buildNetworkPolicy } from "./network-policy.j
 export { buildPdPod, joinsOthers } from "./pd-pod.js";
 export { withPlacement } from "./placement.js";
 export { buildRheaStore } from "./rhea-store.js";
-export { buildSecret, clientFiles, secretData, secretTexts } from "./secrets.js";
+export { buildSecret, clientFiles, retainedSecretAnnotations, secretData, secretTexts } from "./secrets.js";
 export { buildEtcdService, buildService } from "./services.js";
 export { buildStorePod } from "./store-pod.js";
 export { USER_KEYS_ANNOTATION, metadataPatch } from "./user-metadata.js";
 export { buildVolumeClaim, extraClaimMetadata } from "./volume-claim.js";
-export { mergeTemplate } from "./pod-template.js";
+export { DEFAULT_POD_ANNOTATIONS, mergeTemplate } from "./pod-template.js";
 export { AGENT_PORT, JOB_ANNOTATION, buildBackupPod } from "./backup-pod.js";

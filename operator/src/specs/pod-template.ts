@@ -27,6 +27,12 @@ const APPENDED_LISTS = new Set([
 const OTHER_PROBE_HANDLERS = ["exec", "tcpSocket", "grpc"];
 
 /**
+ * Annotations of every pod, unless its template sets them. Without this one, cluster-autoscaler keeps any node with a
+ * pod that has an emptyDir or a custom controller. Its evictions still respect the disruption budgets.
+ */
+export const DEFAULT_POD_ANNOTATIONS = { "cluster-autoscaler.kubernetes.io/safe-to-evict": "true" };
+
+/**
  * Maps are merged by key, and null removes a key. Lists that are neither keyed nor appended are replaced.
  *
  * @param path of the template in the RheaCluster, for messages
@@ -41,7 +47,7 @@ export function mergeTemplate(pod: BuiltPod, template: PodTemplate, path: string
     metadata: {
       ...pod.metadata,
       labels: { ...metadata.labels, ...pod.metadata?.labels },
-      annotations: { ...metadata.annotations, ...pod.metadata?.annotations },
+      annotations: { ...DEFAULT_POD_ANNOTATIONS, ...metadata.annotations, ...pod.metadata?.annotations },
     },
     spec: merge(pod.spec, spec, "spec", `${path}.spec`) as PodSpec,
   };

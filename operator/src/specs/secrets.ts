@@ -1,5 +1,6 @@
 import type { Secret } from "../kube/index.js";
-import { metadataOf, serviceAddress, type ClusterIdentity } from "./identity.js";
+import { CLUSTER_KEY_ANNOTATION, metadataOf, serviceAddress, type ClusterIdentity } from "./identity.js";
+import { PRUNE_PROTECTION } from "./volume-claim.js";
 
 /** Builds a secret of a cluster from plain text. */
 export function buildSecret(
@@ -16,6 +17,11 @@ export function buildSecret(
     type: "Opaque",
     data: secretData(data),
   };
+}
+
+/** The annotations of a Secret that outlives its RheaCluster. They name the cluster in place of an owner reference. */
+export function retainedSecretAnnotations({ namespace, name }: ClusterIdentity): Record<string, string> {
+  return { ...PRUNE_PROTECTION, [CLUSTER_KEY_ANNOTATION]: `${namespace}/${name}` };
 }
 
 /** Encodes texts as a secret's `data`. */

@@ -14,8 +14,8 @@ import {
 } from "./identity.js";
 import { withUserMetadata } from "./user-metadata.js";
 
-/** A retained claim has no owner, so a GitOps tool that tracks objects by label takes it for one that was removed from Git. */
-const PRUNE_PROTECTION = {
+/** A retained object has no owner, so a GitOps tool that tracks objects by label takes it for one that was removed from Git. */
+export const PRUNE_PROTECTION = {
   "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
   "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
   "kustomize.toolkit.fluxcd.io/prune": "disabled",

@@ -199,6 +199,16 @@ describe("RheaData on Kubernetes @slow", function () {
     assert.equal(await fixture.stored("early"), "b=1");
   });
 
+  it("takes keys from an owner that has vanished, by its adoption policy", async () => {
+    await apply("vanished", { data: { a: "1", b: "1" } });
+    fixture.sim.server.patch(RESOURCES.rheaData, keyOf("vanished"), { metadata: { finalizers: [] } }, KUBECTL);
+    await fixture.remove("vanished");
+    const renamed = { prefix: "team/vanished/", data: { a: "2" } };
+    await apply("renamed", renamed, "KeyExists");
+    await apply("renamed", { ...renamed, adoptionPolicy: "Overwrite" });
+    assert.equal(await fixture.stored("vanished"), "a=2 b=1");
+  });
+
   it("writes and deletes only what its namespace is granted", async () => {
     const { sim } = fixture;
     const { spec } = sim;

@@ -68,7 +68,7 @@ spec:
             status:
               description: RheaBackupStatus is the progress or result of the backup. Read-only.
               type: object
-              default: {phase: Pending}
+              default: {phase: Pending, observedGeneration: -1}
               properties:
                 phase:
                   description: Completed and Failed are final. To try again, create another RheaBackup.
@@ -84,3 +84,39 @@ spec:
                 error:
                   description: Why the backup has failed or cannot start.
                   type: string
+                observedGeneration:
+                  description: The metadata.generation that this status reflects; -1 until the operator has seen the object.
+                  type: integer
+                  format: int64
+                  default: -1
+                conditions:
+                  description: Current conditions, Ready, Reconciling and Stalled. They follow kstatus.
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys: [type]
+                  items:
+                    description: RheaBackupCondition describes one aspect of the object's state and when it last changed.
+                    type: object
+                    required: [type, status, reason, message, lastTransitionTime]
+                    properties:
+                      type:
+                        description: Type of the condition.
+                        type: string
+                      status:
+                        description: Whether the condition holds.
+                        type: string
+                        enum: ["True", "False", "Unknown"]
+                      reason:
+                        description: Reason for the status, in CamelCase.
+                        type: string
+                      message:
+                        description: Human-readable details, and what to do.
+                        type: string
+                      lastTransitionTime:
+                        description: When the status last changed (RFC 3339).
+                        type: string
+                        format: date-time
+                      observedGeneration:
+                        description: The metadata.generation that this condition reflects.
+                        type: integer
+                        format: int64

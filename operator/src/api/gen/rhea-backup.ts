@@ -7,6 +7,22 @@ export interface RheaBackupSpec {
   readonly clusterName: string;
 }
 
+/** RheaBackupCondition describes one aspect of the object's state and when it last changed. */
+export interface RheaBackupCondition {
+  /** Type of the condition. */
+  readonly type: string;
+  /** Whether the condition holds. */
+  readonly status: "True" | "False" | "Unknown";
+  /** Reason for the status, in CamelCase. */
+  readonly reason: string;
+  /** Human-readable details, and what to do. */
+  readonly message: string;
+  /** When the status last changed (RFC 3339). */
+  readonly lastTransitionTime: string;
+  /** The metadata.generation that this condition reflects. */
+  readonly observedGeneration?: number;
+}
+
 /** RheaBackupStatus is the progress or result of the backup. Read-only. */
 export interface RheaBackupStatus {
   /** Completed and Failed are final. To try again, create another RheaBackup. */
@@ -17,6 +33,10 @@ export interface RheaBackupStatus {
   readonly time?: string;
   /** Why the backup has failed or cannot start. */
   readonly error?: string;
+  /** The metadata.generation that this status reflects; -1 until the operator has seen the object. */
+  readonly observedGeneration?: number;
+  /** Current conditions, Ready, Reconciling and Stalled. They follow kstatus. */
+  readonly conditions?: readonly RheaBackupCondition[];
 }
 
 /** RheaBackup takes one backup of a RheaCluster to its backup.destination. Neither retention nor deleting this object deletes the backup. */
@@ -88,7 +108,8 @@ export const RHEA_BACKUP_SCHEMA: Readonly<Record<string, unknown>> = {
       "description": "RheaBackupStatus is the progress or result of the backup. Read-only.",
       "type": "object",
       "default": {
-        "phase": "Pending"
+        "phase": "Pending",
+        "observedGeneration": -1
       },
       "properties": {
         "phase": {
@@ -113,6 +134,64 @@ export const RHEA_BACKUP_SCHEMA: Readonly<Record<string, unknown>> = {
         "error": {
           "description": "Why the backup has failed or cannot start.",
           "type": "string"
+        },
+        "observedGeneration": {
+          "description": "The metadata.generation that this status reflects; -1 until the operator has seen the object.",
+          "type": "integer",
+          "format": "int64",
+          "default": -1
+        },
+        "conditions": {
+          "description": "Current conditions, Ready, Reconciling and Stalled. They follow kstatus.",
+          "type": "array",
+          "x-kubernetes-list-type": "map",
+          "x-kubernetes-list-map-keys": [
+            "type"
+          ],
+          "items": {
+            "description": "RheaBackupCondition describes one aspect of the object's state and when it last changed.",
+            "type": "object",
+            "required": [
+              "type",
+              "status",
+              "reason",
+              "message",
+              "lastTransitionTime"
+            ],
+            "properties": {
+              "type": {
+                "description": "Type of the condition.",
+                "type": "string"
+              },
+              "status": {
+                "description": "Whether the condition holds.",
+                "type": "string",
+                "enum": [
+                  "True",
+                  "False",
+                  "Unknown"
+                ]
+              },
+              "reason": {
+                "description": "Reason for the status, in CamelCase.",
+                "type": "string"
+              },
+              "message": {
+                "description": "Human-readable details, and what to do.",
+                "type": "string"
+              },
+              "lastTransitionTime": {
+                "description": "When the status last changed (RFC 3339).",
+                "type": "string",
+                "format": "date-time"
+              },
+              "observedGeneration": {
+                "description": "The metadata.generation that this condition reflects.",
+                "type": "integer",
+                "format": "int64"
+              }
+            }
+          }
         }
       }
     }

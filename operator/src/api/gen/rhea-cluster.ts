@@ -311,6 +311,8 @@ export interface UserSpec {
   readonly name: string;
   /** Share of a busy store's time, relative to other keyspaces and users. Defaults to 1. */
   readonly weight?: number;
+  /** Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy. */
+  readonly secretNamespaces?: readonly string[];
   /** Keys the user can read or write. */
   readonly grants: readonly GrantSpec[];
 }
@@ -509,7 +511,7 @@ export interface RheaClusterSpec {
   readonly suspend?: boolean;
   /** PauseSpec gives a pause an end time and a reason. Requires mode Paused. If unset, the pause lasts until mode is changed. */
   readonly pause?: PauseSpec;
-  /** What happens to the volumes when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain. */
+  /** What happens to the volumes, and to the Secrets of the CA and the users, when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain. */
   readonly deletionPolicy?: "Retain" | "Delete";
   /** TlsSpec configures certificates for all components and clients. */
   readonly tls?: TlsSpec;
@@ -2352,7 +2354,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "deletionPolicy": {
-          "description": "What happens to the volumes when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain.",
+          "description": "What happens to the volumes, and to the Secrets of the CA and the users, when the RheaCluster is deleted. Retain keeps them for a new cluster of the same name to adopt; Delete removes them. Defaults to Retain.",
           "type": "string",
           "enum": [
             "Retain",
@@ -2417,6 +2419,17 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "type": "integer",
                 "minimum": 1,
                 "maximum": 100
+              },
+              "secretNamespaces": {
+                "description": "Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy.",
+                "type": "array",
+                "x-kubernetes-list-type": "set",
+                "maxItems": 16,
+                "items": {
+                  "type": "string",
+                  "maxLength": 63,
+                  "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                }
               },
               "grants": {
                 "description": "Keys the user can read or write.",

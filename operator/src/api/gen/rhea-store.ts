@@ -13,6 +13,22 @@ export interface RheaStoreSpec {
   readonly removeFirst?: boolean;
 }
 
+/** RheaStoreCondition describes one aspect of the object's state and when it last changed. */
+export interface RheaStoreCondition {
+  /** Type of the condition. */
+  readonly type: string;
+  /** Whether the condition holds. */
+  readonly status: "True" | "False" | "Unknown";
+  /** Reason for the status, in CamelCase. */
+  readonly reason: string;
+  /** Human-readable details, and what to do. */
+  readonly message: string;
+  /** When the status last changed (RFC 3339). */
+  readonly lastTransitionTime: string;
+  /** The metadata.generation that this condition reflects. */
+  readonly observedGeneration?: number;
+}
+
 /** RheaStoreStatus is the most recently observed state of the store. Read-only. */
 export interface RheaStoreStatus {
   /** Store ID assigned by PD. Unset until the store has registered. */
@@ -31,6 +47,10 @@ export interface RheaStoreStatus {
   readonly regions?: number;
   /** Reason for the current state. */
   readonly message?: string;
+  /** The metadata.generation that this status reflects; -1 until the operator has seen the object. */
+  readonly observedGeneration?: number;
+  /** Current conditions, Ready, Reconciling and Stalled. They follow kstatus. */
+  readonly conditions?: readonly RheaStoreCondition[];
 }
 
 /** RheaStore represents one store of a RheaCluster. */
@@ -138,6 +158,9 @@ export const RHEA_STORE_SCHEMA: Readonly<Record<string, unknown>> = {
     "status": {
       "description": "RheaStoreStatus is the most recently observed state of the store. Read-only.",
       "type": "object",
+      "default": {
+        "observedGeneration": -1
+      },
       "properties": {
         "storeId": {
           "description": "Store ID assigned by PD. Unset until the store has registered.",
@@ -183,6 +206,64 @@ export const RHEA_STORE_SCHEMA: Readonly<Record<string, unknown>> = {
         "message": {
           "description": "Reason for the current state.",
           "type": "string"
+        },
+        "observedGeneration": {
+          "description": "The metadata.generation that this status reflects; -1 until the operator has seen the object.",
+          "type": "integer",
+          "format": "int64",
+          "default": -1
+        },
+        "conditions": {
+          "description": "Current conditions, Ready, Reconciling and Stalled. They follow kstatus.",
+          "type": "array",
+          "x-kubernetes-list-type": "map",
+          "x-kubernetes-list-map-keys": [
+            "type"
+          ],
+          "items": {
+            "description": "RheaStoreCondition describes one aspect of the object's state and when it last changed.",
+            "type": "object",
+            "required": [
+              "type",
+              "status",
+              "reason",
+              "message",
+              "lastTransitionTime"
+            ],
+            "properties": {
+              "type": {
+                "description": "Type of the condition.",
+                "type": "string"
+              },
+              "status": {
+                "description": "Whether the condition holds.",
+                "type": "string",
+                "enum": [
+                  "True",
+                  "False",
+                  "Unknown"
+                ]
+              },
+              "reason": {
+                "description": "Reason for the status, in CamelCase.",
+                "type": "string"
+              },
+              "message": {
+                "description": "Human-readable details, and what to do.",
+                "type": "string"
+              },
+              "lastTransitionTime": {
+                "description": "When the status last changed (RFC 3339).",
+                "type": "string",
+                "format": "date-time"
+              },
+              "observedGeneration": {
+                "description": "The metadata.generation that this condition reflects.",
+                "type": "integer",
+                "format": "int64"
+              }
+            }
+          }
         }
       }
     }

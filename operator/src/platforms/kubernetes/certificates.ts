@@ -23,6 +23,7 @@ import { isForeign, isOwnedByPredecessor, type ClusterObjects } from "./cluster-
 import { trustOfKeyspaces } from "./keyspaces/trust.js";
 import { desiredLeaves } from "./leaf-certificates.js";
 import type { ReconcileContext } from "./reconcile-context.js";
+import { retainableSecrets, withRetention } from "./retention.js";
 import { pdTrustOf, externalTrustBundles } from "./shared-pd.js";
 import { ensureObject } from "./sync-objects.js";
 import { attempt } from "./writer.js";
@@ -139,13 +140,9 @@ function secretsOf(
   );
 }
 
-function userSecretsOf({ deps: { caches }, objects: { identity } }: ReconcileContext): Map<string, Secret> {
-  const found = new Map<string, Secret>();
-  const prefix = `${identity.namespace}/${userSecretName(identity, "")}`;
-  for (const [key, secret] of caches.secrets.store) {
-    const { name = "", ownerReferences = [] } = secret.metadata ?? {};
-    if (key.startsWith(prefix) && ownerReferences.some(({ uid }) => uid === identity.uid)) found.set(name, secret);
-  }
+function userSecretsOf({ deps: { caches }, objects }: ReconcileContext): Map<string, Secret> {
+  const found = new Map(retainableSecrets(caches, objects).map((secret) => [secret.metadata?.name ?? "", secret]));
+  found.delete(caSecretName(objects.identity));
   return found;
 }
 
@@ -154,13 +151,14 @@ function contentOf(secret: Pick<Secret, "data" | "metadata">): SecretContent {
 }
 
 async function writeSecret(
-  { objects: { identity }, writer }: ReconcileContext,
+  { objects, writer }: ReconcileContext,
   { name, data, annotations }: SecretWrite,
   live: Secret | undefined,
 ): Promise<void> {
+  const { identity } = objects;
   const isClient = name === clientSecretName(identity) || name.startsWith(userSecretName(identity, ""));
   const all = isClient ? { ...data, ...clientFiles(identity, true) } : data;
-  const secret = buildSecret(identity, name, all, annotations);
+  const secret = withRetention(objects, buildSecret(identity, name, all, annotations));
   const resourceVersion = live?.metadata?.resourceVersion;
   // All trust depends on the CA, so its write is conditional on the resourceVersion.
   const isAuthority = name === caSecretName(identity) && resourceVersion !== undefined;
@@ -172,16 +170,17 @@ async function writeSecret(
 
 /** The addresses beside the certificate may have to change while the certificate stays. */
 async function syncClientFiles(
-  { objects: { identity }, writer }: ReconcileContext,
+  { objects, writer }: ReconcileContext,
   name: string,
   secret: Secret | undefined,
   content: SecretContent | undefined,
 ): Promise<void> {
   if (secret === undefined || content === undefined) return; // just made, or not to be made
+  const { identity } = objects;
   const { "ca.crt": ca = "", "tls.crt": cert = "", "tls.key": key = "" } = content.data;
   const data = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, ...clientFiles(identity, true) };
   const annotations = Object.entries(content.annotations).filter(([each]) => each.startsWith("rheakv.io/"));
-  const wanted = buildSecret(identity, name, data, Object.fromEntries(annotations));
+  const wanted = withRetention(objects, buildSecret(identity, name, data, Object.fromEntries(annotations)));
   await ensureObject(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
 }
 

@@ -1,5 +1,5 @@
 import { RheaError } from "@rhea/common";
-import { resolveCluster, type DesiredCluster, type RheaCluster } from "../../api/index.js";
+import { BACKUP_KIND, resolveCluster, type DesiredCluster, type RheaCluster } from "../../api/index.js";
 import type { KubeObject, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import {
   CLUSTER_LABEL,
@@ -45,10 +45,14 @@ export function isOwnedByPredecessor({ metadata }: KubeObject, uid: string): boo
   return owners.length > 0 && !owners.some((owner) => owner.uid === uid);
 }
 
-/** Whether an object does not belong to the cluster: by its controller reference, or without one (retained volumes, orphans) by its label. */
+/**
+ * Whether an object does not belong to the cluster, by its controller reference. Retained objects, orphans and the pods
+ * of RheaBackups are judged by their label.
+ */
 export function isForeign({ metadata }: KubeObject, clusterName: string): boolean {
   const controller = metadata?.ownerReferences?.find((owner) => owner.controller === true);
-  if (controller === undefined) return metadata?.labels?.[CLUSTER_LABEL] !== clusterName;
+  if (controller === undefined || controller.kind === BACKUP_KIND)
+    return metadata?.labels?.[CLUSTER_LABEL] !== clusterName;
   return controller.kind !== "RheaCluster" || controller.name !== clusterName;
 }
 

@@ -15,7 +15,8 @@ import { relabelUncachedClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
 import type { ReconcileContext } from "./reconcile-context.js";
 import { detectDeletedPods, pdAdmin, pollPd } from "./pd-connection.js";
-import { retainVolumes } from "./retain-volumes.js";
+import { syncRetention } from "./retention.js";
+import { syncSecretCopies } from "./secret-copies.js";
 import { SHARED_PD_FINALIZER, observeSharedPd } from "./shared-pd.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 import { clusterStatus, storeStatus } from "./status.js";
@@ -64,7 +65,7 @@ export async function reconcileCluster(
 
   const before = gatherObjects(key, cached, caches, deps.settings);
   const writer = new Writer(deps, key, signal);
-  const retained = await retainVolumes(before, withSyncBudget(writer, clock));
+  const retained = await syncRetention(caches, before, withSyncBudget(writer, clock));
   if (retained.isChanged) return { requeueAfterMs: 0 };
   const finalizer = await syncSharedPdFinalizer(before, withSyncBudget(writer, clock));
   if (finalizer.isChanged) return { requeueAfterMs: BUSY_MS };
@@ -184,9 +185,10 @@ async function applyPlan(context: ReconcileContext): Promise<Outcome> {
     reconcilerState.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_OBSERVATION_AGE_MS;
   const hasGuestsWaiting =
     isPdReachable && (await syncGuests(deps, objects, reconcilerState, () => pdAdmin(deps, objects, reconcilerState)));
+  const copies = await syncSecretCopies(context);
   return {
     failures: failed.length + Number(hasGuestsWaiting),
-    blocked: [...planned.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed],
+    blocked: [...planned.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed, ...copies],
     certificates: state,
   };
 }
@@ -274,7 +276,7 @@ async function writeStatus(
   const { name, namespace } = objects.identity;
   for (const store of planned.status.stores) {
     const record = objects.records.get(store.name);
-    const status = storeStatus(store, observed);
+    const status = storeStatus(store, observed, record, times);
     const id = `store ${store.name} ${record?.metadata?.uid ?? ""}`;
     if (record === undefined || !needsWrite(reconcilerState, id, status, record.status, times.nowMs)) continue;
     await writer.applyStatus(STORES, { metadata: { name: store.name, namespace }, status });

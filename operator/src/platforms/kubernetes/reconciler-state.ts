@@ -1,7 +1,7 @@
 import type { Admin } from "@rhea/client";
 import type { AgentReport } from "../../backup/index.js";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
-import type { PdView } from "../../plan/index.js";
+import type { Blocked, PdView } from "../../plan/index.js";
 
 /** One instance of a container, tracked to detect crash loops. */
 export interface ContainerRun {
@@ -54,6 +54,11 @@ export class ReconcilerState {
   certificates: { readonly cacheKey: string; readonly plan: CertificatePlan } | undefined;
   /** The user-provided CA, as last read. */
   userCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
+  /** The last check of each copy of a user's Secret, by its `namespace/name`. */
+  readonly secretCopies = new Map<
+    string,
+    { readonly sourceVersion: string | undefined; readonly atMs: number; readonly blocked: readonly Blocked[] }
+  >();
   /** The guests of its PD, by cluster id; absent until PD has been asked. */
   guests: ReadonlyMap<number, GuestRegistration> | undefined;
   /** The backup agent's last report, and the one in the status. */

@@ -8,8 +8,8 @@ import { CLUSTERS } from "./deps.js";
 import { ReconcilerState } from "./reconciler-state.js";
 import { observe } from "./observe.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
-import { retainVolumes } from "./retain-volumes.js";
-import { clusterStatus } from "./status.js";
+import { syncRetention } from "./retention.js";
+import { clusterStatus, storeStatus } from "./status.js";
 import { readClocks } from "./times.js";
 
 const WALL = Date.parse("2026-05-01T12:00:00Z");
@@ -100,7 +100,7 @@ describe("status of a cluster", () => {
     const ownerReferences = ownedBy(fixture.objects().identity);
     fixture.put(RESOURCES.persistentVolumeClaims, { metadata: metadataOf("data-demo-store-0", { ownerReferences }) });
     const patch = () => Promise.reject(new RheaError("KUBE_CONFLICT", "changed"));
-    const { refused } = await retainVolumes(fixture.objects(), { patch });
+    const { refused } = await syncRetention(fixture.caches, fixture.objects(), { patch });
     const ready = conditionOf(statusAt(0, planOf(true), undefined, refused), "Ready");
     assert.deepEqual([ready?.status, ready?.reason], ["False", "WriteRefused"]);
     assert.match(ready?.message ?? "", /data-demo-store-0: KUBE_CONFLICT: changed/);
@@ -138,4 +138,23 @@ describe("the status as persisted planner state", () => {
     assert.deepEqual(seen.autoscale, { wanted: 4, highSinceMs: -60_000 });
     assert.deepEqual(seen.spread, { ...spread, startedMs: -60_000 });
   });
+});
+
+describe("the conditions of a RheaStore", () => {
+  const times = readClocks({ monotonicMs: () => 0, wallMs: () => WALL });
+  const object = { metadata: { generation: 2 }, spec: { clusterName: "demo", ordinal: 0 } };
+
+  for (const [state, type] of [
+    ["Up", "Ready"],
+    ["Draining", "Reconciling"],
+    ["Dead", "Stalled"],
+  ] as const) {
+    it(`${state} is ${type}, if the CRD has conditions`, () => {
+      const store = { name: "demo-store-0", state, ready: state === "Up" };
+      const status = storeStatus(store, observed, { ...object, status: { observedGeneration: -1 } }, times);
+      const holding = status.conditions?.filter((each) => each.status === "True").map((each) => each.type);
+      assert.deepEqual([status.observedGeneration, holding], [2, [type]]);
+      assert.equal(storeStatus(store, observed, object, times).conditions, undefined);
+    });
+  }
 });

@@ -12,6 +12,8 @@ import { clientSecretName, etcdUrl, selectorOf, serviceAddress } from "../../spe
 import { withTimes } from "../conditions.js";
 import type { CertificatesState } from "./certificates.js";
 import type { ClusterObjects } from "./cluster-objects.js";
+import type { RheaStoreObject } from "./deps.js";
+import { healthStatusIfSupported, type Health } from "./kstatus.js";
 import { formatTime, type Times } from "./times.js";
 import { withoutNumbers } from "./without-numbers.js";
 import { minVolumeSizes } from "./claim-size.js";
@@ -66,10 +68,25 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
 }
 
 /** Builds the status of a store's record. */
-export function storeStatus(store: StoreStatus, observed: Observed): RheaStoreStatus {
+export function storeStatus(
+  store: StoreStatus,
+  observed: Observed,
+  object: RheaStoreObject | undefined,
+  times: Times,
+): RheaStoreStatus {
   const { name: _name, id, pendingPeers: _pending, drainedRatio: _ratio, version: _version, ...rest } = store;
   const record = observed.stores.find(({ name }) => name === store.name);
-  return { ...rest, ...defined({ storeId: id, node: record?.host?.name }), initialised: record?.initialised === true };
+  return {
+    ...rest,
+    ...defined({ storeId: id, node: record?.host?.name }),
+    initialised: record?.initialised === true,
+    ...healthStatusIfSupported(object, storeHealth(store), formatTime(times.wallMs)),
+  };
+}
+
+function storeHealth({ state, ready, message = "" }: StoreStatus): Health {
+  if (state === "Down" || state === "Dead") return { state: "stalled", reason: state, message };
+  return { state: ready ? "ready" : "waiting", reason: state, message };
 }
 
 /** An id in the status is the last proof that a member has served, so it stays while the member is there. */

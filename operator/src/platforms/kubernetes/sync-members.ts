@@ -3,6 +3,7 @@ import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
 import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../plan/index.js";
 import {
   DEFAULT_CLASS,
+  DEFAULT_POD_ANNOTATIONS,
   INITIALISED_ANNOTATION,
   INITIAL_STATE_ANNOTATION,
   LOG_VOLUME_ANNOTATION,
@@ -97,8 +98,12 @@ async function syncPod(
   if (metadata.deletionTimestamp !== undefined) return;
   const wanted = {
     labels: labelsOf(objects.identity, component, name),
-    // Otherwise the first member, restarted on a wiped volume, would bootstrap a second PD.
-    ...(component === "pd" && initialised ? { annotations: { [INITIAL_STATE_ANNOTATION]: "existing" } } : {}),
+    annotations: {
+      ...DEFAULT_POD_ANNOTATIONS,
+      ...metadata.annotations,
+      // Otherwise the first member, restarted on a wiped volume, would bootstrap a second PD.
+      ...(component === "pd" && initialised ? { [INITIAL_STATE_ANNOTATION]: "existing" } : {}),
+    },
   };
   const hasOwner = metadata.ownerReferences?.some(({ uid }) => uid === objects.identity.uid) === true;
   if (hasOwner && isSubset(wanted, metadata)) return;
@@ -117,7 +122,7 @@ function claimMetadata(
   const { identity, desired } = objects;
   const labels = labelsOf(identity, component, name);
   const { annotations, ownerReferences = [] } = claim.metadata ?? {};
-  // Owner references are only added here; retainVolumes removes them.
+  // Owner references are only added here; syncRetention removes them.
   // A deleted cluster that waits on its finalizer must not adopt claims that the user has orphaned.
   const isDeleted = objects.object.metadata?.deletionTimestamp !== undefined;
   const lacksOwner =

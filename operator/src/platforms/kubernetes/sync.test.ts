@@ -506,3 +506,18 @@ describe("a bound claim that does not record its requested class", () => {
     }
   });
 });
+
+describe("cluster-autoscaler's annotation", () => {
+  it("keeps the template's value, and is added to a running pod without one", async () => {
+    const key = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+    const podTemplate = { metadata: { annotations: { [key]: "false" } } };
+    const fixture = await makeWithStore({ stores: { replicas: 3, podTemplate } });
+    const synced = async () => {
+      await syncStores(fixture, store(0));
+      return fixture.get(RESOURCES.pods, "demo-store-0")?.metadata?.annotations?.[key];
+    };
+    assert.equal(await synced(), "false");
+    fixture.edit(RESOURCES.pods, "demo-store-0", { metadata: { annotations: { [key]: null } } });
+    assert.equal(await synced(), "true");
+  });
+});

@@ -5,6 +5,7 @@ import { secretsOf } from "../../../api/index.js";
 import { describeFailure, parseResult, secretProblem, type Job, type JobState } from "../../../backup/index.js";
 import { RESOURCES, rheaContainerStatus, type ObjectMeta, type Pod } from "../../../kube/index.js";
 import {
+  DEFAULT_POD_ANNOTATIONS,
   JOB_ANNOTATION,
   RESTARTED_AT_ANNOTATION,
   buildBackupNetworkPolicy,
@@ -15,8 +16,9 @@ import { currentImage, imageForPods } from "../cluster-image.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
 import { findInitProblem, findProblem } from "../pending.js";
+import { isSubset } from "../subset.js";
 import { ensureObject } from "../sync-objects.js";
-import { abortsReconcile, type Writer } from "../writer.js";
+import { abortsReconcile, attempt, type Writer } from "../writer.js";
 
 const READ_TIMEOUT_MS = 2_000;
 
@@ -88,7 +90,10 @@ export async function ensureJobPod(
     // A node's shutdown leaves even an agent's pod Succeeded.
     const hasEnded = pod.status?.phase === "Failed" || (job.kind === "agent" && pod.status?.phase === "Succeeded");
     const isReplaceable = job.kind !== "once" || state.kind === "blocked";
-    if (!isReplaceable || (!isOutdated && !hasEnded)) return state;
+    if (!isReplaceable || (!isOutdated && !hasEnded)) {
+      await addDefaultAnnotations(writer, pod);
+      return state;
+    }
     if (state.kind === "running") await requireValid(context, wanted);
     await writer.remove(RESOURCES.pods, pod);
     return isOutdated ? { kind: "starting" } : state;
@@ -97,6 +102,13 @@ export async function ensureJobPod(
     if (abortsReconcile(error) || code === "INTERNAL") throw error;
     return { kind: "blocked", why: message };
   }
+}
+
+/** For a pod of an earlier operator. A refusal is retried, and says nothing about the job. */
+async function addDefaultAnnotations(writer: Writer, pod: Pod): Promise<void> {
+  const annotations = { ...DEFAULT_POD_ANNOTATIONS, ...pod.metadata?.annotations };
+  if (isSubset(annotations, pod.metadata?.annotations)) return;
+  await attempt(pod.metadata?.name ?? "", () => writer.patch(RESOURCES.pods, pod, { metadata: { annotations } }));
 }
 
 /** Validates a replacement by dry run: admission runs before the name conflict is detected. Deleting the old pod frees its quota. */

@@ -6,7 +6,7 @@ import { jobPodName } from "./job-pod.js";
 import { BACKUPS, reconcileBackup } from "./on-demand.js";
 
 const POD = jobPodName("demo", "backup", "b-1");
-const NEW = { metadata: { name: "one", namespace: "ns", uid: "b-1" }, spec: { clusterName: "demo" } };
+const NEW = { metadata: { name: "one", namespace: "ns", uid: "b-1", generation: 1 }, spec: { clusterName: "demo" } };
 
 function setUp() {
   const api = makeFixture({ backup: { destination: { s3: { url: "s3://b" } } }, networkPolicy: { enabled: false } });
@@ -17,14 +17,17 @@ function setUp() {
     return Promise.resolve(NEW);
   };
   const kube = { ...api.kube, applyStatus } as unknown as KubeClient;
+  const reasons: string[] = [];
+  const events = { record: ({ reason }: { reason: string }) => void reasons.push(reason) };
+  const clock = { monotonicMs: () => 0, wallMs: () => 0 };
   const reconcile = async (cached = api.get(BACKUPS, "one")) => {
     await reconcileBackup(
-      { kube, caches: api.caches, isLeader: () => true, settings: { defaultImage: "rhea:1" } },
+      { kube, clock, events, caches: api.caches, isLeader: () => true, settings: { defaultImage: "rhea:1" } },
       cached,
     );
     return api.get(BACKUPS, "one")?.status;
   };
-  return { api, reconcile };
+  return { api, reconcile, reasons };
 }
 
 describe("a RheaBackup", () => {
@@ -46,13 +49,36 @@ describe("a RheaBackup", () => {
     assert.deepEqual(await reconcile(), { phase: "Failed", error: "UNAVAILABLE: no bucket" });
   });
 
-  it("fails if its pod disappears", async () => {
+  it("starts again after a drain, and after its node has shut down", async () => {
     const { api, reconcile } = setUp();
     await reconcile();
+    assert.equal(api.get(RESOURCES.pods, POD)?.metadata?.ownerReferences?.[0]?.controller, true);
     api.edit(RESOURCES.pods, POD, jobPodStatus());
     assert.deepEqual(await reconcile(), { phase: "Running" });
     await api.kube.delete(RESOURCES.pods, { namespace: "ns", name: POD });
-    assert.equal((await reconcile())?.phase, "Failed");
+    assert.deepEqual(await reconcile(), { phase: "Pending" });
+    api.edit(RESOURCES.pods, POD, {
+      status: { phase: "Failed", conditions: [{ type: "DisruptionTarget", status: "True" }] },
+    });
+    assert.deepEqual([await reconcile(), await reconcile()], [{ phase: "Pending" }, { phase: "Pending" }]);
+    assert.equal(api.writes.filter((write) => write === `create pods ${POD}`).length, 3);
+  });
+
+  it("has kstatus conditions and events, and gets the conditions if it ended under an earlier operator", async () => {
+    const { api, reconcile, reasons } = setUp();
+    const holding = async () => {
+      const { observedGeneration, conditions = [] } = (await reconcile()) ?? {};
+      return [observedGeneration, ...conditions.filter(({ status }) => status === "True").map(({ type }) => type)];
+    };
+    api.put(BACKUPS, { ...NEW, status: { phase: "Pending", observedGeneration: -1 } });
+    assert.deepEqual(await holding(), [1, "Reconciling"]);
+    api.edit(RESOURCES.pods, POD, jobPodStatus());
+    assert.deepEqual(await holding(), [1, "Reconciling"]);
+    api.edit(RESOURCES.pods, POD, jobPodStatus(4));
+    assert.deepEqual(await holding(), [1, "Stalled"]);
+    api.put(BACKUPS, { ...NEW, status: { phase: "Completed", observedGeneration: -1 } });
+    assert.deepEqual(await holding(), [1, "Ready"]);
+    assert.deepEqual(reasons, ["Running", "Failed"]);
   });
 
   it("waits for the cluster's restore", async () => {

@@ -1,10 +1,12 @@
-/** Reconciles one RheaBackup. Its pod is never restarted, and is deleted only once the status holds the result. */
+/** Reconciles one RheaBackup. A failure is final, but a pod that is evicted or deleted is replaced. */
 import { isDeepStrictEqual } from "node:util";
 import { API_VERSION, BACKUP_KIND, type RheaBackupSpec, type RheaBackupStatus } from "../../../api/index.js";
 import { gateOf, onDemandJob, onDemandStatus, type JobState } from "../../../backup/index.js";
-import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
+import { RESOURCES, keyOf, type KubeObject, type Pod, type Resource } from "../../../kube/index.js";
 import { gatherObjects } from "../cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
+import { healthStatusIfSupported, type Health } from "../kstatus.js";
+import { formatTime } from "../times.js";
 import { Writer } from "../writer.js";
 import { jobPodName, jobStateOf, ensureJobPod } from "./job-pod.js";
 
@@ -17,7 +19,7 @@ export const BACKUPS = RESOURCES.rheaBackups as Resource<RheaBackupObject>;
 
 const POLL_MS = 3_000;
 
-type Deps = Pick<PlatformDeps, "kube" | "caches" | "isLeader" | "settings">;
+type Deps = Pick<PlatformDeps, "kube" | "caches" | "isLeader" | "settings" | "clock" | "events">;
 
 /** Returns when to reconcile again; never, once the backup has ended. */
 export async function reconcileBackup(
@@ -30,6 +32,7 @@ export async function reconcileBackup(
   const name = jobPodName(cached.spec.clusterName, "backup", cached.metadata?.uid);
   const writer = new Writer(deps, `${namespace}/${cached.spec.clusterName}`, signal);
   if (hasEnded(cached)) {
+    await writeStatus(deps, writer, cached, cached.status ?? {}); // an earlier operator wrote no conditions
     // A failed pod stays for its log, until the RheaBackup is deleted.
     const pod = deps.caches.pods.store.get(`${namespace}/${name}`);
     if (pod !== undefined && cached.status?.phase === "Completed") await writer.remove(RESOURCES.pods, pod);
@@ -40,14 +43,49 @@ export async function reconcileBackup(
   if (object === undefined || object.metadata?.uid !== cached.metadata?.uid || hasEnded(object)) return {};
   const pod = await deps.kube.find(RESOURCES.pods, { namespace, name }, { signal });
   let state = jobStateOf(pod);
-  if (state.kind === "starting" || state.kind === "blocked")
-    state =
-      object.status?.phase === "Running"
-        ? { kind: "failed", why: `pod ${name} was deleted before it finished` }
-        : await start(deps, writer, object, name);
-  const status = onDemandStatus(state);
-  if (!isDeepStrictEqual(status, object.status)) await writer.applyStatus(BACKUPS, { metadata: keyOf(object), status });
+  if (pod !== undefined && state.kind === "failed" && isDisrupted(pod)) {
+    await writer.remove(RESOURCES.pods, pod);
+    state = { kind: "starting" };
+  } else if (state.kind === "starting" || state.kind === "blocked") {
+    const started = await start(deps, writer, object, name);
+    // Any other state is that of a cached pod, which may be gone.
+    if (started.kind === "starting" || started.kind === "blocked") state = started;
+  }
+  await writeStatus(deps, writer, object, onDemandStatus(state));
   return { requeueAfterMs: POLL_MS };
+}
+
+/** Kubernetes has ended the pod through no fault of its own, for example because its node shut down. */
+function isDisrupted({ status }: Pod): boolean {
+  return status?.conditions?.some((each) => each.type === "DisruptionTarget" && each.status === "True") === true;
+}
+
+async function writeStatus(
+  { clock, events }: Deps,
+  writer: Writer,
+  object: RheaBackupObject,
+  progress: RheaBackupStatus,
+): Promise<void> {
+  const health = healthOf(progress);
+  const status = { ...progress, ...healthStatusIfSupported(object, health, formatTime(clock.wallMs())) };
+  if (isDeepStrictEqual(status, object.status)) return;
+  await writer.applyStatus(BACKUPS, { metadata: keyOf(object), status });
+  if (isDeepStrictEqual(health, healthOf(object.status))) return;
+  const type = progress.error === undefined ? "Normal" : "Warning";
+  events.record({ regarding: object, type, reason: health.reason, action: "Backup", note: health.message });
+}
+
+function healthOf({ phase = "Pending", error, id = "", time = "" }: RheaBackupStatus = {}): Health {
+  switch (phase) {
+    case "Pending":
+      return { state: "waiting", reason: phase, message: error ?? "waiting for its pod to start" };
+    case "Running":
+      return { state: "waiting", reason: phase, message: "the backup is being written" };
+    case "Completed":
+      return { state: "ready", reason: phase, message: `wrote point ${id} of ${time}` };
+    case "Failed":
+      return { state: "stalled", reason: phase, message: error ?? "" };
+  }
 }
 
 function hasEnded({ status }: RheaBackupObject): boolean {
@@ -70,6 +108,7 @@ async function start(deps: Deps, writer: Writer, object: RheaBackupObject, podNa
   if (!conditions.some(({ type, status }) => type === "Available" && status === "True"))
     return blocked("is not Available");
   const objects = gatherObjects(key, cluster, deps.caches, deps.settings);
-  const owners = [{ apiVersion: API_VERSION, kind: BACKUP_KIND, name, uid }];
+  // kubectl drain refuses to evict a pod without a controller.
+  const owners = [{ apiVersion: API_VERSION, kind: BACKUP_KIND, name, uid, controller: true }];
   return ensureJobPod({ deps, objects, writer }, podName, onDemandJob(spec.backup), owners);
 }

@@ -6,8 +6,8 @@ import {
   declarationOf,
   describePlan,
   syncData,
-  type DataConnections,
   type DataPlan,
+  type DataStore,
   type DesiredData,
   type Refusal,
 } from "../../../data/index.js";
@@ -16,11 +16,9 @@ import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
 import type { PlatformDeps } from "../deps.js";
 import { describeError } from "../pd-connection.js";
 import { formatTime } from "../times.js";
-import { DATA, REASONS, dataStatus, problem, type Problem, type RheaDataObject } from "./status.js";
+import { DATA, DATA_FINALIZER, REASONS, dataStatus, problem, type Problem, type RheaDataObject } from "./status.js";
 import { findTarget, type Target, type TargetDeps } from "./target.js";
 
-/** Set before the first write, so that a deleted object gives up its keys. */
-const FINALIZER = "rheakv.io/data";
 /** Sources are polled: a watch would need to list Secrets, or a connection for each. */
 const RESYNC_MS = 10_000;
 const WAITING_MS = 2_000;
@@ -33,9 +31,7 @@ const PERMANENT: readonly Problem["reason"][] = [
   "Blocked",
 ];
 
-interface DataDeps extends TargetDeps, Pick<PlatformDeps, "rng" | "logger" | "events" | "isLeader"> {
-  readonly connections: DataConnections;
-}
+type DataDeps = TargetDeps & Pick<PlatformDeps, "rng" | "logger" | "events" | "isLeader">;
 
 interface Context extends DataDeps {
   readonly signal: AbortSignal;
@@ -44,7 +40,7 @@ interface Context extends DataDeps {
 }
 
 const isDeleted = ({ metadata }: RheaDataObject) => metadata?.deletionTimestamp !== undefined;
-const hasFinalizer = ({ metadata }: RheaDataObject) => metadata?.finalizers?.includes(FINALIZER) === true;
+const hasFinalizer = ({ metadata }: RheaDataObject) => metadata?.finalizers?.includes(DATA_FINALIZER) === true;
 
 export async function reconcileData(
   deps: DataDeps,
@@ -87,17 +83,50 @@ async function sync(context: Context): Promise<DataPlan | Problem> {
   const { name, namespace = "" } = keyOf(object);
   const { prefix } = object.spec;
   if (!isDeleted(object)) await watch.start(store, prefix);
-  return syncData({
+  const manager = `the operator in namespace ${namespace}`;
+  const apply = () =>
+    syncData({
+      store,
+      rng,
+      applier: { name, prefix, manager },
+      async loadDesired() {
+        const desired = await readDesired(context, target);
+        watch.track(desired);
+        requireLeader(context);
+        return desired;
+      },
+    });
+  const result = await apply();
+  if (result.kind === "planned" || result.owner?.manager !== manager) return result;
+  return (await releaseIfVanished(context, store, result.owner, result)) ? apply() : result;
+}
+
+/**
+ * Frees the keys of an owner in this namespace that no longer exists, and keeps their values. Such an owner was deleted
+ * while its store was out of reach, or its records came back with a backup.
+ */
+async function releaseIfVanished(
+  context: Context,
+  store: DataStore,
+  owner: NonNullable<Refusal["owner"]>,
+  conflict: Refusal,
+): Promise<boolean> {
+  const { kube, object, rng, signal } = context;
+  const storeOf = (each: RheaDataObject) => [clusterNamespaceOf(each), each.spec.clusterName, each.spec.keyspaceName];
+  const result = await syncData({
     store,
     rng,
-    applier: { name, prefix, manager: `the operator in namespace ${namespace}` },
+    applier: { name: owner.name, prefix: owner.prefix, manager: owner.manager },
     async loadDesired() {
-      const desired = await readDesired(context, target);
-      watch.track(desired);
+      const live = await kube.find(DATA, { ...keyOf(object), name: owner.name }, { signal });
+      if (live?.spec.prefix === owner.prefix && isDeepStrictEqual(storeOf(live), storeOf(object))) return conflict;
       requireLeader(context);
-      return desired;
+      return { kind: "release", deletesKeys: false, lacksGrant: true };
     },
   });
+  if (result.kind === "refused") return false;
+  recordEvent(context, "Normal", "OwnerGone", `RheaData ${owner.name} no longer exists: ${describePlan(result)}`);
+  return true;
 }
 
 /** Reads from the API server, because a cache could hold an older generation than the store. */
@@ -122,8 +151,8 @@ async function readDesired(context: Context, { isGranted }: Target): Promise<Des
 async function setFinalizer(context: Context, isSet: boolean): Promise<void> {
   const { kube, object, signal } = context;
   const { finalizers = [], resourceVersion } = object.metadata ?? {};
-  const others = finalizers.filter((each) => each !== FINALIZER);
-  const metadata = { resourceVersion, finalizers: isSet ? [...others, FINALIZER] : others };
+  const others = finalizers.filter((each) => each !== DATA_FINALIZER);
+  const metadata = { resourceVersion, finalizers: isSet ? [...others, DATA_FINALIZER] : others };
   requireLeader(context);
   context.object = await kube.mergePatch(DATA, keyOf(object), { metadata }, { signal });
 }

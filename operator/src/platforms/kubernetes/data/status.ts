@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { RheaDataSpec, RheaDataStatus } from "../../../api/index.js";
 import { describePlan, type DataPlan } from "../../../data/index.js";
 import { RESOURCES, type KubeObject, type Resource } from "../../../kube/index.js";
-import { withTimes } from "../../conditions.js";
+import { healthStatus } from "../kstatus.js";
 import { withoutNumbers } from "../without-numbers.js";
 
 /** A RheaData as the API server keeps it. */
@@ -13,6 +13,9 @@ export interface RheaDataObject extends KubeObject {
 }
 
 export const DATA = RESOURCES.rheaData as Resource<RheaDataObject>;
+
+/** Set before the first write, so that a deleted object gives up its keys. */
+export const DATA_FINALIZER = "rheakv.io/data";
 
 const SHOWN_KEYS = 10;
 
@@ -47,30 +50,14 @@ export function problem(reason: Problem["reason"], message: string): Problem {
 }
 
 /** Returns a status equal to the object's own if nothing has happened. */
-export function dataStatus(
-  { metadata, status = {} }: RheaDataObject,
-  result: DataPlan | Problem,
-  now: string,
-): RheaDataStatus {
-  const observedGeneration = metadata?.generation ?? 0;
+export function dataStatus(object: RheaDataObject, result: DataPlan | Problem, now: string): RheaDataStatus {
+  const { status = {} } = object;
   const before = status.conditions?.find(({ type }) => type === "Ready");
   const { reason, message: latest } = result.kind === "refused" ? result : summaryOf(result);
   // Errors name durations and whichever store was tried.
   const isRepeated = reason === "SyncFailed" && withoutNumbers(before?.message ?? "") === withoutNumbers(latest);
   const message = isRepeated ? (before?.message ?? "") : latest;
-  const holds = {
-    Ready: REASONS[reason] === "ready",
-    Reconciling: REASONS[reason] === "waiting",
-    Stalled: REASONS[reason] === "stalled",
-  };
-  const conditions = Object.entries(holds).map(([type, isTrue]) => ({
-    type,
-    status: isTrue ? ("True" as const) : ("False" as const),
-    reason,
-    message: isTrue || type === "Ready" ? message : "",
-    observedGeneration,
-  }));
-  const next = { ...status, observedGeneration, conditions: withTimes(conditions, status.conditions ?? [], now) };
+  const next = { ...status, ...healthStatus(object, { state: REASONS[reason], reason, message }, now) };
   if (result.kind === "refused") return next;
   const drift = {
     count: result.changes.length,
@@ -81,7 +68,7 @@ export function dataStatus(
     before?.reason === "Drifted" && isDeepStrictEqual(status.lastDrift, { ...status.lastDrift, ...drift });
   return {
     ...next,
-    appliedGeneration: observedGeneration,
+    appliedGeneration: next.observedGeneration,
     keys: result.keyCount,
     ...(result.isDrift && !isKnown && { lastDrift: { ...drift, time: now } }),
   };

@@ -1,8 +1,8 @@
 /** Decides which store a RheaData refers to, and whether its namespace may write there. */
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, namespaceProblem } from "../../../api/index.js";
-import type { StoreAddress } from "../../../data/index.js";
-import { keyOf } from "../../../kube/index.js";
-import { PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
+import type { DataConnections, StoreAddress } from "../../../data/index.js";
+import { keyOf, objectKey } from "../../../kube/index.js";
+import { KEYSPACE_FINALIZER, PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
 import type { Caches, DataConnectors, PlatformDeps } from "../deps.js";
 import { KEYSPACES, observeCluster, type RheaKeyspaceObject } from "../keyspaces/observed.js";
@@ -12,6 +12,7 @@ import { problem, type Problem, type RheaDataObject } from "./status.js";
 
 export interface TargetDeps extends Pick<PlatformDeps, "kube" | "caches" | "clock" | "settings"> {
   readonly connectData: DataConnectors;
+  readonly connections: DataConnections;
   /** Undefined for a namespace that the operator does not watch. */
   readonly cachesOf: (namespace: string) => Caches | undefined;
 }
@@ -63,13 +64,15 @@ export async function findTarget(
   if (spec.keyspaceName === undefined) return found(pd.tls, () => deps.connectData.native(pd));
 
   const keyspace = await deps.kube.find(KEYSPACES, { ...keyOf(object), name: spec.keyspaceName }, { signal });
-  if (keyspace === undefined || !isLiveKeyspaceOf(keyspace, key))
+  if (keyspace === undefined || `${clusterNamespaceOf(keyspace)}/${keyspace.spec.clusterName}` !== key)
     return problem("KeyspaceNotFound", `this namespace has no RheaKeyspace ${spec.keyspaceName} of RheaCluster ${key}`);
+  const { deletionTimestamp, finalizers = [] } = keyspace.metadata ?? {};
+  if (deletionTimestamp !== undefined && !finalizers.includes(KEYSPACE_FINALIZER))
+    return problem("KeyspaceNotFound", `RheaKeyspace ${spec.keyspaceName} is deleted`);
   // The tenant's own certificate is that of etcd's root user. Tenants can edit the Secret, so its endpoints and CA are not used.
   const secret = deps.caches.secrets.store.get(`${metadata?.namespace ?? ""}/${keyspaceSecretNames(keyspace).client}`);
   const { "tls.crt": cert, "tls.key": privateKey } = secretTexts(secret ?? {});
-  if (cert === undefined || privateKey === undefined)
-    return problem("KeyspaceNotReady", `RheaKeyspace ${spec.keyspaceName} has no certificate yet: see its status`);
+  if (cert === undefined || privateKey === undefined) return targetWithoutSecret(deps, object, keyspace);
   const addresses = ready
     .sort()
     .map((name) => memberAddress(objects.identity, "store", name).replace(/\d+$/, String(PORTS.etcd)));
@@ -77,9 +80,17 @@ export async function findTarget(
   return found(target, () => deps.connectData.keyspace({ ...target, dial: pd.dial }));
 }
 
-function isLiveKeyspaceOf(keyspace: RheaKeyspaceObject, clusterKey: string): boolean {
-  const isOfCluster = `${clusterNamespaceOf(keyspace)}/${keyspace.spec.clusterName}` === clusterKey;
-  return isOfCluster && keyspace.metadata?.deletionTimestamp === undefined;
+/** A foreground deletion removes a keyspace's Secrets first. An open connection can still release the keys. */
+function targetWithoutSecret(
+  { connections }: TargetDeps,
+  object: RheaDataObject,
+  { metadata: { name = "", deletionTimestamp } = {} }: RheaKeyspaceObject,
+): Target | Problem {
+  if (deletionTimestamp === undefined)
+    return problem("KeyspaceNotReady", `RheaKeyspace ${name} has no certificate yet: see its status`);
+  const address = connections.addressOf(objectKey(object));
+  if (address !== undefined) return { ...address, kind: "found", isGranted: true };
+  return problem("KeyspaceNotFound", `RheaKeyspace ${name} is being deleted, and its certificate is gone`);
 }
 
 function grantProblem(data: RheaDataObject, { key, object: cluster }: ClusterObjects): string | undefined {

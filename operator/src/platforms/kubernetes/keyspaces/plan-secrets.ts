@@ -1,7 +1,7 @@
 /** Plans a RheaKeyspace's two Secrets: its client CA, and the certificate that clients mount. Pure. */
 import { keyspaceNameOf } from "../../../api/index.js";
 import { checkKeyspaceLeaf, readKeyspaceCa, type KeyspaceCa } from "../../../certificates/index.js";
-import { clientFilesOfKeyspace, keyspaceSecretNames } from "../../../specs/index.js";
+import { KEYSPACE_LABEL, clientFilesOfKeyspace, keyspaceSecretNames } from "../../../specs/index.js";
 import { isSubset } from "../subset.js";
 import {
   secretState,
@@ -47,6 +47,12 @@ export function secretConflictOf(
     const { kind } = secretState(observed, role);
     const secret = `Secret ${keyspaceSecretNames(observed.object)[role]}`;
     if (kind === "terminating") return readiness("Preparing", `the earlier ${secret} is being deleted`);
+    const other = observed.secrets[role]?.metadata?.labels?.[KEYSPACE_LABEL];
+    if (kind === "foreign" && other !== undefined && other !== observed.object.metadata?.name)
+      return readiness(
+        "SecretConflict",
+        `${secret} belongs to RheaKeyspace ${other}; if this object is that one renamed, restore the name: another name is another keyspace, without its data`,
+      );
     if (kind === "foreign")
       return readiness(
         "SecretConflict",

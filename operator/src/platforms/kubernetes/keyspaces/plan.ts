@@ -196,6 +196,12 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
   )
     return { kind: "delete", keyspace: info };
   if (casOf(info).length === 0 && info.owner === "" && info.settings?.passwordLogin !== true)
-    return { kind: "removeFinalizer" };
+    return { kind: "removeFinalizer", ...defined({ warning: renameWarning(object, info) }) };
   return revoke(info);
+}
+
+/** With `secretName`, clients would not notice that a renamed object has led them to another keyspace. */
+function renameWarning({ spec: { secretName } }: RheaKeyspaceObject, { name, keys }: KeyspaceInfo): string | undefined {
+  if (secretName === undefined || keys === 0) return undefined;
+  return `keyspace ${name} keeps its ${keys} keys for a RheaKeyspace of the same name; one of another name that takes over Secret ${secretName} does not get them`;
 }

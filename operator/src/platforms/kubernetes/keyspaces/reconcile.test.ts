@@ -205,6 +205,36 @@ describe("deleting a RheaKeyspace", () => {
     assert.deepEqual(fixture.info?.settings?.clientCas?.certificates, []);
   });
 
+  for (const [what, isDeleted, waitMs] of [
+    ["is being deleted", true, 60_000],
+    ["may be deleted next", false, 10_000],
+  ] as const) {
+    it(`keeps the certificate valid for up to ${waitMs} ms for a RheaData that ${what}`, async () => {
+      const fixture = await ready();
+      fixture.api.put(RESOURCES.rheaData, {
+        metadata: { name: "db", namespace: "ns", finalizers: ["rheakv.io/data"] },
+        spec: { clusterName: "demo", keyspaceName: "a" },
+      });
+      await fixture.remove(KEYSPACES, "a");
+      if (isDeleted) await fixture.remove(RESOURCES.rheaData, "db");
+      fixture.wallMs += waitMs - 1;
+      assert.deepEqual([await fixture.reconcile(), opens(fixture, fixture.secret()["tls.crt"])], ["Preparing", true]);
+      fixture.wallMs += 1;
+      assert.deepEqual([await fixture.reconcile(), opens(fixture, fixture.secret()["tls.crt"])], ["released", false]);
+    });
+  }
+
+  it("warns on both objects if a renamed one takes over the Secret", async () => {
+    const spec = { clusterName: "demo", secretName: "app-etcd" };
+    const fixture = await ready(spec);
+    fixture.info = infoOf({ ...fixture.info, keys: 3 });
+    fixture.api.put(KEYSPACES, { metadata: { name: "b", namespace: "ns" }, spec });
+    assert.equal(await fixture.reconcile("b"), "SecretConflict");
+    assert.match(fixture.object("b")?.status?.conditions?.[0]?.message ?? "", /RheaKeyspace a; .*without its data/);
+    await fixture.remove(KEYSPACES, "a");
+    assert.deepEqual([await fixture.reconcile(), fixture.events.at(-1)], ["released", "LeftBehind"]);
+  });
+
   it("with Delete waits for an answer, then deletes the data", async () => {
     const fixture = await ready({ deletionPolicy: "Delete" });
     await fixture.remove(KEYSPACES, "a");

@@ -8,6 +8,7 @@ import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from
 import { describeError } from "../pd-connection.js";
 import { Writer, abortsReconcile, isNamespaceTerminating } from "../writer.js";
 import type { Connections } from "./connections.js";
+import { waitForData } from "./dependent-data.js";
 import { executeStep, writeStatus, type StepContext } from "./execute.js";
 import {
   KEYSPACES,
@@ -81,7 +82,7 @@ export async function reconcileKeyspace(
   const cached = (secret: string) => deps.caches.secrets.store.get(`${namespace}/${secret}`);
   const secrets = { client: cached(names.client), issuer: cached(names.issuer) };
   const observed = observe(deps, cluster, { object, lookup, secrets });
-  const next = planKeyspace(observed);
+  const next = (await waitForData(context, observed)) ?? planKeyspace(observed);
   try {
     if (next.kind === "readiness") return await reportStatus(context, observed, next);
     const fresh = await observeUncached(deps, context, observed, cluster);

@@ -105,6 +105,10 @@ function makeApiServer() {
   const find = (resource: Resource<KubeObject>, key: ObjectKey) => storeOf(resource).get(objectKey({ metadata: key }));
   const client = {
     find: (resource: Resource<KubeObject>, key: ObjectKey) => Promise.resolve(find(resource, key)),
+    list: (resource: Resource<KubeObject>, { namespace }: { readonly namespace?: string }) =>
+      Promise.resolve({
+        items: [...storeOf(resource).values()].filter((each) => each.metadata?.namespace === namespace),
+      }),
     create: (resource: Resource<KubeObject>, object: KubeObject, { isDryRun = false } = {}) => {
       wrote(isDryRun ? "dry-run" : "create", resource, object.metadata?.name);
       if (storeOf(resource).has(objectKey(object)))

@@ -18,7 +18,7 @@ The input is UTF-8, or UTF-16 with a byte order mark.`;
 
 const EXPORT_HELP = `${FORMAT_HELP}
 An export does not include etcd keyspaces (use etcdctl snapshot save), locks or
-cluster settings. It is not a snapshot: stop writers to get a consistent copy.
+cluster settings. Its keys are those of one instant; sequences are read last.
 An existing file is replaced only when the export is complete.`;
 
 export function addImportExportCommands(program: Command, run: Runner): void {
@@ -38,6 +38,7 @@ export function addImportExportCommands(program: Command, run: Runner): void {
     .option("--end <key>", "up to here (exclusive)")
     .option("--base64", "write all keys and values in base64; default: only those that are not UTF-8")
     .option("--no-sequences", "leave sequences out, for stores that are too old to list them")
+    .option("--no-consistent", "read each page as it is then, instead of all keys at one instant")
     .addHelpText("after", EXPORT_HELP)
     .action(run(lazy(async () => (await import("./import-export/export.js")).exportLines)));
 }

@@ -164,6 +164,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--reverse", "in descending key order")
     .option("--keys-only", "print keys only")
     .option("--base64", "print keys and values in base64")
+    .option("--no-consistent", "read each page as it is then, instead of all keys at one instant")
     .action(run(scan));
   program
     .command("seq <key>")

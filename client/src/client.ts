@@ -22,6 +22,7 @@ import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
 import { CachedStores, serviceHint } from "./routing/store-hints.js";
 import { Sender } from "./sending/sender.js";
+import { createSnapshotCalls, type SnapshotCalls } from "./snapshots/snapshot.js";
 import { Timestamps, type TimestampCalls } from "./timestamps/timestamp-calls.js";
 import { createWatchCalls, type WatchCalls } from "./watch/watch-calls.js";
 
@@ -54,6 +55,7 @@ export interface RheaClient
     SingleKeyCalls,
     MultiKeyCalls,
     ScanCalls,
+    SnapshotCalls,
     SequenceCalls,
     RaiseCalls,
     BatchCalls,
@@ -130,6 +132,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...singleKey,
     ...createMultiKeyCalls(ctx),
     ...createScanCalls(ctx),
+    ...createSnapshotCalls(ctx),
     ...createSequenceCalls(ctx),
     ...createRaiseCalls(ctx),
     ...createAtomicCalls(ctx),

@@ -138,3 +138,13 @@ export function timeoutOf(options: CallOptions | undefined, fallback: number): n
     `option timeoutMs: ${timeoutMs} given, expected more than 0 and at most 86,400,000`,
   );
 }
+
+/** The options of a read of several keys. */
+export interface ConsistentReadOptions extends ReadOptions {
+  /**
+   * Whether the result is the state at one instant, however many regions it spans. That is the default, except with
+   * `readOnlySafe: false` or `maxStalenessMs`, and below feature level 9. False: each region, and each page of a scan,
+   * is read at a moment of its own, which saves a round trip and never delays a writer.
+   */
+  readonly consistent?: boolean | undefined;
+}

@@ -64,3 +64,15 @@ export function readModeOf(options: ReadModeOptions | undefined, fallback: ReadF
   }
   return { ...mode, maxStalenessMs: integerOption(maxStalenessMs, "maxStalenessMs", 0, 0, MAX_STALENESS_MS) };
 }
+
+/** Whether a read of several keys must see one instant. Throws INVALID_ARGUMENT. */
+export function wantsOneInstant(
+  options: { readonly consistent?: boolean | undefined } | undefined,
+  mode: ReadMode,
+): boolean {
+  const mayBeStale = mode.stale || (mode.maxStalenessMs ?? 0) > 0;
+  if (!mayBeStale || options?.consistent !== true) return options?.consistent ?? !mayBeStale;
+  const why =
+    "with readOnlySafe: false or maxStalenessMs, each region may lag by another amount: give only one of them";
+  throw new RheaError("INVALID_ARGUMENT", `option consistent: ${why}`);
+}

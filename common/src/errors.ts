@@ -129,6 +129,12 @@ export const ERROR_CODES = {
     retryable: false,
     when: "a watch's position is older than the changes that are kept; carries the oldest valid position",
   },
+  SNAPSHOT_EXPIRED: {
+    grpc: 11,
+    exit: 10,
+    retryable: false,
+    when: "a snapshot is closed or too old, or a store that held it is gone and the keys have changed; take a new one",
+  },
   PROCEDURE_NOT_FOUND: {
     grpc: 5,
     exit: 2,

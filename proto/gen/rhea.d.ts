@@ -614,6 +614,8 @@ export interface KeyValue {
   ttlMs: number;
   ops: number;
   revision: number;
+  expiryGroup: string;
+  expired: boolean;
 }
 export interface KeyValueInit {
   readonly key?: Uint8Array | undefined;
@@ -623,6 +625,8 @@ export interface KeyValueInit {
   readonly ttlMs?: number | undefined;
   readonly ops?: number | undefined;
   readonly revision?: number | undefined;
+  readonly expiryGroup?: string | undefined;
+  readonly expired?: boolean | undefined;
 }
 export declare const KeyValue: MessageCodec<KeyValue, KeyValueInit>;
 export declare const TxnOp: {
@@ -972,8 +976,115 @@ export declare const ReadKind: {
   readonly READ_TTL: 8;
   readonly READ_CHANGES: 9;
   readonly READ_SCAN_SEQUENCES: 10;
+  readonly READ_SNAPSHOT: 11;
 };
 export type ReadKind = (typeof ReadKind)[keyof typeof ReadKind];
+export declare const SnapshotStep: {
+  readonly SNAPSHOT_READ: 0;
+  readonly SNAPSHOT_STAMP: 1;
+  readonly SNAPSHOT_PIN: 2;
+  readonly SNAPSHOT_VALIDATE: 3;
+  readonly SNAPSHOT_READ_PINNED: 4;
+  readonly SNAPSHOT_CUT: 5;
+  readonly SNAPSHOT_RENEW: 6;
+  readonly SNAPSHOT_RELEASE: 7;
+};
+export type SnapshotStep = (typeof SnapshotStep)[keyof typeof SnapshotStep];
+export interface SnapshotRead {
+  step: SnapshotStep;
+  stamp: ReadStamp | null;
+  pinIds: number[];
+  cut: Uint8Array;
+}
+export interface SnapshotReadInit {
+  readonly step?: SnapshotStep | undefined;
+  readonly stamp?: ReadStampInit | null | undefined;
+  readonly pinIds?: readonly number[] | undefined;
+  readonly cut?: Uint8Array | undefined;
+}
+export declare const SnapshotRead: MessageCodec<SnapshotRead, SnapshotReadInit>;
+export interface ReadStamp {
+  revision: number;
+  validUntil: number;
+  storeId: number;
+  pinId: number;
+  history: number;
+}
+export interface ReadStampInit {
+  readonly revision?: number | undefined;
+  readonly validUntil?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly pinId?: number | undefined;
+  readonly history?: number | undefined;
+}
+export declare const ReadStamp: MessageCodec<ReadStamp, ReadStampInit>;
+export interface ReadCut {
+  parts: ReadCutPart[];
+  pin: boolean;
+}
+export interface ReadCutInit {
+  readonly parts?: readonly ReadCutPartInit[] | undefined;
+  readonly pin?: boolean | undefined;
+}
+export declare const ReadCut: MessageCodec<ReadCut, ReadCutInit>;
+export interface ReadCutPart {
+  storeId: number;
+  regionId: number;
+  version: number;
+  key: Uint8Array;
+  endKey: Uint8Array;
+  keys: Uint8Array[];
+  betweenKeys: boolean;
+}
+export interface ReadCutPartInit {
+  readonly storeId?: number | undefined;
+  readonly regionId?: number | undefined;
+  readonly version?: number | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly endKey?: Uint8Array | undefined;
+  readonly keys?: readonly Uint8Array[] | undefined;
+  readonly betweenKeys?: boolean | undefined;
+}
+export declare const ReadCutPart: MessageCodec<ReadCutPart, ReadCutPartInit>;
+export declare const ReadLockStep: {
+  readonly READ_LOCK_TRY: 0;
+  readonly READ_LOCK_WAIT: 1;
+  readonly READ_LOCK_STAMP: 2;
+  readonly READ_LOCK_RELEASE: 3;
+};
+export type ReadLockStep = (typeof ReadLockStep)[keyof typeof ReadLockStep];
+export interface ReadLockRequest {
+  clusterId: number;
+  id: string;
+  step: ReadLockStep;
+  parts: ReadCutPart[];
+  leaseMs: number;
+  pin: boolean;
+  user: number;
+  keepLocks: boolean;
+}
+export interface ReadLockRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly id?: string | undefined;
+  readonly step?: ReadLockStep | undefined;
+  readonly parts?: readonly ReadCutPartInit[] | undefined;
+  readonly leaseMs?: number | undefined;
+  readonly pin?: boolean | undefined;
+  readonly user?: number | undefined;
+  readonly keepLocks?: boolean | undefined;
+}
+export declare const ReadLockRequest: MessageCodec<ReadLockRequest, ReadLockRequestInit>;
+export interface ReadLockResponse {
+  ok: boolean;
+  stamps: ReadStamp[];
+  mayExpire: boolean;
+}
+export interface ReadLockResponseInit {
+  readonly ok?: boolean | undefined;
+  readonly stamps?: readonly ReadStampInit[] | undefined;
+  readonly mayExpire?: boolean | undefined;
+}
+export declare const ReadLockResponse: MessageCodec<ReadLockResponse, ReadLockResponseInit>;
 export interface Read {
   kind: ReadKind;
   key: Uint8Array;
@@ -987,6 +1098,7 @@ export interface Read {
   changes: ChangesQuery | null;
   withFeatureLevel: boolean;
   withRevisions: boolean;
+  snapshot: SnapshotRead | null;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -1001,6 +1113,7 @@ export interface ReadInit {
   readonly changes?: ChangesQueryInit | null | undefined;
   readonly withFeatureLevel?: boolean | undefined;
   readonly withRevisions?: boolean | undefined;
+  readonly snapshot?: SnapshotReadInit | null | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
 export interface ChangeMark {
@@ -1129,6 +1242,7 @@ export interface ReadResult {
   changes: ChangesPage | null;
   featureLevel: number;
   lastKey: Uint8Array | null;
+  stamps: ReadStamp[];
   leaderStoreId: number;
   membersChanged: boolean;
 }
@@ -1143,6 +1257,7 @@ export interface ReadResultInit {
   readonly changes?: ChangesPageInit | null | undefined;
   readonly featureLevel?: number | undefined;
   readonly lastKey?: Uint8Array | null | undefined;
+  readonly stamps?: readonly ReadStampInit[] | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly membersChanged?: boolean | undefined;
 }

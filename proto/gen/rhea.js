@@ -1070,6 +1070,8 @@ function readKeyValue(r) {
   let $ttlMs = 0;
   let $ops = 0;
   let $revision = 0;
+  let $expiryGroup = "";
+  let $expired = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1080,12 +1082,14 @@ function readKeyValue(r) {
       case 40: $ttlMs = r.uint64(); break;
       case 48: $ops = r.uint32(); break;
       case 56: $revision = r.uint64(); break;
+      case 114: $expiryGroup = r.stringVerify(); break;
+      case 120: $expired = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision };
+  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision, expiryGroup: $expiryGroup, expired: $expired };
 }
-function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision }, w = new Writer()) {
+function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops, revision: $revision, expiryGroup: $expiryGroup, expired: $expired }, w = new Writer()) {
   if ($key != null && $key.length > 0) w.uint32(10).bytes($key);
   if ($value != null && $value.length > 0) w.uint32(18).bytes($value);
   if ($expect != null) w.uint32(26).bytes($expect);
@@ -1093,6 +1097,8 @@ function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $rem
   if ($ttlMs != null && $ttlMs !== 0) w.uint32(40).uint64($ttlMs);
   if ($ops != null && $ops !== 0) w.uint32(48).uint32($ops);
   if ($revision != null && $revision !== 0) w.uint32(56).uint64($revision);
+  if ($expiryGroup != null && $expiryGroup !== "") w.uint32(114).string($expiryGroup);
+  if ($expired != null && $expired !== false) w.uint32(120).bool($expired);
   return w;
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
@@ -1733,7 +1739,183 @@ function writeCommandResult({ error: $error, value: $value, applied: $applied, s
 }
 export const CommandResult = { encode: writeCommandResult, decode: (bytes) => readCommandResult(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10};
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
+
+export const SnapshotStep = {"SNAPSHOT_READ":0,"SNAPSHOT_STAMP":1,"SNAPSHOT_PIN":2,"SNAPSHOT_VALIDATE":3,"SNAPSHOT_READ_PINNED":4,"SNAPSHOT_CUT":5,"SNAPSHOT_RENEW":6,"SNAPSHOT_RELEASE":7};
+
+function readSnapshotRead(r) {
+  let $step = 0;
+  let $stamp = null;
+  let $pinIds = [];
+  let $cut = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $step = r.int32(); break;
+      case 18: { const end = r.enter(); $stamp = readReadStamp(r); r.leave(end); break; }
+      case 24: $pinIds.push(r.uint64()); break;
+      case 26: { const end = r.enter(); while (r.pos < r.len) $pinIds.push(r.uint64()); r.leave(end); break; }
+      case 34: $cut = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { step: $step, stamp: $stamp, pinIds: $pinIds, cut: $cut };
+}
+function writeSnapshotRead({ step: $step, stamp: $stamp, pinIds: $pinIds, cut: $cut }, w = new Writer()) {
+  if ($step != null && $step !== 0) w.uint32(8).int32($step);
+  if ($stamp != null) writeReadStamp($stamp, w.uint32(18).fork()).ldelim();
+  if ($pinIds != null && $pinIds.length > 0) { w.uint32(26).fork(); for (const v of $pinIds) w.uint64(v); w.ldelim(); }
+  if ($cut != null && $cut.length > 0) w.uint32(34).bytes($cut);
+  return w;
+}
+export const SnapshotRead = { encode: writeSnapshotRead, decode: (bytes) => readSnapshotRead(readerOf(bytes)) };
+
+function readReadStamp(r) {
+  let $revision = 0;
+  let $validUntil = 0;
+  let $storeId = 0;
+  let $pinId = 0;
+  let $history = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $revision = r.uint64(); break;
+      case 16: $validUntil = r.uint64(); break;
+      case 24: $storeId = r.uint64(); break;
+      case 32: $pinId = r.uint64(); break;
+      case 40: $history = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { revision: $revision, validUntil: $validUntil, storeId: $storeId, pinId: $pinId, history: $history };
+}
+function writeReadStamp({ revision: $revision, validUntil: $validUntil, storeId: $storeId, pinId: $pinId, history: $history }, w = new Writer()) {
+  if ($revision != null && $revision !== 0) w.uint32(8).uint64($revision);
+  if ($validUntil != null && $validUntil !== 0) w.uint32(16).uint64($validUntil);
+  if ($storeId != null && $storeId !== 0) w.uint32(24).uint64($storeId);
+  if ($pinId != null && $pinId !== 0) w.uint32(32).uint64($pinId);
+  if ($history != null && $history !== 0) w.uint32(40).uint64($history);
+  return w;
+}
+export const ReadStamp = { encode: writeReadStamp, decode: (bytes) => readReadStamp(readerOf(bytes)) };
+
+function readReadCut(r) {
+  let $parts = [];
+  let $pin = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $parts.push(readReadCutPart(r)); r.leave(end); break; }
+      case 16: $pin = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { parts: $parts, pin: $pin };
+}
+function writeReadCut({ parts: $parts, pin: $pin }, w = new Writer()) {
+  if ($parts != null) for (let i = 0; i < $parts.length; i++) writeReadCutPart($parts[i], w.uint32(10).fork()).ldelim();
+  if ($pin != null && $pin !== false) w.uint32(16).bool($pin);
+  return w;
+}
+export const ReadCut = { encode: writeReadCut, decode: (bytes) => readReadCut(readerOf(bytes)) };
+
+function readReadCutPart(r) {
+  let $storeId = 0;
+  let $regionId = 0;
+  let $version = 0;
+  let $key = NO_BYTES;
+  let $endKey = NO_BYTES;
+  let $keys = [];
+  let $betweenKeys = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $storeId = r.uint64(); break;
+      case 16: $regionId = r.uint64(); break;
+      case 24: $version = r.uint64(); break;
+      case 34: $key = r.bytes(); break;
+      case 42: $endKey = r.bytes(); break;
+      case 50: $keys.push(r.bytes()); break;
+      case 56: $betweenKeys = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { storeId: $storeId, regionId: $regionId, version: $version, key: $key, endKey: $endKey, keys: $keys, betweenKeys: $betweenKeys };
+}
+function writeReadCutPart({ storeId: $storeId, regionId: $regionId, version: $version, key: $key, endKey: $endKey, keys: $keys, betweenKeys: $betweenKeys }, w = new Writer()) {
+  if ($storeId != null && $storeId !== 0) w.uint32(8).uint64($storeId);
+  if ($regionId != null && $regionId !== 0) w.uint32(16).uint64($regionId);
+  if ($version != null && $version !== 0) w.uint32(24).uint64($version);
+  if ($key != null && $key.length > 0) w.uint32(34).bytes($key);
+  if ($endKey != null && $endKey.length > 0) w.uint32(42).bytes($endKey);
+  if ($keys != null) for (let i = 0; i < $keys.length; i++) w.uint32(50).bytes($keys[i]);
+  if ($betweenKeys != null && $betweenKeys !== false) w.uint32(56).bool($betweenKeys);
+  return w;
+}
+export const ReadCutPart = { encode: writeReadCutPart, decode: (bytes) => readReadCutPart(readerOf(bytes)) };
+
+export const ReadLockStep = {"READ_LOCK_TRY":0,"READ_LOCK_WAIT":1,"READ_LOCK_STAMP":2,"READ_LOCK_RELEASE":3};
+
+function readReadLockRequest(r) {
+  let $clusterId = 0;
+  let $id = "";
+  let $step = 0;
+  let $parts = [];
+  let $leaseMs = 0;
+  let $pin = false;
+  let $user = 0;
+  let $keepLocks = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: $id = r.stringVerify(); break;
+      case 24: $step = r.int32(); break;
+      case 34: { const end = r.enter(); $parts.push(readReadCutPart(r)); r.leave(end); break; }
+      case 40: $leaseMs = r.uint32(); break;
+      case 48: $pin = r.bool(); break;
+      case 56: $user = r.uint32(); break;
+      case 64: $keepLocks = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks };
+}
+function writeReadLockRequest({ clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($id != null && $id !== "") w.uint32(18).string($id);
+  if ($step != null && $step !== 0) w.uint32(24).int32($step);
+  if ($parts != null) for (let i = 0; i < $parts.length; i++) writeReadCutPart($parts[i], w.uint32(34).fork()).ldelim();
+  if ($leaseMs != null && $leaseMs !== 0) w.uint32(40).uint32($leaseMs);
+  if ($pin != null && $pin !== false) w.uint32(48).bool($pin);
+  if ($user != null && $user !== 0) w.uint32(56).uint32($user);
+  if ($keepLocks != null && $keepLocks !== false) w.uint32(64).bool($keepLocks);
+  return w;
+}
+export const ReadLockRequest = { encode: writeReadLockRequest, decode: (bytes) => readReadLockRequest(readerOf(bytes)) };
+
+function readReadLockResponse(r) {
+  let $ok = false;
+  let $stamps = [];
+  let $mayExpire = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $ok = r.bool(); break;
+      case 18: { const end = r.enter(); $stamps.push(readReadStamp(r)); r.leave(end); break; }
+      case 24: $mayExpire = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { ok: $ok, stamps: $stamps, mayExpire: $mayExpire };
+}
+function writeReadLockResponse({ ok: $ok, stamps: $stamps, mayExpire: $mayExpire }, w = new Writer()) {
+  if ($ok != null && $ok !== false) w.uint32(8).bool($ok);
+  if ($stamps != null) for (let i = 0; i < $stamps.length; i++) writeReadStamp($stamps[i], w.uint32(18).fork()).ldelim();
+  if ($mayExpire != null && $mayExpire !== false) w.uint32(24).bool($mayExpire);
+  return w;
+}
+export const ReadLockResponse = { encode: writeReadLockResponse, decode: (bytes) => readReadLockResponse(readerOf(bytes)) };
 
 function readRead(r) {
   let $kind = 0;
@@ -1748,6 +1930,7 @@ function readRead(r) {
   let $changes = null;
   let $withFeatureLevel = false;
   let $withRevisions = false;
+  let $snapshot = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1763,12 +1946,13 @@ function readRead(r) {
       case 82: { const end = r.enter(); $changes = readChangesQuery(r); r.leave(end); break; }
       case 88: $withFeatureLevel = r.bool(); break;
       case 96: $withRevisions = r.bool(); break;
+      case 106: { const end = r.enter(); $snapshot = readSnapshotRead(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -1781,6 +1965,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($changes != null) writeChangesQuery($changes, w.uint32(82).fork()).ldelim();
   if ($withFeatureLevel != null && $withFeatureLevel !== false) w.uint32(88).bool($withFeatureLevel);
   if ($withRevisions != null && $withRevisions !== false) w.uint32(96).bool($withRevisions);
+  if ($snapshot != null) writeSnapshotRead($snapshot, w.uint32(106).fork()).ldelim();
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };
@@ -2026,6 +2211,7 @@ function readReadResult(r) {
   let $changes = null;
   let $lastKey = null;
   let $featureLevel = 0;
+  let $stamps = [];
   let $leaderStoreId = 0;
   let $membersChanged = false;
   while (r.pos < r.len) {
@@ -2041,14 +2227,15 @@ function readReadResult(r) {
       case 66: { const end = r.enter(); $changes = readChangesPage(r); r.leave(end); break; }
       case 82: $lastKey = r.bytes(); break;
       case 88: $featureLevel = r.uint32(); break;
+      case 106: { const end = r.enter(); $stamps.push(readReadStamp(r)); r.leave(end); break; }
       case 128: $leaderStoreId = r.uint64(); break;
       case 136: $membersChanged = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged };
+  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged };
 }
-function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged }, w = new Writer()) {
+function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($exists != null && $exists !== false) w.uint32(16).bool($exists);
   if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(26).fork()).ldelim();
@@ -2059,6 +2246,7 @@ function writeReadResult({ value: $value, exists: $exists, entries: $entries, mo
   if ($changes != null) writeChangesPage($changes, w.uint32(66).fork()).ldelim();
   if ($lastKey != null) w.uint32(82).bytes($lastKey);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(88).uint32($featureLevel);
+  if ($stamps != null) for (let i = 0; i < $stamps.length; i++) writeReadStamp($stamps[i], w.uint32(106).fork()).ldelim();
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(128).uint64($leaderStoreId);
   if ($membersChanged != null && $membersChanged !== false) w.uint32(136).bool($membersChanged);
   return w;

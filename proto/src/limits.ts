@@ -36,6 +36,18 @@ export const WATCH_LIMITS = {
   pageBytes: 1 << 20,
 } as const;
 
+/** The limits of reading several regions at one instant. */
+export const SNAPSHOT_LIMITS = {
+  /** A store drops a pin that was neither read nor renewed for this long. */
+  pinLeaseMs: 60_000,
+  /** Pins of one user on one store. A snapshot has one for each region. */
+  pins: 16_384,
+  /** Regions that one cut can lock. */
+  lockedRegions: 16_384,
+  /** Values with one TTL expire together if their regions' clocks agree to within this. */
+  expirySkewMs: 2_000,
+} as const;
+
 /** A timestamp has 64 bits: Unix ms above a counter. All inclusive. */
 export const TIMESTAMP_LIMITS = {
   logicalBits: 18,

@@ -89,8 +89,9 @@ export const MergeMethods = {
   Fates: method("/rhea.Merge/Fates", "unary", pb.RegionFatesRequest, pb.RegionFatesResponse, SAME_ROLE),
 };
 
-/** Two-phase commit: stores to each other. */
+/** Two-phase commit, and the locks of snapshot reads: stores to each other. */
 export const TransactionMethods = {
+  ReadLock: method("/rhea.Transactions/ReadLock", "unary", pb.ReadLockRequest, pb.ReadLockResponse, SAME_ROLE),
   Step: method("/rhea.Transactions/Step", "unary", pb.TxnStepRequest, pb.CommandResult, SAME_ROLE),
   Locate: method("/rhea.Transactions/Locate", "unary", pb.LocateLeaderRequest, pb.LocateLeaderResponse, SAME_ROLE),
 };

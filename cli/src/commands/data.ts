@@ -5,6 +5,7 @@ import { RheaError, decodeText } from "@rhea/common";
 import type { Entry } from "@rhea/client";
 import { jsonBytes, keyText, renderRecord, write, writeLines } from "../output.js";
 import { decodeBase64, optionalNumber, printText, type CommandContext } from "./context.js";
+import { scanEntries } from "./scan-entries.js";
 import { durationMs } from "./duration.js";
 
 /** Options of commands that show or take bytes. */
@@ -176,6 +177,7 @@ export async function del(context: CommandContext, keys: readonly string[], opti
 export interface ScanCommandOptions extends RangeOptions, BytesOptions {
   readonly limit?: string;
   readonly reverse?: boolean;
+  readonly consistent?: boolean;
   readonly keysOnly?: boolean;
 }
 
@@ -186,13 +188,13 @@ export async function scan(context: CommandContext, options: ScanCommandOptions)
   const isBase64 = options.base64 === true;
   const isKeysOnly = options.keysOnly === true;
   const client = await context.client();
-  const entries = client.iterator({
+  const entries = scanEntries(context, client, {
     start,
     end,
     limit,
     reverse: options.reverse === true,
     returnValue: !isKeysOnly,
-    bufSize: 1_000,
+    consistent: options.consistent,
   });
   const show = (bytes: Buffer): string => (isBase64 ? bytes.toString("base64") : keyText(bytes));
   const render = ({ key, value, ttlMs }: Entry): string => {

@@ -4,13 +4,17 @@ import { RheaError } from "@rhea/common";
 import type { RheaClient, SequenceEntry, SequencesOptions } from "@rhea/client";
 import { interruptible, printText, type CommandContext } from "../commands/context.js";
 import { rangeOf, type BytesOptions, type RangeOptions } from "../commands/data.js";
+import { scanEntries } from "../commands/scan-entries.js";
 import { warn } from "../diagnostics.js";
 import { jsonBytes, write, writeLines } from "../output.js";
 import { withOutputFile } from "./output-file.js";
 import { startExportProgress } from "./replica-rows.js";
 
+const MAX_ATTEMPTS = 5;
+
 interface ExportOptions extends RangeOptions, BytesOptions {
   readonly sequences: boolean;
+  readonly consistent: boolean;
 }
 
 interface Counts {
@@ -36,14 +40,20 @@ export async function exportLines(
   const counts: Counts = { keys: 0, sequences: 0 };
   const progress = startExportProgress(context, isStdout);
   const exportTo = (append: (text: string) => Promise<void>, signal?: AbortSignal): Promise<void> =>
-    writeLines(readRecords(client, { ...range, signal }, options, counts), JSON.stringify, (text) => {
+    writeLines(readRecords(context, client, { ...range, signal }, options, counts), JSON.stringify, (text) => {
       progress.show(describe(counts));
       return append(text);
     }).finally(() => progress.clear());
+  let attempts = 0;
+  const mayRestart = (error: unknown): boolean => {
+    if (RheaError.from(error).code !== "SNAPSHOT_EXPIRED" || ++attempts === MAX_ATTEMPTS) return false;
+    warn(context, "a store failed while it held a part of the snapshot: starting again");
+    return true;
+  };
   if (isStdout) await exportTo((text) => write(cli.stdout, text));
   else
     await interruptible(cli, ({ signal }) =>
-      withOutputFile(resolve(cli.cwd, file), (append) => exportTo(append, signal)),
+      withOutputFile(resolve(cli.cwd, file), (append) => exportTo(append, signal), mayRestart),
     );
 
   const notIncluded = [...(options.sequences ? [] : ["sequences"]), "etcd keyspaces", "locks", "cluster settings"];
@@ -56,6 +66,7 @@ const describe = ({ keys, sequences }: Counts): string => `exported ${keys} keys
 
 /** Sequences come last, so that each is beyond every number that an exported key took from it. */
 async function* readRecords(
+  context: CommandContext,
   client: RheaClient,
   range: SequencesOptions,
   options: ExportOptions,
@@ -63,7 +74,11 @@ async function* readRecords(
 ): AsyncGenerator<object> {
   const field = (name: string, bytes: Buffer): object =>
     options.base64 === true ? { [`${name}Base64`]: bytes.toString("base64") } : jsonBytes(name, bytes, false);
-  for await (const { key, value, ttlMs } of client.iterator({ ...range, bufSize: 1_000 })) {
+  counts.keys = 0;
+  for await (const { key, value, ttlMs } of scanEntries(context, client, {
+    ...range,
+    consistent: options.consistent,
+  })) {
     counts.keys++;
     yield { ...field("key", key), ...field("value", value), ttlMs };
   }

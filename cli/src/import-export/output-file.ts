@@ -9,14 +9,24 @@ type Producer = (append: (text: string | Uint8Array) => Promise<void>) => Promis
 
 /**
  * Replaces `path` atomically and durably with what `produce` appends. Only the owner may read the file. Devices and pipes are written directly.
+ * After an error that `mayRestart` accepts, a file is produced again from its start.
  * @throws RheaError DISK_FULL, DISK_FAILED, INVALID_ARGUMENT for an unusable path, and those of `produce`
  */
-export async function withOutputFile(path: string, produce: Producer): Promise<void> {
+export async function withOutputFile(
+  path: string,
+  produce: Producer,
+  mayRestart?: (error: unknown) => boolean,
+): Promise<void> {
+  const replace = (file: string): Promise<void> =>
+    replaceFile(file, produce).catch((error: unknown) => {
+      if (mayRestart?.(error) === true) return replace(file);
+      throw error;
+    });
   try {
     // If the path is unusable, opening it reports why.
     const existing = await stat(path).catch(() => undefined);
-    if (existing === undefined) await replaceFile(path, produce);
-    else if (existing.isFile() && !/^\/dev\/(stdout|fd\/)/.test(path)) await replaceFile(await realpath(path), produce);
+    if (existing === undefined) await replace(path);
+    else if (existing.isFile() && !/^\/dev\/(stdout|fd\/)/.test(path)) await replace(await realpath(path));
     else await withHandle(path, "a", (file) => produce((text) => file.appendFile(text)));
   } catch (thrown) {
     throw thrown instanceof RheaError ? thrown : outputError(path, thrown);

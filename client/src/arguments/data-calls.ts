@@ -112,6 +112,14 @@ export const TRANSACTION_CALLS = {
   commit: asyncCall({ options: options.COMMIT }),
 };
 
+export const SNAPSHOT_CALLS = {
+  get: asyncCall({ key, options: options.ofSnapshot(options.READ) }),
+  multiGet: asyncCall({ keys: arrayOf(bytes), options: options.ofSnapshot(options.READ) }),
+  scan: asyncCall({ options: options.ofSnapshot(options.SCAN) }),
+  reverseScan: asyncCall({ options: options.ofSnapshot(options.REVERSE_SCAN) }),
+  iterator: generatorCall({ options: options.ofSnapshot(options.ITERATOR) }),
+};
+
 export const DATA_CALLS = {
   atomic: syncCall({}),
   get: read,
@@ -127,12 +135,13 @@ export const DATA_CALLS = {
   getSequence: asyncCall({ key, step: optional(number), options: options.SEQUENCE }),
   getLatestSequence: read,
   resetSequence: asyncCall({ key, options: options.RESET_SEQUENCE }),
-  multiGet: asyncCall({ keys: arrayOf(bytes), options: options.READ }),
+  multiGet: asyncCall({ keys: arrayOf(bytes), options: options.MULTI_GET }),
   putAll: asyncCall({ entries: arrayOf(PUT_ENTRY), options: options.PUT }),
   deleteAll: asyncCall({ keys: arrayOf(bytes), options: options.DELETE }),
   deleteRange,
   compareAndPutAll: asyncCall({ entries: arrayOf(COMPARE_ENTRY), options: options.COMPARE_ALL }),
   scan: asyncCall({ options: options.SCAN }),
+  snapshot: asyncCall({ options: options.SNAPSHOT }),
   reverseScan: asyncCall({ options: options.REVERSE_SCAN }),
   iterator: generatorCall({ options: options.ITERATOR }),
   sequences: generatorCall({ options: options.SEQUENCES }),

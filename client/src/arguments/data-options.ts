@@ -32,6 +32,8 @@ const SCAN_FIELDS = {
   ...RANGE_FIELDS,
   limit: [unchecked, LIMIT_ALIASES],
   returnValue: boolean,
+  versions: [boolean, "withVersions"],
+  consistent: boolean,
   ...READ_FIELDS,
 } as const;
 const LEASE = [milliseconds, `ttl duration leaseTime ${TTL_ALIASES}`] as const;
@@ -108,6 +110,7 @@ export function rangeRefusals(call: string): UnsupportedOption[] {
 
 export const CALL = shape(CALL_FIELDS);
 export const READ = shape(READ_FIELDS, [...READS, ...rangeRefusals("scan")]);
+export const MULTI_GET = shape({ consistent: boolean, ...READ_FIELDS }, [...READS, ...rangeRefusals("scan")]);
 export const PUT = shape(WRITE_FIELDS, PUTS);
 export const VERSIONED_PUT = shape({ ...WRITE_FIELDS, version: unchecked }, PUTS);
 export const PUT_IF_ABSENT = shape(WRITE_FIELDS, [...WRITES, ...exceptIfAbsent(CONDITIONS)]);
@@ -191,6 +194,28 @@ export const ITERATOR = shape(
       when: (value, object) => isDescending(value, object) && object["reverse"] !== true,
     },
   ],
+);
+
+const SNAPSHOT_READ_MODE = shape({}, [
+  {
+    names: "readFrom readOnlySafe maxStalenessMs consistent",
+    advice: "a snapshot is always of one instant, and is read from the stores that led its regions then",
+    when: () => true,
+  },
+]);
+/** The options of a client's read, for the same read of a snapshot. */
+export const ofSnapshot =
+  (check: Check): Check =>
+  (value, path) => {
+    check(value, path);
+    SNAPSHOT_READ_MODE(value, path);
+  };
+export const SNAPSHOT = ofSnapshot(
+  shape({ ...RANGE_FIELDS, forWatch: [boolean, "watch"], maxAgeMs: [unchecked, TTL_NAMES], ...CALL_FIELDS }, [
+    ...READS,
+    OTHER_RANGE,
+    { names: `limit ${LIMIT_ALIASES} versions`, advice: "pass it to the snapshot's scan" },
+  ]),
 );
 
 /** Only adds suggestions: `planWatch` refuses every unknown option. */

@@ -53,7 +53,7 @@ export interface FanOutWork<P extends Piece> {
   /** Clips a range to one region. Absent for keys. */
   readonly clip?: ((piece: P, start: string, end: string) => P) | undefined;
   /** Handles one part's response. Throwing fails the part. */
-  onResponse(pieces: readonly P[], result: KvResult): void;
+  onResponse(pieces: readonly P[], result: KvResult, operation: Operation): void;
 }
 
 /** Runs a call on all its regions, and resolves with the failed parts once all have ended. A read's first failure cancels its other parts. */
@@ -126,7 +126,7 @@ class FanOut<P extends Piece> {
       isStale: this.#work.isStale ?? false,
       prefers: parent === undefined ? this.#work.prefers : parent.prefers,
       span: this.#span(pieces),
-      decode: (result) => this.#work.onResponse(pieces, result),
+      decode: (result) => this.#work.onResponse(pieces, result, operation),
       resolve: () => this.#close(),
       reject: (error) => this.#fail(pieces, operation, error),
     });

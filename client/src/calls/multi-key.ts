@@ -1,6 +1,6 @@
 /** Calls on lists of keys and on ranges. */
 import { RheaError } from "@rhea/common";
-import { CommandKind, LIMITS, ReadKind, type KeyValueInit, type KvResult } from "@rhea/proto";
+import { CommandKind, type KeyValueInit, type KvResult } from "@rhea/proto";
 import { isObject } from "../arguments/checks.js";
 import {
   detach,
@@ -12,10 +12,10 @@ import {
   type KeyRange,
   type Value,
 } from "../keys.js";
-import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
-import { readModeOf } from "../read-mode.js";
+import { ttlOf, type CallOptions, type ConsistentReadOptions, type WriteOptions } from "../options.js";
+import { readRows } from "../snapshots/read-rows.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
-import { commandResult, readResult, type CallContext } from "./call-context.js";
+import { commandResult, type CallContext } from "./call-context.js";
 import { writeList, type EntryPiece } from "./list-write.js";
 import { sendAtomic } from "./atomic-command.js";
 import { WriteRecord } from "./partial-write.js";
@@ -39,8 +39,8 @@ export interface CompareAndPutEntry {
 
 /** The calls on several keys of the client. */
 export interface MultiKeyCalls {
-  /** Values in the order of `keys`, undefined where a key is absent. Linearizable per key; no snapshot over all of them. */
-  multiGet(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
+  /** Values in the order of `keys`, undefined where a key is absent. By default all are of one instant. */
+  multiGet(keys: readonly Key[], options?: ConsistentReadOptions): Promise<(Buffer | undefined)[]>;
   /**
    * Writes any number of entries; if a key is listed twice, its last entry wins. The entries of one region are written atomically if they are
    * at most 16,384 keys and 8 MiB with the same TTL. Otherwise they are sent in several batches: the call's `timeoutMs` covers all of them, and
@@ -64,10 +64,6 @@ export interface MultiKeyCalls {
   ): Promise<boolean>;
 }
 
-interface KeyPiece extends Piece {
-  readonly index: number;
-  readonly key: Buffer;
-}
 type RangePiece = Piece & { readonly end: string };
 
 function toPiece(entry: KeyValueInit & { readonly key: Buffer }, index: number, ttlMs?: number): EntryPiece {
@@ -100,40 +96,6 @@ function rangeDeletion(first: Key | RangeDeletion | undefined, second: unknown, 
     throw new RheaError("INVALID_ARGUMENT", 'deleteRange: give prefix, start or end; { prefix: "" } deletes all keys');
   const { timeoutMs = range.timeoutMs, signal = range.signal } = options;
   return { prefix: prefix === undefined ? undefined : encodeBound(prefix), start, end, timeoutMs, signal };
-}
-
-async function multiGet(
-  ctx: CallContext,
-  keys: readonly Key[],
-  options?: ReadOptions,
-): Promise<(Buffer | undefined)[]> {
-  const pieces: KeyPiece[] = keys.map((given, index) => {
-    const key = encodeKey(given);
-    return { index, key, start: key.toString("latin1") };
-  });
-  const values = new Array<Buffer | undefined>(keys.length).fill(undefined);
-  const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
-  const failures = await fanOut<KeyPiece>(
-    ctx,
-    pieces,
-    {
-      name: "multiGet",
-      isStale,
-      prefers,
-      maxPieces: LIMITS.readKeys,
-      read: (part) => ({ kind: ReadKind.READ_MULTI_GET, keys: part.map(({ key }) => key), stale, maxStalenessMs }),
-      onResponse(part, result) {
-        const found = new Map<string, Buffer>();
-        for (const { key, value } of readResult(result).entries) {
-          found.set(Buffer.from(key).toString("latin1"), detach(value));
-        }
-        for (const { index, start } of part) values[index] = found.get(start);
-      },
-    },
-    options,
-  );
-  if (failures[0] !== undefined) throw failures[0].error;
-  return values;
 }
 
 /** Writes region by region, and says whether all of them applied their part. Throws PartialWriteError. */
@@ -185,7 +147,10 @@ function toComparison(entry: CompareAndPutEntry, index: number): EntryPiece {
 
 export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
   return {
-    multiGet: (keys, options) => multiGet(ctx, keys, options),
+    async multiGet(keys, options) {
+      const { rows } = await readRows(ctx, keys.map(encodeKey), options);
+      return rows.map((row) => row && detach(row.value));
+    },
     async putAll(entries, options) {
       const ttlMs = ttlOf(options);
       const pieces = entries.map((entry, index) =>

@@ -6,6 +6,7 @@
  */
 import { RheaError } from "@rhea/common";
 import { coversRange } from "../routing/route.js";
+import type { Range } from "../watch/position.js";
 import type { CallContext } from "./call-context.js";
 
 /** A store works on this many scans of one user at a time; more would make that user's other calls wait behind them. */
@@ -13,47 +14,16 @@ const PARALLEL_PAGES = 8;
 /** Routes per lookup, once a scan has turned out to be long. */
 const ROUTES_AHEAD = 256;
 
-/** Latin-1; an empty end is the end of the keyspace. */
-interface Range {
-  readonly start: string;
-  readonly end: string;
-}
+/** Reads the first page of a part, in rising order, and returns what is left of that part. */
+type ReadPage = (part: Range) => Promise<Range | undefined>;
 
-/** Reads the first page of a part, in rising order. `rest`: what is left of that part. */
-type ReadPage<T> = (
-  part: Range,
-  signal: AbortSignal,
-) => Promise<{ readonly entries: readonly T[]; readonly rest: Range | undefined }>;
-
-/** All entries of the range, in rising order. Rejects with the first failure, and cancels the other pages then. */
-export async function scanInParallel<T>(
-  ctx: CallContext,
+/** Resolves when the whole range has been read. Rejects with the first failure. */
+export function scanInParallel(
+  { router, sender }: CallContext,
   range: Range,
-  readPage: ReadPage<T>,
-  signal: AbortSignal | undefined,
-): Promise<T[]> {
-  const controller = new AbortController();
-  const onAbort = (): void => controller.abort(signal?.reason);
-  if (signal?.aborted === true) onAbort();
-  signal?.addEventListener("abort", onAbort);
-  try {
-    const pages = await readPages(ctx, range, readPage, controller.signal);
-    const all: T[] = [];
-    for (const { entries } of pages.sort((a, b) => (a.start < b.start ? -1 : 1)))
-      for (const entry of entries) all.push(entry);
-    return all;
-  } catch (error) {
-    controller.abort(error);
-    throw error;
-  } finally {
-    signal?.removeEventListener("abort", onAbort);
-  }
-}
-
-/** The pages of the range, in no order. */
-function readPages<T>(ctx: CallContext, range: Range, readPage: ReadPage<T>, signal: AbortSignal) {
-  const { router, sender } = ctx;
-  const pages: { readonly start: string; readonly entries: readonly T[] }[] = [];
+  readPage: ReadPage,
+  atOnce = PARALLEL_PAGES,
+): Promise<void> {
   const waiting = [range];
   let inFlight = 0;
   /** Leaves what lies beyond the first region waiting. */
@@ -65,23 +35,22 @@ function readPages<T>(ctx: CallContext, range: Range, readPage: ReadPage<T>, sig
     waiting.push({ start: route.end, end: part.end });
     return { start: part.start, end: route.end };
   };
-  return new Promise<typeof pages>((resolve, reject) => {
+  return new Promise((resolve, reject) => {
     const read = async (part: Range): Promise<void> => {
       inFlight++;
-      const { entries, rest } = await readPage(part, signal);
+      const rest = await readPage(part);
       inFlight--;
-      pages.push({ start: part.start, entries });
       if (rest !== undefined) waiting.push(rest);
       fill();
     };
     const fill = (): void => {
       // Near `maxOutstanding` the scan loses parallelism, but always has one page in flight.
-      while (inFlight === 0 || (inFlight < PARALLEL_PAGES && sender.capacity > 0)) {
+      while (inFlight === 0 || (inFlight < atOnce && sender.capacity > 0)) {
         const part = waiting.pop();
         if (part === undefined) break;
         read(firstRegionOf(part)).catch((error: unknown) => reject(RheaError.from(error)));
       }
-      if (inFlight === 0) resolve(pages);
+      if (inFlight === 0) resolve();
     };
     fill();
   });

@@ -63,6 +63,8 @@ export interface OperationInit {
   /** Makes the read for a region (a scan page ends where its region ends). */
   readonly readFor?: ((operation: Operation, route: Route) => ReadInit) | undefined;
   readonly span?: Span | undefined;
+  /** The only store that can answer, and the route to name. The operation is retried only while that store is busy. */
+  readonly target?: { readonly storeId: number; readonly route: Route } | undefined;
   /** May be answered by any replica, also a stale one. */
   readonly isStale?: boolean;
   /** A read whose response the store delays on purpose, so its latency says nothing about the store's health. */
@@ -88,6 +90,7 @@ export class Operation {
   readonly read: ReadInit | undefined;
   readonly readFor: ((operation: Operation, route: Route) => ReadInit) | undefined;
   readonly span: Span | undefined;
+  readonly target: OperationInit["target"];
   readonly isStale: boolean;
   readonly isLongPoll: boolean;
   readonly priority: OperationInit["priority"];
@@ -154,6 +157,7 @@ export class Operation {
     this.read = init.read;
     this.readFor = init.readFor;
     this.span = init.span;
+    this.target = init.target;
     this.isStale = init.isStale ?? false;
     this.isLongPoll = init.isLongPoll ?? false;
     this.priority = init.priority;

@@ -78,7 +78,7 @@ export class ResponseHandler {
     recordFailure(operation, from.storeId, error.code);
     const { route } = operation;
     const decision = operation.isWrite ? classifyError(error.code) : classifyReadError(error.code);
-    if (decision === "final" || route === undefined) {
+    if (decision === "final" || route === undefined || (operation.target !== undefined && decision !== "busy")) {
       this.#deps.reject(operation, error);
       return;
     }

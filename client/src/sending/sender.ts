@@ -136,6 +136,19 @@ export class Sender {
     this.#start(operation);
   }
 
+  /** Submits a later step of a call, which `maxOutstanding` must not stop halfway. Times are monotonic. Throws SHUTTING_DOWN. */
+  submitStep(operation: Operation, sinceMs: number, deadlineMs: number): void {
+    this.#admit(operation, undefined);
+    operation.startedMs = sinceMs;
+    operation.timeoutMs = deadlineMs - sinceMs;
+    operation.deadlineMs = deadlineMs;
+    this.#start(operation);
+  }
+
+  get isClosed(): boolean {
+    return this.#closedWith !== undefined;
+  }
+
   /** How many operations `submit` would take now. */
   get capacity(): number {
     return this.#options.maxOutstanding - this.#outstanding.size;
@@ -253,7 +266,7 @@ export class Sender {
   }
 
   #attempt(operation: Operation, now = this.#env.clock.monotonicMs()): void {
-    const route = this.#router.get(operation.routeKey);
+    const route = operation.target?.route ?? this.#router.get(operation.routeKey);
     if (route === undefined) {
       this.#lookUp(operation);
       return;
@@ -270,6 +283,10 @@ export class Sender {
     if (operation.command === undefined && operation.encode !== undefined && !this.#encode(operation, operation.encode))
       return;
     const connection = this.#choose(operation, route, now);
+    if (connection === undefined && operation.target !== undefined) {
+      this.#reject(operation, describeFailure(operation, "UNAVAILABLE", "its store is no longer known"));
+      return;
+    }
     if (connection === undefined || now < connection.reconnectAtMs) {
       // No reachable leader. The region may have moved, so refresh the route while retrying the known replicas.
       this.#router.refresh(operation.routeKey, route);
@@ -330,6 +347,7 @@ export class Sender {
   }
 
   #choose(operation: Operation, route: Route, now: number): StoreConnection | undefined {
+    if (operation.target !== undefined) return this.#pool.get(operation.target.storeId);
     const preferred = operation.prefers === undefined ? undefined : this.#replicas.choose(operation, route, now);
     operation.isFollowerRead = preferred !== undefined && preferred.storeId !== this.#router.leaderOf(route.regionId);
     const first = operation.isStale ? this.#roundRobin++ : operation.attempts + operation.backoffs;

@@ -21,6 +21,7 @@ interface Engine {
   readonly lifecycle: PeerLifecycle;
   readonly changeLogs: ChangeLogs;
   readonly hotRanges: HotRanges;
+  readonly pins: RegionContext["pins"];
   readonly keyspaces: HostedKeyspaces;
 }
 
@@ -50,6 +51,7 @@ export function createRegionContext(
     changeLogs: engine.changeLogs,
     trackingBudget: new TrackingBudget(),
     hotRanges: engine.hotRanges,
+    pins: engine.pins,
     merges: tasks.merges,
     keyspaces: engine.keyspaces,
     largeResults: new LargeResults(options.env.clock),

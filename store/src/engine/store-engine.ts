@@ -17,6 +17,9 @@ import type { Overlay } from "../overlay/overlay.js";
 import { HotRanges } from "../region/hot-ranges.js";
 import type { LoadCounts } from "../region/load.js";
 import type { Region, RegionContext } from "../region/region.js";
+import { Pins } from "../region/snapshot-reads/pins.js";
+import { CutCoordinator } from "../snapshot-reads/cut-coordinator.js";
+import { CutParticipant } from "../snapshot-reads/cut-participant.js";
 import { createKvService } from "../service/kv-service.js";
 import type { Comparisons } from "../verify/comparisons.js";
 import { addVerifyService } from "../verify/verify-service.js";
@@ -48,6 +51,8 @@ export class StoreEngineCore implements StoreEngine {
   readonly comparisons: Comparisons;
   readonly merges: Merges;
   readonly transactions: TransactionCoordinator;
+  readonly pins: Pins;
+  readonly readCuts: CutCoordinator;
   readonly admission: AdmissionController;
   readonly keyspaces: HostedKeyspaces;
   readonly restoreGate: RestoreGate;
@@ -80,6 +85,11 @@ export class StoreEngineCore implements StoreEngine {
     this.comparisons = this.#tasks.comparisons;
     this.hotRanges = new HotRanges(options.env.clock);
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
+    this.pins = new Pins(options.env);
+    this.readCuts = new CutCoordinator(
+      options,
+      new CutParticipant(options.env.scheduler, this.#table.regions, this.pins),
+    );
     this.#addKvService = createKvService(this, options, parts.replies);
     this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#table.ranges, this.admission, {
@@ -131,6 +141,7 @@ export class StoreEngineCore implements StoreEngine {
     await this.#tasks.start(() => {
       this.#context.largeResults.trim();
       this.#cuts.tick();
+      this.pins.expire();
       this.changeLogs.tick(() => this.#table.ranges.sorted(), this.#tasks.space.space !== "enough");
     });
   }
@@ -220,6 +231,7 @@ export class StoreEngineCore implements StoreEngine {
     addVerifyService(server, this.comparisons);
     this.merges.addService(server);
     this.transactions.router.addService(server);
+    this.readCuts.addService(server);
     this.#cuts.addService(server);
     this.keyspaces.all.addService(server);
     this.#context.procedures.addService(server);
@@ -247,6 +259,8 @@ export class StoreEngineCore implements StoreEngine {
     if (this.#isClosing) return;
     this.#isClosing = true;
     this.keyspaces.close();
+    this.readCuts.close();
+    this.pins.expire(0);
     await this.#tasks.close();
     await this.#cuts.close();
     await this.changeLogs.close();

@@ -1,6 +1,6 @@
 /** Background TTL expiry for the regions that this store leads: advances each region's replicated clock and proposes the deletion of expired rows. */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { CommandKind, Sweep, type SweepInit } from "@rhea/proto";
+import { CommandKind, SNAPSHOT_LIMITS, Sweep, type SweepInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, scanCostMs } from "../base/time-slices.js";
 import { execute } from "../region/region-handle.js";
@@ -10,6 +10,7 @@ import { inSlices } from "../kv/engine.js";
 import { notLeaderError } from "../region/epoch-errors.js";
 import { ENTRY_KEYS } from "../region/proposals.js";
 import type { Region } from "../region/region.js";
+import { isInGracePeriod } from "../region/expiry/expiry-group.js";
 import { STEP_BYTES } from "../region/expiry/sweep-step.js";
 
 /**
@@ -67,10 +68,8 @@ export class Sweeper {
       const scan = new SweepScan(region);
       await scan.run(maybeYield).catch((error: unknown) => this.#onFailed(region, error));
       const nowMs = clock.monotonicMs();
-      this.#regionThrottledUntilMs.set(
-        region,
-        nowMs + Math.max(THROTTLE_RATIO.regionLeastMs, THROTTLE_RATIO.region * scan.costMs),
-      );
+      const leastMs = scan.hasPostponed ? SNAPSHOT_LIMITS.expirySkewMs : THROTTLE_RATIO.regionLeastMs;
+      this.#regionThrottledUntilMs.set(region, nowMs + Math.max(leastMs, THROTTLE_RATIO.region * scan.costMs));
       this.#throttledUntilMs = Math.max(nowMs, this.#throttledUntilMs) + THROTTLE_RATIO.store * scan.costMs;
     }
     this.#isSweeping = false;
@@ -92,6 +91,8 @@ function oldestFirst(items: { region: Region; overdueMs: number }[]): Region[] {
 class SweepScan {
   /** Counts only surviving rows. Expired rows cost their writers as much, so they cause no throttling. */
   costMs = 0;
+  /** Whether it left expired rows for the grace period of their group. */
+  hasPostponed = false;
   readonly #region: Region;
   readonly #descriptor: Region["descriptor"];
   readonly #term: number | undefined;
@@ -118,9 +119,11 @@ class SweepScan {
         for (const { key, value } of slice) {
           decodeEnvelope(key, value);
           const expiresAt = expiryOf(value);
-          if (expiresAt > region.time.timestamp) {
+          const isPostponed = expiresAt <= region.time.timestamp && isInGracePeriod(value, region.time.timestamp);
+          this.hasPostponed ||= isPostponed;
+          if (expiresAt > region.time.timestamp || isPostponed) {
             earliest = Math.min(earliest, expiresAt);
-            this.costMs += scanCostMs(1, key.length + value.length);
+            if (!isPostponed) this.costMs += scanCostMs(1, key.length + value.length);
             continue;
           }
           rows.push(fromLatin1(key));

@@ -1,6 +1,7 @@
 /**
  * The envelope of every user value and sequence in the engine (docs/internals/formats.md):
- * `version u8 | crc u32 | flags u8 | revision u64 | [expiry u64] | value`, little-endian. The CRC covers the key and all after itself.
+ * `version u8 | crc u32 | flags u8 | revision u64 | [expiry u64 | [expiry group, 8 bytes]] | value`, little-endian.
+ * The CRC covers the key and all after itself.
  */
 import { RheaError, crc32, crc32OfLatin1 } from "@rhea/common";
 
@@ -11,24 +12,40 @@ const REVISION_AT = 6;
 const HEADER_BYTES = 14;
 const EXPIRY_BYTES = 8;
 const FLAG_EXPIRY = 1;
-const KNOWN_FLAGS = FLAG_EXPIRY;
+const GROUP_AT = HEADER_BYTES + EXPIRY_BYTES;
+const GROUP_BYTES = 8;
+const FLAG_GROUP = 2;
+const KNOWN_FLAGS = FLAG_EXPIRY | FLAG_GROUP;
 const TWO_32 = 0x1_0000_0000;
 
 /**
  * Wraps a value that was written by the region's `revision`-th write under the engine key `key`. From region time `expiresAt` on it counts as
- * absent.
+ * absent. `group`: its expiry group, as 16 hex digits.
  */
-export function encodeEnvelope(key: string, value: Uint8Array, revision: number, expiresAt = Infinity): Buffer {
+export function encodeEnvelope(
+  key: string,
+  value: Uint8Array,
+  revision: number,
+  expiresAt = Infinity,
+  group = "",
+): Buffer {
   const expires = expiresAt !== Infinity;
-  const valueAt = expires ? HEADER_BYTES + EXPIRY_BYTES : HEADER_BYTES;
+  const flags = expires ? FLAG_EXPIRY | (group === "" ? 0 : FLAG_GROUP) : 0;
+  const valueAt = valueOffset(flags);
   const envelope = Buffer.allocUnsafe(valueAt + value.length);
   envelope[0] = VERSION;
-  envelope[FLAGS_AT] = expires ? FLAG_EXPIRY : 0;
+  envelope[FLAGS_AT] = flags;
   writeU64(envelope, revision, REVISION_AT);
   if (expires) writeU64(envelope, expiresAt, HEADER_BYTES);
+  if ((flags & FLAG_GROUP) !== 0) envelope.write(group, GROUP_AT, GROUP_BYTES, "hex");
   envelope.set(value, valueAt);
   envelope.writeUInt32LE(crc32(envelope, crc32OfLatin1(key), FLAGS_AT), CRC_AT);
   return envelope;
+}
+
+function valueOffset(flags: number): number {
+  if ((flags & FLAG_GROUP) !== 0) return GROUP_AT + GROUP_BYTES;
+  return (flags & FLAG_EXPIRY) === 0 ? HEADER_BYTES : GROUP_AT;
 }
 
 function writeU64(bytes: Buffer, value: number, at: number): void {
@@ -40,6 +57,13 @@ function writeU64(bytes: Buffer, value: number, at: number): void {
 export function expiryOf(envelope: Buffer): number {
   if (((envelope[FLAGS_AT] ?? 0) & FLAG_EXPIRY) === 0) return Infinity;
   return envelope.readUInt32LE(HEADER_BYTES) + envelope.readUInt32LE(HEADER_BYTES + 4) * TWO_32;
+}
+
+/** Empty if the value is in no expiry group. Only for an envelope that {@link decodeEnvelope} has taken. */
+export function expiryGroupOf(envelope: Buffer): string {
+  return ((envelope[FLAGS_AT] ?? 0) & FLAG_GROUP) === 0
+    ? ""
+    : envelope.toString("hex", GROUP_AT, GROUP_AT + GROUP_BYTES);
 }
 
 /** The revision that wrote the value. Only for an envelope that {@link decodeEnvelope} has taken. */
@@ -65,9 +89,7 @@ export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
 
 /** The value, without a check. Only for an envelope that {@link decodeEnvelope} has taken, or that was just made. */
 export function valueIn(envelope: Buffer): Buffer {
-  return envelope.subarray(
-    ((envelope[FLAGS_AT] ?? 0) & FLAG_EXPIRY) === 0 ? HEADER_BYTES : HEADER_BYTES + EXPIRY_BYTES,
-  );
+  return envelope.subarray(valueOffset(envelope[FLAGS_AT] ?? 0));
 }
 
 /** These errors go to logs and status pages, where no key may show. */

@@ -2,7 +2,7 @@
  * A write-back buffer over the storage engine. Applied writes are readable at once, and are flushed in the background, one atomic batch at a time,
  * together with each region's apply state. After a crash, the raft log replays what was not flushed.
  */
-import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, isInRange, type Scheduler, type TimerHandle } from "@rhea/common";
 import {
   inSlices,
   type KvBatch,
@@ -12,7 +12,7 @@ import {
   type KvRange,
   type KvSnapshot,
 } from "../kv/engine.js";
-import { MapLayer, joinLayers, type Layer } from "./layer.js";
+import { MapLayer, joinLayers, lowerBound, type Layer } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { BatchMarkers } from "./batch-markers.js";
 import { INTENTS, TXN_RECORDS } from "../format/keys.js";
@@ -196,7 +196,21 @@ export class Overlay {
 
   /** Reads keys as applied at this moment, until it is closed. */
   pin(): KvSnapshot {
-    const [layers, below] = [this.#sealedLayers(), this.#kv.snapshot()];
+    return this.#pinWith(this.#sealedLayers());
+  }
+
+  /** Like {@link Overlay.pin}, for a long time: it keeps in memory only the `bytes` of buffered writes in the range. */
+  pinRange({ start, end }: KvRange): KvSnapshot & { readonly bytes: number } {
+    const own = new MapLayer();
+    for (const layer of this.#sealed)
+      for (let at = lowerBound(layer, start); at < layer.size && isInRange(layer.keyAt(at), start, end); at++)
+        own.put(layer.keyAt(at), layer.get(layer.keyAt(at)));
+    for (const [key, value] of this.#current.entries()) if (isInRange(key, start, end)) own.put(key, value);
+    return { ...this.#pinWith([own]), bytes: own.bytes };
+  }
+
+  #pinWith(layers: readonly Layer[]): KvSnapshot {
+    const below = this.#kv.snapshot();
     return {
       get: (key) => (layers.findLast((layer) => layer.has(key)) ?? below).get(key),
       iterate: (range) => mergeIterator(layers, below.iterate(range), range),

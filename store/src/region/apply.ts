@@ -3,6 +3,7 @@ import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, yieldBeforeLongStep, toLatin1 
 import {
   CommandKind,
   KeepChanges,
+  SNAPSHOTS_LEVEL,
   Sweep,
   decodeLoggedCommand,
   type Command,
@@ -11,6 +12,7 @@ import {
 } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { SLICE_MS, nextTurn } from "../base/time-slices.js";
+import { expiryGroupsOf } from "./expiry/expiry-group.js";
 import { findExpired } from "./expiry/sweep-step.js";
 import { encodeApplied, encodeResult } from "../format/command-result.js";
 import type { Epoch } from "../format/descriptor.js";
@@ -116,7 +118,7 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   const { context } = entry;
   const proposed = context instanceof ProposedEntry ? context : undefined;
   const { epoch, timestamp, applications: entryCommands } = readEntry(region, entry, proposed);
-  if (proposed !== undefined) region.proposals.settle(proposed);
+  if (proposed !== undefined) region.proposals.settle(proposed, true);
   const first = entryCommands[0];
   // A frozen merge source must not change, not even its clock: its replicas are at different applied indexes when the merge commits.
   if (!region.isFrozen) region.time.advance(timestamp, proposed !== undefined);
@@ -244,11 +246,7 @@ function applyUserCommand(region: Region, entryCommand: EntryCommand, view: Entr
   const { result, changes, copiedBytes = 0 } = decideAndCount(region, view, entryCommand);
   view.noteReturned((result.value?.length ?? 0) + copiedBytes);
   for (const { key } of changes) view.forget(key);
-  if (changes.length > 0)
-    writeRevision(
-      region,
-      changes.map((change) => rowOf(region, change)),
-    );
+  if (changes.length > 0) writeRevision(region, changes.map(rowEncoder(region, entryCommand, changes.length)));
   finish(region, entryCommand, result);
 }
 
@@ -280,9 +278,15 @@ function withExpiry(decision: Decision, command: Command, view: EntryView, times
   return { ...decision, changes };
 }
 
-/** For the next revision. */
-function rowOf({ revision }: Region, { key, value, expiresAt }: Change): Row {
-  return { key, envelope: value && encodeEnvelope(key, value, revision + 1, expiresAt) };
+/** Encodes the `count` changes of a command for the next revision. */
+function rowEncoder(region: Region, { command, featureLevel }: EntryCommand, count: number): (change: Change) => Row {
+  const revision = region.revision + 1;
+  const hasGroups = featureLevel >= SNAPSHOTS_LEVEL && (count > 1 || command.txn !== null);
+  const groupOf = hasGroups ? expiryGroupsOf(command.txn?.id ?? `${region.regionId}/${revision}`) : undefined;
+  return ({ key, value, expiresAt }) => {
+    const group = expiresAt === undefined ? undefined : groupOf?.(expiresAt - region.time.timestamp);
+    return { key, envelope: value && encodeEnvelope(key, value, revision, expiresAt, group) };
+  };
 }
 
 const deletion = (key: string): Row => ({ key, envelope: undefined });
@@ -305,10 +309,11 @@ async function applyInSteps(
     return;
   }
   const { result, changes } = decideAndCount(region, view, entryCommand);
+  const rowOf = rowEncoder(region, entryCommand, changes.length);
   const rows: Row[] = [];
   for (const change of changes) {
     if (rows.length % ENTRY_KEYS === 0) await yieldBeforeLongStep(env.scheduler);
-    rows.push(rowOf(region, change));
+    rows.push(rowOf(change));
   }
   await yieldBeforeLongStep(env.scheduler);
   if (region.state === "destroyed") {

@@ -38,6 +38,8 @@ export class ProposalQueue implements BatchTask {
   /** Invariant: all of them were checked for {@link ProposalQueue.#checkedFor}. */
   #pending: PendingCommand[] = [];
   #checkedFor: Epoch;
+  readonly #inFlight = new Set<ProposedEntry>();
+  #applying: ProposedEntry | undefined;
   #keyspaceBatcher: Batcher | undefined;
   /** By user, since this peer leads. */
   #backlogs: Map<number, number> | undefined;
@@ -55,6 +57,17 @@ export class ProposalQueue implements BatchTask {
     return this.#unappliedBytes;
   }
 
+  /** The commands accepted in this term that have not taken effect. */
+  unapplied(): PendingCommand[] {
+    return [...this.#inFlight].flatMap(({ pending }) => pending).concat(this.#pending, this.#applying?.pending ?? []);
+  }
+
+  /** Call it when an entry has been applied. A large one takes several event-loop iterations. */
+  onApplied(): void {
+    this.#applying = undefined;
+    this.#region.intentWaits.onSettled();
+  }
+
   get #batcher(): Batcher {
     return this.#keyspaceBatcher ?? this.#region.context.writeBatcher;
   }
@@ -66,7 +79,7 @@ export class ProposalQueue implements BatchTask {
       pending.sink.error(pending.id, refusal);
       return;
     }
-    if (!this.#region.intents.isEmpty && this.waitsForIntents(pending)) return;
+    if (this.#region.intentWaits.mayBlockWrites && this.waitsForIntents(pending)) return;
     const present = this.#region.descriptor.epoch;
     if (this.#checkedFor !== present) {
       this.runBatch();
@@ -123,6 +136,7 @@ export class ProposalQueue implements BatchTask {
   /** Fails all queued commands. */
   failAll(error: RheaError): void {
     this.#backlogs = undefined;
+    this.#inFlight.clear();
     this.#unappliedBytes = 0;
     const all = this.#pending;
     this.#pending = [];
@@ -130,12 +144,15 @@ export class ProposalQueue implements BatchTask {
   }
 
   /** Releases an entry's backlog when it is applied or dropped. */
-  settle({ pending, batch }: ProposedEntry): void {
-    this.#forget(pending);
-    batch.endRound();
+  settle(entry: ProposedEntry, isApplying = false): void {
+    if (isApplying) this.#applying = entry;
+    this.#inFlight.delete(entry);
+    this.#forget(entry.pending);
+    entry.batch.endRound();
   }
 
   #forget(commands: readonly PendingCommand[]): void {
+    this.#region.intentWaits.onSettled();
     for (const pending of commands) {
       const { user = 0 } = pending;
       this.#unappliedBytes = Math.max(0, this.#unappliedBytes - pending.bytes.length);
@@ -148,6 +165,7 @@ export class ProposalQueue implements BatchTask {
     const { featureLevel } = region.context;
     const batch = this.#batcher.beginRound(pending.length);
     const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending, batch);
+    this.#inFlight.add(context);
     context.procedures = region.context.procedures.calledBy(pending);
     try {
       const data = encodeEntry({
@@ -174,7 +192,7 @@ export class ProposalQueue implements BatchTask {
     }
   }
 
-  /** If an intent blocks the command, queues it to be submitted again under the current epoch, and returns true. */
+  /** If an intent or a read lock blocks the command, queues it to be submitted again under the current epoch, and returns true. */
   waitsForIntents(pending: PendingCommand): boolean {
     const { intentWaits, descriptor } = this.#region;
     return intentWaits.holds(pending, commandAccess(pending.command), () => this.submit(pending, descriptor.epoch));

@@ -1,33 +1,19 @@
 /** Serves a region's reads. Each batch shares one ReadIndex round, after which range and epoch are rechecked and the state is read. */
-import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1 } from "@rhea/common";
-import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
+import { RheaError, toLatin1 } from "@rhea/common";
+import { ReadKind, SNAPSHOTS_LEVEL, type ReadResultInit } from "@rhea/proto";
 import { readChanges } from "./watch/watch-read.js";
-import { createYielder, eachInSlices } from "../base/time-slices.js";
 import { ExpiryFilter } from "./expiry/expiry-filter.js";
 import type { BatchTask } from "./batcher.js";
-import type { KeyRange } from "../format/descriptor.js";
-import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
-import type { KvSnapshot } from "../kv/engine.js";
-import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
-import { owns } from "./commands/command-range.js";
+import { DATA, SEQUENCES } from "../format/keys.js";
+import { multiGet, ownKey, readValue, scan } from "./read-rows.js";
+import { readWithStamp } from "./snapshot-reads/stamped-read.js";
 import { decodeSequence } from "./commands/decision.js";
-import { epochError, frozenError, keyError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
+import { epochError, frozenError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
 import { readLock } from "./lock-read.js";
-import type { PendingRead, ReplySink } from "./reply-sink.js";
+import type { PendingRead } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 import { readAccess } from "./transactions/conflicts.js";
-
-/** Rows asked of an iterator at a time. */
-const SLICE_ROWS = 256;
-/** Small values delay other work less, so they are discounted: by `ofPage` in a keys-only page, and by `ofWork` when charging the user. */
-const SMALL_VALUE = { bytes: 256 << 10, ofPage: 1 / 16, ofWork: 1 / 3 } as const;
-/** The minimum that an expired row counts against a page, which bounds the rows skipped per page. */
-const EXPIRED_ROW_BYTES = 64;
-/** A page that takes this long (many tombstones, or overload) is charged by time, however small it is. */
-const SLOW_PAGE_MS = 250;
-/** A multi-get reads no further key after this many bytes: clients then ask for half of the keys at a time. */
-const MAX_MULTI_GET_BYTES = 1 << 20;
 
 /** Reads that wait for the next batch. */
 export class ReadQueue implements BatchTask {
@@ -188,6 +174,8 @@ function executeRead(
     throw epochError(region, epoch, [toLatin1(read.key)]);
   }
   if (!region.intents.isEmpty && waitsForIntents(region, pending)) return undefined;
+  if (read.snapshot !== null && region.context.featureLevel >= SNAPSHOTS_LEVEL)
+    return readWithStamp(region, pending, read.snapshot, expiryFilter);
   switch (read.kind) {
     case ReadKind.READ_GET: {
       const value = readValue(region, DATA, read.key, expiryFilter);
@@ -219,6 +207,7 @@ function executeRead(
       return scan(region, read, sink, expiryFilter);
     case ReadKind.READ_CHANGES:
       return readChanges(region, pending);
+    case ReadKind.READ_SNAPSHOT:
     case ReadKind.READ_NONE:
       break;
   }
@@ -228,182 +217,4 @@ function executeRead(
 /** Counts the keys looked up and the bytes found, even if the response omits them. */
 function countRead({ load }: RegionView, key: Uint8Array, value: Buffer | undefined): void {
   load.read(1, value === undefined ? 0 : key.length + value.length);
-}
-
-/** Reads one value as applied here. Throws KEY_NOT_IN_REGION, CORRUPTION. */
-export function readValue(
-  region: RegionView,
-  namespace: string,
-  key: Uint8Array,
-  expiryFilter = new ExpiryFilter(region.time),
-): Buffer | undefined {
-  return valueAt(region, region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)), expiryFilter);
-}
-
-/** Returns the key. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
-function ownKey(region: RegionView, key: Uint8Array): Uint8Array {
-  checkKey(key);
-  if (!owns(region.descriptor, key)) throw keyError(region, toLatin1(key));
-  return key;
-}
-
-function valueAt(
-  region: RegionView,
-  state: Pick<KvSnapshot, "get">,
-  engineKey: string,
-  expiryFilter: ExpiryFilter,
-): Buffer | undefined {
-  const envelope = state.get(engineKey);
-  region.context.hotRanges.note(region, engineKey, envelope?.length ?? 0);
-  return envelope === undefined ? undefined : expiryFilter.open(engineKey, envelope);
-}
-
-/** Reads all values from one snapshot. Key order means that most engine blocks are decompressed only once. */
-function multiGet(
-  region: RegionView,
-  read: Read,
-  sink: ReplySink,
-  expiryFilter: ExpiryFilter,
-): ReadResultInit | Promise<ReadResultInit> {
-  checkKeyCount(read.keys.length, LIMITS.readKeys);
-  const { overlay, env } = region.context;
-  const keys = read.keys.map((key) => toLatin1(ownKey(region, key))).sort();
-  const entries: KeyValueInit[] = [];
-  let bytes = 0;
-  let pinned: ReturnType<typeof overlay.pin> | undefined;
-  const readOne = (key: string): void => {
-    if (bytes + expiryFilter.expiredBytes > MAX_MULTI_GET_BYTES) {
-      sink.onValuesRead?.(bytes + expiryFilter.expiredBytes);
-      throw new RheaError(
-        "BATCH_TOO_LARGE",
-        `multiGet: the values exceed ${MAX_MULTI_GET_BYTES} bytes: ask for fewer keys`,
-      );
-    }
-    const value = valueAt(region, pinned ?? overlay, DATA + key, expiryFilter);
-    if (value === undefined) return;
-    bytes += value.length + key.length;
-    const entry = { key: fromLatin1(key), value: read.keysOnly ? EMPTY_BYTES : value };
-    const { revision, ttlMs } = expiryFilter;
-    entries.push(read.withRevisions ? { ...entry, revision, ttlMs } : entry);
-  };
-  const finish = (): ReadResultInit => {
-    sink.onValuesRead?.(bytes);
-    region.load.read(keys.length, bytes);
-    return { entries };
-  };
-  const rest = eachInSlices(env, keys, readOne, (workedMs) => {
-    pinned ??= overlay.pin();
-    sink.onSlowWork?.(workedMs);
-  });
-  return rest === undefined ? finish() : rest.finally(() => pinned?.close()).then(finish);
-}
-
-/** One page of [start, end) within the region, of one moment. */
-async function scan(
-  region: RegionView,
-  read: Read,
-  sink: ReplySink,
-  expiryFilter: ExpiryFilter,
-): Promise<ReadResultInit> {
-  checkRange(read.key, read.endKey);
-  const { limits, env } = region.context;
-  const startMs = env.clock.monotonicMs();
-  const isOfSequences = read.kind === ReadKind.READ_SCAN_SEQUENCES;
-  const page = await scanPage(region, {
-    namespace: isOfSequences ? SEQUENCES : DATA,
-    start: toLatin1(read.key),
-    end: toLatin1(read.endKey),
-    isReverse: read.kind === ReadKind.READ_REVERSE_SCAN,
-    maxRows: read.limit === 0 ? limits.scanRows : Math.min(read.limit, limits.scanRows),
-    maxBytes: limits.scanBytes,
-    keysOnly: read.keysOnly,
-    expiryFilter,
-  });
-  sink.onValuesRead?.(page.workBytes);
-  const tookMs = env.clock.monotonicMs() - startMs;
-  if (tookMs >= SLOW_PAGE_MS) sink.onSlowWork?.(tookMs);
-  if (isOfSequences && !read.keysOnly)
-    for (const row of page.rows) row.value = Buffer.from(String(decodeSequence(row.value)));
-  return { entries: page.rows, more: page.more, lastKey: page.lastKey };
-}
-
-/** What a page holds at most, and of which range (Latin-1; clamped to the region's). */
-export interface PageRequest extends KeyRange {
-  /** Default: users' values. */
-  readonly namespace?: typeof DATA | typeof SEQUENCES;
-  readonly isReverse: boolean;
-  readonly maxRows: number;
-  readonly maxBytes: number;
-  readonly keysOnly: boolean;
-  /** Default: by the applied timestamp. */
-  readonly expiryFilter?: ExpiryFilter;
-}
-
-interface Page {
-  readonly rows: { key: Buffer; value: Buffer; ttlMs: number }[];
-  readonly more: boolean;
-  /** With `more`: the expired key at which it ends, if it does. */
-  readonly lastKey?: Buffer | undefined;
-  readonly workBytes: number;
-}
-
-/** Reads a page as applied here at the moment of the call; yields while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
-export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
-  const { namespace = DATA, expiryFilter = new ExpiryFilter(region.time) } = request;
-  const { start, end } = clampToRegion(region, request);
-  const iterator = region.context.overlay.iterate({
-    ...namespaceRange(namespace, start, end),
-    reverse: request.isReverse,
-  });
-  const { clock, scheduler } = region.context.env;
-  const maybeYield = createYielder(clock, scheduler);
-  const rows: Page["rows"] = [];
-  /** The row examined last, if it had expired. */
-  let expired: string | undefined;
-  let [bytes, workBytes, foundBytes] = [0, 0, 0];
-  try {
-    for (;;) {
-      const wanted = expired === undefined ? request.maxRows - rows.length + 1 : SLICE_ROWS;
-      const slice = await iterator.next(Math.min(wanted, SLICE_ROWS));
-      if (slice.length === 0) return { rows, workBytes, more: false };
-      for (const { key, value } of slice) {
-        if (rows.length >= request.maxRows || (bytes >= request.maxBytes && bytes > 0))
-          return {
-            rows,
-            workBytes,
-            more: true,
-            lastKey: expired === undefined ? undefined : fromLatin1(expired.slice(1)),
-          };
-        const user = expiryFilter.open(key, value);
-        expired = user === undefined ? key : undefined;
-        if (user === undefined) {
-          bytes += Math.max(EXPIRED_ROW_BYTES, key.length + value.length);
-          continue;
-        }
-        rows.push({
-          key: fromLatin1(key.slice(1)),
-          value: request.keysOnly ? EMPTY_BYTES : user,
-          ttlMs: expiryFilter.ttlMs,
-        });
-        const isSmall = user.length <= SMALL_VALUE.bytes;
-        const rowBytes = key.length + Math.floor(user.length * (isSmall && request.keysOnly ? SMALL_VALUE.ofPage : 1));
-        bytes += rowBytes;
-        region.context.hotRanges.note(region, key, rowBytes);
-        foundBytes += key.length - DATA.length + user.length;
-        workBytes += rowBytes * (isSmall ? SMALL_VALUE.ofWork : 1);
-      }
-      await maybeYield();
-    }
-  } finally {
-    region.load.read(rows.length, foundBytes);
-    await iterator.close();
-  }
-}
-
-function clampToRegion(region: RegionView, range: KeyRange): KeyRange {
-  const { descriptor } = region;
-  const start = range.start > descriptor.start ? range.start : descriptor.start;
-  const end = range.end === "" || (descriptor.end !== "" && descriptor.end < range.end) ? descriptor.end : range.end;
-  if (end !== "" && start >= end) throw keyError(region, range.start);
-  return { start, end };
 }

@@ -1,22 +1,19 @@
 /** A promise-based API to a local region, for in-process callers such as PD and background tasks. */
 import { RheaError, toLatin1, errorFromWire } from "@rhea/common";
 import {
-  ChangesPage,
   Command,
   CommandKind,
   CommandResult,
-  KeyValue,
-  LockOwner,
   Read,
   type CommandInit,
   type ReadInit,
-  type ReadResult,
+  ReadResult,
   type ReadResultInit,
 } from "@rhea/proto";
 import type { Epoch } from "../format/descriptor.js";
 import { DATA } from "../format/keys.js";
 import { notLeaderError } from "./epoch-errors.js";
-import { readValue, scanPage } from "./reads.js";
+import { readValue, scanPage } from "./read-rows.js";
 import type { Region } from "./region.js";
 import type { ReplySink } from "./reply-sink.js";
 import type { RegionHandle } from "../base/api.js";
@@ -86,20 +83,7 @@ async function readOnce(region: Region, init: ReadInit): Promise<ReadResult> {
   const result = await new Promise<ReadResultInit>((resolve, reject) => {
     region.reads.submit({ id: 0, sink: sinkOf({ read: resolve, error: reject }), read, epoch: undefined });
   });
-  return {
-    value: result.value ?? null,
-    exists: result.exists ?? false,
-    entries: (result.entries ?? []).map((entry) => KeyValue.decode(KeyValue.encode(entry).finish())),
-    lockOwner: result.lockOwner ? LockOwner.decode(LockOwner.encode(result.lockOwner).finish()) : null,
-    changes: result.changes ? ChangesPage.decode(ChangesPage.encode(result.changes).finish()) : null,
-    more: result.more ?? false,
-    lastKey: result.lastKey ?? null,
-    featureLevel: result.featureLevel ?? 0,
-    leaderStoreId: 0,
-    membersChanged: false,
-    ttlMs: result.ttlMs ?? 0,
-    sequence: result.sequence ?? 0,
-  };
+  return ReadResult.decode(ReadResult.encode(result).finish());
 }
 
 function sinkOf(outcome: {

@@ -30,6 +30,7 @@ import { LockWaits } from "./lock-waits.js";
 import { SharedProposal } from "./shared-proposal.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
+import { RecentWrites } from "./snapshot-reads/recent-writes.js";
 import { RegionTime } from "./region-time.js";
 import type { PendingCommand } from "./reply-sink.js";
 import type { RegionView, StoreView } from "./view.js";
@@ -127,6 +128,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly lockWaits: LockWaits = new LockWaits(this);
   readonly watchWaits: WatchWaits = new WatchWaits(this);
   readonly intentWaits: IntentWaitQueue = new IntentWaitQueue(this);
+  readonly recentWrites: RecentWrites = new RecentWrites(this);
   readonly load: RegionLoad;
   /** For incremental backups, which rely on every change to a row raising `revision`. */
   readonly changedKeys: ChangedKeys;
@@ -280,6 +282,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.#appliedTerm = term;
     this.unfinished = undefined;
     this.changes.endEntry();
+    this.proposals.onApplied();
     // An entry is applied only once it is durable in the log, so the group's record before it is durable too.
     if (!this.#logStarted) {
       this.#logStarted = true;

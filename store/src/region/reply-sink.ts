@@ -37,6 +37,8 @@ export interface PendingRead {
   readonly sink: ReplySink;
   readonly read: Read;
   readonly epoch: Epoch | undefined;
+  /** Who sent it, as in {@link PendingCommand}. */
+  readonly user?: number;
   /** Monotonic. It is not served later than this. */
   readonly deadlineMs?: number;
   /** The region's replicated clock at the first attempt. Set if the read had to wait for a log entry to advance that clock past a key's expiry. */

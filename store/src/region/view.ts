@@ -12,6 +12,9 @@ import type { LargeResults } from "../sessions/large-results.js";
 import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
+import type { KeyRange } from "../format/descriptor.js";
+import type { ExpiryHint } from "./expiry/expiry-hint.js";
+import type { RecentWrites } from "./snapshot-reads/recent-writes.js";
 import type { HotRanges } from "./hot-ranges.js";
 import type { RegionLoad } from "./load.js";
 import type { LockWaits } from "./lock-waits.js";
@@ -34,6 +37,7 @@ export interface StoreView {
   readonly rangeDeletions: RangeDeletions;
   readonly procedures: Procedures;
   readonly hotRanges: HotRanges;
+  readonly pins: { add(region: RegionView, range: KeyRange, user: number): number };
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
   isShortOfSpace(regionId: number): boolean;
   /** The cluster's feature level in effect: formats and commands of a higher one must not be written. */
@@ -55,6 +59,9 @@ export interface RegionView extends RangeHolder {
   readonly isCatchingUp: boolean;
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: RegionTime;
+  readonly revision: number;
+  readonly expiries: ExpiryHint;
+  readonly recentWrites: RecentWrites;
   readonly sequenceFloor: number;
   readonly load: RegionLoad;
   readonly reads: { serveAgain(pending: PendingRead): void };

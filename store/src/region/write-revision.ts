@@ -12,6 +12,8 @@ export interface Row {
 export function writeRevision(region: Region, rows: readonly Row[]): void {
   region.revision++;
   region.changes.recordWrites(rows);
+  region.recentWrites.onWrite(rows);
+  region.intentWaits.onWrite(rows);
   const tracked = region.changedKeys.begin(region.revision);
   for (const { key, envelope } of rows) {
     tracked?.add(key);

@@ -16,6 +16,7 @@ import { admitCopy } from "./append-limit.js";
 import { ParkedReads } from "./parked-reads.js";
 import { RequestTimes } from "./request-times.js";
 import type { ServedEngine } from "./served-engine.js";
+import { isForStore, serveSnapshotStep, timedKindOf } from "./snapshot-steps.js";
 import { StreamWindow } from "./stream-window.js";
 import type { User, Users } from "./users.js";
 
@@ -279,6 +280,7 @@ export class ClientStream {
     if (nowMs > deadlineMs) return DEADLINE_PASSED;
     const toleratedUntilMs = arrivedMs + TOLERATED_TIMEOUT_RATIO * requested.timeoutMs;
     const lateSinceMs = nowMs < toleratedUntilMs ? undefined : toleratedUntilMs;
+    if (read !== null && isForStore(read)) return this.#submitToStore(id, read, message, lateSinceMs);
     const region = this.#regionOf(requested.regionId);
     if (region instanceof RheaError) return region;
     const epoch = { confVer: requested.confVer, version: requested.version };
@@ -290,10 +292,11 @@ export class ClientStream {
       memory.reserve(KEY_BYTES * read.keys.length);
       region.reads.submit({
         id,
-        sink: this.#times.timed(readTimes.get(read.kind), arrivedMs, sink),
+        sink: this.#times.timed(readTimes.get(timedKindOf(read)), arrivedMs, sink),
         read,
         epoch,
         deadlineMs,
+        user: this.#user.id,
       });
       return undefined;
     }
@@ -311,6 +314,16 @@ export class ClientStream {
     this.#window.onWrite(id, (this.#queued.usedBytes + message.length) / bytes.length);
     if (command.crossRegion) this.#store.engine.transactions.submit(region, pending, epoch);
     else region.proposals.submit(pending, epoch);
+    return undefined;
+  }
+
+  #submitToStore(id: number, read: Read, message: Message, lateSinceMs: number | undefined): RheaError | undefined {
+    const { engine, options } = this.#store;
+    const refusalOf = (one: Read): RheaError | undefined => refusalOfRead(one, this.#stream.caller, options);
+    const refusal = this.#whyClosed() ?? refusalOf(read) ?? this.#rejection(message, lateSinceMs, false);
+    if (refusal !== undefined) return refusal;
+    const sink = this.#times.timed(engine.counters.readTimes.get(read.kind), message.arrivedMs, message.sink);
+    serveSnapshotStep(engine, { id, read, sink, user: this.#user.id, refusalOf });
     return undefined;
   }
 
@@ -333,13 +346,20 @@ export class ClientStream {
     return undefined;
   }
 
-  #regionOf(regionId: number): Region | RheaError {
+  #whyClosed(): RheaError | undefined {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
     if (engine.restoreGate.isClosed && !this.#isRestoreClient) {
       const why = "the cluster is being restored from a backup: retry when the restore has finished";
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });
     }
+    return undefined;
+  }
+
+  #regionOf(regionId: number): Region | RheaError {
+    const { engine } = this.#store;
+    const closed = this.#whyClosed();
+    if (closed !== undefined) return closed;
     const region = engine.internal(regionId);
     if (region !== undefined && region.state !== "destroyed" && !region.hasLeft) return region;
     const why = `region ${regionId} is not on store ${engine.storeId}: refresh the route and retry`;

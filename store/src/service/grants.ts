@@ -47,6 +47,9 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
     case ReadKind.READ_SCAN_SEQUENCES:
     case ReadKind.READ_CHANGES:
       return hasRange(readable, read);
+    case ReadKind.READ_SNAPSHOT:
+      // It returns no keys. Pins belong to their user, and each part of a cut is checked as a read.
+      return true;
     default:
       return false;
   }

@@ -4,12 +4,16 @@ import type { AdmissionController } from "@rhea/common/admission";
 import type { StoreEngine } from "../base/api.js";
 import type { EngineCounters } from "../base/counters.js";
 import type { Region } from "../region/region.js";
+import type { Pins } from "../region/snapshot-reads/pins.js";
+import type { CutCoordinator } from "../snapshot-reads/cut-coordinator.js";
 import type { TransactionCoordinator } from "../transactions/coordinator.js";
 
 /** The engine as streams and routes see it. */
 export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "regions"> {
   readonly counters: EngineCounters;
   readonly transactions: TransactionCoordinator;
+  readonly pins: Pins;
+  readonly readCuts: CutCoordinator;
   readonly admission: AdmissionController;
   readonly isClosing: boolean;
   readonly restoreGate: { readonly isClosed: boolean };

@@ -113,6 +113,13 @@ export const STORE_METRICS = [
     "Age of the oldest intent or transaction record in regions led here",
     ({ engine }) => engine.transactions.resolver.backlog.oldestMs / 1_000,
   ),
+  counter(
+    "read_cuts_total",
+    "Reads of several regions that had to lock their keys, coordinated here, by outcome: completed, or failed and left to the client to retry",
+    ({ engine }) => Object.entries(engine.readCuts.counts),
+    "outcome",
+  ),
+  gauge("read_pins", "Engine snapshots held for clients' snapshots and long scans", ({ engine }) => engine.pins.size),
   gauge("client_streams", "Open client streams", ({ engine }) => engine.counters.clientStreams),
   counter(
     "comparisons_total",

@@ -48,6 +48,8 @@ export class FaultProxy {
   /** How long stores take to accept a stream, and to answer an operation. */
   connectMs = 0;
   responseDelayMs = 0;
+  /** How long a message with a read takes to reach a store. */
+  readDelayMs: ((storeId: number) => number) | undefined;
   /** By store: the extra delay of all its messages, including the handshake. */
   readonly distanceMs = new Map<number, number>();
   /** Nothing reaches or leaves these stores, and nobody is told. */
@@ -141,7 +143,10 @@ export class FaultProxy {
           timeoutMs,
           operations: operations.filter((operation) => passes(regionId, operation)),
         }));
-        store.send({ hello, regions: passed });
+        const send = (): void => void store.send({ hello, regions: passed });
+        const hasRead = regions.some((region) => region.operations.some(({ read }) => read !== null));
+        if (this.readDelayMs !== undefined && hasRead) this.#time.plan(this.readDelayMs(storeId), send);
+        else send();
       },
       onClose: (error) => store.close(error),
     });

@@ -1,12 +1,21 @@
 /** Real store engines whose regions a test arranges as PD would. Every call lets time pass until it has taken effect, mostly none. */
 import assert from "node:assert/strict";
 import { fromLatin1, silentLogger, toLatin1, type Disk } from "@rhea/common";
-import { CommandKind, FEATURE_LEVEL, type RegionRouteInit } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  FEATURE_LEVEL,
+  TransactionMethods,
+  TxnStepKind,
+  TxnStepRequest,
+  type RegionRouteInit,
+} from "@rhea/proto";
 import {
   descriptorToProto,
   openMemoryKv,
   openStoreEngine,
   type InitialRegion,
+  type KvEngine,
   type Procedure,
   type RegionHandle,
   type StoreEngine,
@@ -28,6 +37,8 @@ export class Stores {
   featureLevel = FEATURE_LEVEL;
   /** Gives each store that starts its procedures. */
   proceduresOf = (_storeId: number): readonly Procedure[] => [];
+  /** The engine snapshots that are open on all stores. */
+  pins = 0;
   readonly #time: VirtualTime;
   readonly #net: TestNet;
   readonly #engines: StoreEngine[] = [];
@@ -139,6 +150,34 @@ export class Stores {
     this.#net.sim.unblockAll();
   }
 
+  get appliedIndexes(): number[] {
+    return this.#newest().map(({ appliedIndex }) => appliedIndex);
+  }
+
+  /** Loses the steps by which store 1 resolves intents on other stores, for this long. */
+  loseResolves(forMs: number): void {
+    const untilMs = this.#time.nowMs + forMs;
+    const isResolve = (bytes: Uint8Array): boolean =>
+      Command.decode(TxnStepRequest.decode(bytes).command).txn?.kind === TxnStepKind.TXN_RESOLVE;
+    this.#net.sim.intercept = (path, from, _to, bytes) =>
+      this.#time.nowMs < untilMs &&
+      path === TransactionMethods.Step.path &&
+      from.startsWith("engine-1") &&
+      isResolve(bytes)
+        ? undefined
+        : bytes;
+  }
+
+  #countingPins(kv: KvEngine): KvEngine {
+    const open = kv.snapshot.bind(kv);
+    kv.snapshot = () => {
+      const snapshot = open();
+      this.pins++;
+      return { ...snapshot, close: () => snapshot.close().finally(() => this.pins--) };
+    };
+    return kv;
+  }
+
   #peers(regionId: number): RegionHandle[] {
     return this.#engines.flatMap((engine) => engine.region(regionId) ?? []);
   }
@@ -167,7 +206,7 @@ export class Stores {
       storeId,
       incarnation: 1,
       bootNonce: rng.bytes(16),
-      kv: await openMemoryKv({ disk, directory: "kv" }),
+      kv: this.#countingPins(await openMemoryKv({ disk, directory: "kv" })),
       logDirectory: "log",
       snapshotDirectory: "snapshots",
       initialRegions,

@@ -5,7 +5,7 @@
 import { createYielder } from "../../base/time-slices.js";
 import { LOCKS, USER_NAMESPACES, namespaceRange } from "../../format/keys.js";
 import { decodeLock, encodeLock } from "../../format/lock-record.js";
-import { decodeEnvelope, encodeEnvelope, expiryOf, revisionOf } from "../../format/value-envelope.js";
+import { decodeEnvelope, encodeEnvelope, expiryGroupOf, expiryOf, revisionOf } from "../../format/value-envelope.js";
 import { inSlices, type KvEntry } from "../../kv/engine.js";
 import type { Region } from "../region.js";
 
@@ -38,5 +38,5 @@ function shift({ key, value: envelope }: KvEntry, shiftMs: number): KvEntry[] {
   if (expiryOf(envelope) === Infinity) return [];
   const endsAt = Math.max(1, expiryOf(envelope) + shiftMs);
   const value = key.startsWith(LOCKS) ? encodeLock({ ...decodeLock(stored), endsAt }) : stored;
-  return [{ key, value: encodeEnvelope(key, value, revisionOf(envelope), endsAt) }];
+  return [{ key, value: encodeEnvelope(key, value, revisionOf(envelope), endsAt, expiryGroupOf(envelope)) }];
 }

@@ -1,7 +1,7 @@
 /** Which requests an intent blocks. Pure: every replica decides the same for a command at apply. */
 import { isInRange, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, TxnFailure, TxnStepKind, type Command, type Read } from "@rhea/proto";
-import type { KeyRange } from "../../format/descriptor.js";
+import { overlaps, type KeyRange } from "../../format/descriptor.js";
 import { LOCK_RULES } from "../commands/locks.js";
 import { ruleOf } from "../commands/table.js";
 import type { IntentIndex } from "./intent-index.js";
@@ -11,6 +11,8 @@ import { localEntries } from "./operations.js";
 export interface Access {
   readonly keys: ReadonlySet<string>;
   readonly range?: KeyRange;
+  /** Set for a read, which waits neither for other reads nor for read locks. */
+  readonly isRead?: true;
   /** For a prepare: its attempt, whose intents do not block it. */
   readonly preparing?: string;
   /** For a commit: its primary key, which can hold only one record at a time. */
@@ -37,7 +39,9 @@ export function commandAccess(command: Command): Access {
   return keys === "key" ? ofKeys([command.key]) : ofEntries(command);
 }
 
-export function readAccess(read: Read): Access {
+export const readAccess = (read: Read): Access => ({ ...keysOfRead(read), isRead: true });
+
+function keysOfRead(read: Read): Access {
   if (read.stale) return NOTHING;
   switch (read.kind) {
     case ReadKind.READ_GET:
@@ -60,6 +64,11 @@ export function readAccess(read: Read): Access {
 export function touchesAny({ keys, range }: Access, others: Iterable<string>): boolean {
   for (const key of others) if (range ? isInRange(key, range.start, range.end) : keys.has(key)) return true;
   return false;
+}
+
+export function haveCommonKey(a: Access, b: Access): boolean {
+  if (a.range && b.range) return overlaps(a.range, b.range);
+  return b.range ? touchesAny(b, a.keys) : touchesAny(a, b.keys);
 }
 
 export function isBlocked({ holders, records }: IntentIndex, access: Access): boolean {

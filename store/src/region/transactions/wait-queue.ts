@@ -1,7 +1,12 @@
-/** Holds one replica's requests while intents block them. Most intents last milliseconds, much less than a client's backoff. */
+/**
+ * Holds one replica's requests while intents or read locks block them. Most last milliseconds, much less than a
+ * client's backoff. Read locks and writes go in the order of their arrival, so neither starves the other.
+ */
 import { RheaError, type Environment, type TimerHandle } from "@rhea/common";
-import type { ReplySink } from "../reply-sink.js";
-import { isBlocked, touchesAny, type Access } from "./conflicts.js";
+import { ReadLock } from "../snapshot-reads/read-lock.js";
+import { valueKeysOf } from "../snapshot-reads/recent-writes.js";
+import type { PendingCommand, ReplySink } from "../reply-sink.js";
+import { commandAccess, haveCommonKey, isBlocked, touchesAny, type Access } from "./conflicts.js";
 import type { IntentIndex } from "./intent-index.js";
 
 /** After this long a request fails with SERVER_BUSY, and its sender retries. */
@@ -14,6 +19,8 @@ const MAX_CONTENDERS = 8;
 
 interface Replica {
   readonly regionId: number;
+  readonly revision: number;
+  readonly proposals: { unapplied(): PendingCommand[] };
   readonly intents: IntentIndex;
   readonly context: { readonly env: Pick<Environment, "clock" | "scheduler"> };
 }
@@ -24,13 +31,14 @@ interface Request {
 }
 
 interface Waiter {
+  readonly arrival: number;
   readonly access: Access;
   readonly retry: () => void;
   readonly timeout: TimerHandle;
 }
 
-/** A request that is blocked again keeps its first deadline. */
-const deadlines = new WeakMap<Request, number>();
+/** A request that is blocked again keeps its first deadline, and its place among the read locks. */
+const firstWaits = new WeakMap<Request, { readonly deadlineMs: number; readonly arrival: number }>();
 
 /** The first key that a step will block for others if it succeeds. */
 function contendedKey({ keys: [first], preparing, recordKey }: Access): string | undefined {
@@ -41,20 +49,53 @@ export class IntentWaitQueue {
   readonly #replica: Replica;
   /** In arrival order. */
   readonly #waiters = new Set<Waiter>();
+  /** Granted or not, each with its place in the order of arrival. */
+  readonly #readLocks = new Map<ReadLock, number>();
+  #arrivals = 0;
   #isWakeScheduled = false;
 
   constructor(replica: Replica) {
     this.#replica = replica;
   }
 
+  get mayBlockWrites(): boolean {
+    return this.#readLocks.size > 0 || !this.#replica.intents.isEmpty;
+  }
+
+  /** Makes later writes to the keys wait, until {@link IntentWaitQueue.unlock}. */
+  lock(access: Access, isTry: boolean): ReadLock {
+    const lock = new ReadLock(access, isTry);
+    this.#readLocks.set(lock, ++this.#arrivals);
+    this.wake();
+    return lock;
+  }
+
+  unlock(lock: ReadLock): void {
+    lock.settle(false);
+    if (this.#readLocks.delete(lock)) this.wake();
+  }
+
+  /** Takes the rows of the region's present revision. */
+  onWrite(rows: readonly { readonly key: string }[]): void {
+    if (this.#readLocks.size === 0) return;
+    const keys = valueKeysOf(rows);
+    for (const lock of this.#readLocks.keys()) lock.onWrite(this.#replica.revision, keys);
+  }
+
+  /** Called when proposals have reached apply, or were dropped. */
+  onSettled(): void {
+    if (this.#readLocks.size > 0) this.wake();
+  }
+
   /** Queues the request if it has to wait, and returns whether it does. It is then either retried or answered with an error. */
   holds(request: Request, access: Access, retry: () => void): boolean {
-    const isRetry = deadlines.has(request);
-    if (!isBlocked(this.#replica.intents, access) && (isRetry || !this.#isBehindWaiter(access))) return false;
+    const first = firstWaits.get(request);
+    const arrival = first?.arrival ?? ++this.#arrivals;
+    if (!this.#isLocked(access, arrival) && (first !== undefined || !this.#isBehindWaiter(access))) return false;
     const { clock, scheduler } = this.#replica.context.env;
     const nowMs = clock.monotonicMs();
-    const deadlineMs = deadlines.get(request) ?? nowMs + MAX_WAIT_MS;
-    deadlines.set(request, deadlineMs);
+    const deadlineMs = first?.deadlineMs ?? nowMs + MAX_WAIT_MS;
+    firstWaits.set(request, { deadlineMs, arrival });
     const timeout = scheduler.setTimer(Math.max(0, deadlineMs - nowMs), () => {
       this.#waiters.delete(waiter);
       const { regionId } = this.#replica;
@@ -62,20 +103,20 @@ export class IntentWaitQueue {
       request.sink.error(request.id, new RheaError("SERVER_BUSY", message, { details: { regionId } }));
       this.wake();
     });
-    const waiter = { access, retry, timeout };
+    const waiter = { arrival, access, retry, timeout };
     this.#waiters.add(waiter);
     return true;
   }
 
   /** Retries the requests that are no longer blocked, once the current entry has been applied. */
   wake(): void {
-    if (this.#waiters.size === 0 || this.#isWakeScheduled) return;
+    if (this.#waiters.size + this.#readLocks.size === 0 || this.#isWakeScheduled) return;
     this.#isWakeScheduled = true;
     void Promise.resolve().then(() => {
       this.#isWakeScheduled = false;
       const contenders = new Map<string, number>();
       for (const waiter of [...this.#waiters]) {
-        if (isBlocked(this.#replica.intents, waiter.access) || this.#isBehindWaiter(waiter.access)) continue;
+        if (this.#isLocked(waiter.access, waiter.arrival) || this.#isBehindWaiter(waiter.access)) continue;
         const key = contendedKey(waiter.access);
         if (key !== undefined) {
           const count = contenders.get(key) ?? 0;
@@ -86,7 +127,35 @@ export class IntentWaitQueue {
         waiter.timeout.cancel();
         waiter.retry();
       }
+      this.#grantReadLocks();
     });
+  }
+
+  #isLocked(access: Access, arrival: number): boolean {
+    if (isBlocked(this.#replica.intents, access)) return true;
+    if (access.isRead) return false;
+    for (const [lock, lockArrival] of this.#readLocks)
+      if (lockArrival < arrival && haveCommonKey(lock.access, access)) return true;
+    return false;
+  }
+
+  #grantReadLocks(): void {
+    const { intents, proposals, revision } = this.#replica;
+    let unapplied: Access[] | undefined;
+    for (const [lock, arrival] of this.#readLocks) {
+      if (lock.revision !== undefined) continue;
+      const conflicts = (other: Access): boolean => !other.isRead && haveCommonKey(lock.access, other);
+      const isAhead = (waiter: Waiter): boolean => waiter.arrival < arrival && conflicts(waiter.access);
+      if (isBlocked(intents, lock.access) || [...this.#waiters].some(isAhead)) {
+        if (lock.isTry) this.unlock(lock);
+        continue;
+      }
+      // A proposal waits for no lock, so even a try may wait for it.
+      unapplied ??= proposals.unapplied().map(({ command }) => commandAccess(command));
+      if (unapplied.some(conflicts)) continue;
+      lock.revision = revision;
+      lock.settle(true);
+    }
   }
 
   /** A prepare queues behind earlier waiters for its keys. Otherwise overlapping transactions could starve a scan. */

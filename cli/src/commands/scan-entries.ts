@@ -1,0 +1,34 @@
+/** Streams the entries of a range for `scan` and `export`. */
+import type { Entry, IteratorOptions, RheaClient } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { warn } from "../diagnostics.js";
+import type { CommandContext } from "./context.js";
+
+const PAGE_ROWS = 1_000;
+/** A scan up to this limit is read whole, which involves only the regions that it needs. */
+const SHORT_ROWS = 100;
+
+/** By default they are of one instant, if the cluster supports that. Throws SNAPSHOT_EXPIRED. */
+export async function* scanEntries(
+  context: CommandContext,
+  client: RheaClient,
+  { consistent = true, ...range }: IteratorOptions,
+): AsyncGenerator<Entry> {
+  if (consistent && (range.limit ?? Infinity) <= SHORT_ROWS) {
+    yield* await (range.reverse === true ? client.reverseScan(range) : client.scan(range));
+    return;
+  }
+  try {
+    yield* client.iterator({ ...range, consistent, bufSize: PAGE_ROWS });
+  } catch (cause) {
+    const { code } = RheaError.from(cause);
+    if (code === "SNAPSHOT_EXPIRED") {
+      const why = "a store failed while it held a part of the snapshot, so the output is incomplete";
+      throw new RheaError(code, `${why}: repeat the command, or pass --no-consistent`, { cause });
+    }
+    // Taking the snapshot failed, so no entry has been given yet.
+    if (code !== "VERSION_UNSUPPORTED" || !consistent || range.versions === true) throw cause;
+    warn(context, "the cluster is below feature level 9, so the keys are not read at one instant");
+    yield* client.iterator({ ...range, bufSize: PAGE_ROWS });
+  }
+}

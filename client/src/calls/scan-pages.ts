@@ -1,0 +1,149 @@
+/** Reads a range page by page, from the regions' current state or from a cut. */
+import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { ReadKind, SnapshotStep, type KeyValue, type ReadInit } from "@rhea/proto";
+import { keyAfter, lastKeyBelow } from "../keys.js";
+import { integerOption } from "../option-range.js";
+import { intersection, partAt, partOf, sendTo, type Part } from "../snapshots/parts.js";
+import { readPinned } from "../snapshots/pins.js";
+import type { ReadCall, Response } from "../snapshots/read-call.js";
+import type { Range } from "../watch/position.js";
+import type { CallContext } from "./call-context.js";
+import { scanInParallel } from "./parallel-scan.js";
+import { entryOf, type Entry, type ScanPlan } from "./scan-options.js";
+
+const DEFAULT_BUF_SIZE = 256;
+export const MAX_BUF_SIZE = 10_000;
+
+export interface Page<T = KeyValue> {
+  readonly rows: readonly T[];
+  /** What is left to scan; absent at the end. */
+  readonly rest: Range | undefined;
+}
+
+export interface StampedPage extends Page {
+  /** Whether its region has more. */
+  readonly isTruncated: boolean;
+  /** The keys that it covers; undefined if it has no stamp. */
+  readonly part: Part | undefined;
+}
+
+/** Reads the first page of a scan. */
+export type ReadPage<T> = (request: ScanPlan) => Promise<Page<T>>;
+
+const firstKeyOf = ({ isReverse, start, end }: ScanPlan): string => (isReverse ? lastKeyBelow(end) : start);
+
+function readOf(request: ScanPlan, bounds: Range, snapshot: ReadInit["snapshot"]): ReadInit {
+  const { start, end } = intersection(request, bounds);
+  return {
+    kind: request.isReverse ? ReadKind.READ_REVERSE_SCAN : ReadKind.READ_SCAN,
+    key: fromLatin1(start),
+    endKey: fromLatin1(end),
+    // 0: the store's own limit.
+    limit: request.limit > MAX_BUF_SIZE ? 0 : request.limit,
+    keysOnly: request.isKeysOnly,
+    withRevisions: request.withVersions,
+    stale: request.mode.stale,
+    maxStalenessMs: request.mode.maxStalenessMs,
+    snapshot,
+  };
+}
+
+function restAfter(request: ScanPlan, bounds: Range, last: Uint8Array | undefined): Range | undefined {
+  const { start, end, isReverse } = request;
+  if (last !== undefined) {
+    const key = toLatin1(last);
+    if (isReverse) return key > start ? { start, end: key } : undefined;
+    const next = keyAfter(key);
+    return next !== undefined && (end === "" || next < end) ? { start: next, end } : undefined;
+  }
+  if (isReverse) return bounds.start > start ? { start, end: bounds.start } : undefined;
+  return bounds.end !== "" && (end === "" || bounds.end < end) ? { start: bounds.end, end } : undefined;
+}
+
+function pageOf(request: ScanPlan, bounds: Range, response: Response): StampedPage {
+  const { entries: rows, more, lastKey } = response.result;
+  // A page may end among expired keys, and even have nothing else.
+  const last = more ? (lastKey ?? rows.at(-1)?.key) : undefined;
+  if (more && last === undefined)
+    throw new RheaError("INTERNAL", `region ${response.route.regionId}: an empty scan page says that there is more`);
+  if (request.withVersions && rows[0]?.revision === 0)
+    throw new RheaError(
+      "VERSION_UNSUPPORTED",
+      "scan: versions need feature level 9: upgrade all stores and PD members",
+    );
+  const rest = restAfter(request, bounds, last);
+  const { start, end, isReverse } = request;
+  const covered = isReverse ? { start: rest?.end ?? start, end } : { start, end: rest?.start ?? end };
+  return { rows, rest, isTruncated: more, part: partOf(response, intersection(covered, bounds)) };
+}
+
+/** Reads a page as its region is now. It ends within `bounds`. */
+export async function readCurrentPage(
+  call: ReadCall,
+  request: ScanPlan,
+  withStamp: boolean,
+  bounds: Range = request,
+): Promise<StampedPage> {
+  const snapshot = withStamp ? { step: SnapshotStep.SNAPSHOT_READ } : undefined;
+  const response = await call.send({
+    routeKey: firstKeyOf(request),
+    readFor: (_, route) => readOf(request, intersection(route, bounds), snapshot),
+    isStale: request.mode.isStale,
+    prefers: request.mode.prefers,
+  });
+  return pageOf(request, intersection(response.route, bounds), response);
+}
+
+/** Reads a page from the pins of a cut that covers its first key. Throws SNAPSHOT_EXPIRED. */
+export function readPageAt(call: ReadCall, cut: readonly Part[], request: ScanPlan): Promise<Page> {
+  const part = partAt(cut, firstKeyOf(request));
+  return readPinned(call, part, {
+    pinned: async (snapshot) => pageOf(request, part, await sendTo(call, part, readOf(request, part, snapshot))),
+    current: () => readCurrentPage(call, request, true, part).then((page) => [page, [page.part]]),
+  });
+}
+
+/** All rows of a scan. Without a limit, several regions are read at a time. */
+export async function collectPages<T>(ctx: CallContext, plan: ScanPlan, readPage: ReadPage<T>): Promise<T[]> {
+  const all: T[] = [];
+  if (plan.limit !== Infinity) {
+    for (let range: Range | undefined = plan; range !== undefined && all.length < plan.limit;) {
+      const page: Page<T> = await readPage({ ...plan, ...range, limit: plan.limit - all.length });
+      for (const row of page.rows) all.push(row);
+      range = page.rest;
+    }
+    return all;
+  }
+  const pages: { readonly start: string; readonly rows: readonly T[] }[] = [];
+  await scanInParallel(ctx, plan, async ({ start, end }) => {
+    // Always forwards: a lookup brings the routes that follow a key, not those before it.
+    const { rows, rest } = await readPage({ ...plan, start, end, isReverse: false });
+    pages.push({ start, rows });
+    return rest;
+  });
+  for (const { rows } of pages.sort((a, b) => (a.start < b.start ? -1 : 1))) for (const row of rows) all.push(row);
+  return plan.isReverse ? all.reverse() : all;
+}
+
+/** Yields the rows of a scan, and prefetches one page. */
+export async function* iteratePages<T>(
+  plan: ScanPlan,
+  bufSize: number | undefined,
+  readPage: ReadPage<T>,
+): AsyncGenerator<T, void, undefined> {
+  const pageRows = integerOption(bufSize, "bufSize", DEFAULT_BUF_SIZE, 1, MAX_BUF_SIZE);
+  let left = plan.limit;
+  const fetch = (range: Range): Promise<Page<T>> => readPage({ ...plan, ...range, limit: Math.min(left, pageRows) });
+  let next: Promise<Page<T>> | undefined = fetch(plan);
+  while (next !== undefined) {
+    const page: Page<T> = await next;
+    left -= page.rows.length;
+    next = page.rest !== undefined && left > 0 ? fetch(page.rest) : undefined;
+    next?.catch(() => undefined); // seen by the await above, or by nobody if the caller stops here
+    yield* page.rows;
+  }
+}
+
+export function withEntries(ctx: CallContext, { rows, rest }: Page): Page<Entry> {
+  return { rows: rows.map((row) => entryOf(ctx, row)), rest };
+}

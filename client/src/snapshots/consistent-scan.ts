@@ -1,0 +1,98 @@
+/** Scans a range at one instant. A short scan is read and then validated; a long or contended one reads from pins. */
+import { entryOf, type Entry, type ScanPlan } from "../calls/scan-options.js";
+import {
+  MAX_BUF_SIZE,
+  collectPages,
+  readCurrentPage,
+  readPageAt,
+  type Page,
+  type StampedPage,
+} from "../calls/scan-pages.js";
+import type { Range } from "../watch/position.js";
+import { backOff, takeCut } from "./cut.js";
+import { ExpiryGroups, withWholeGroups } from "./expiry-groups.js";
+import { areOneInstant, areStamped, belowSnapshotsLevel, intersection, partAt, type Part } from "./parts.js";
+import { withPins } from "./pins.js";
+import type { ReadCall } from "./read-call.js";
+
+/** Beyond this many pages, a failed validation would waste too much. */
+const MAX_UNPINNED_PAGES = 64;
+
+type Result = readonly [Entry[], ExpiryGroups];
+
+const idOf = ({ start, end, limit }: ScanPlan): string => JSON.stringify([start, end, limit]);
+
+/** Below feature level 9 each page is of its own moment, unless `isRequired`. */
+export function scanAtOneInstant(call: ReadCall, plan: ScanPlan, isRequired: boolean): Promise<Entry[]> {
+  return withWholeGroups(call, async () => {
+    const pages = new Map<string, StampedPage>();
+    const first = await scanIfShort(call, plan, pages);
+    const parts = [...pages.values()].map(({ part }) => part);
+    if (!areStamped(parts)) {
+      if (isRequired && parts.length > 1) throw belowSnapshotsLevel(call);
+      return first ?? collect(call, plan, (request) => readCurrentPage(call, request, false));
+    }
+    if (first !== undefined && (await areOneInstant(call, parts))) return first;
+    // A scan that has reached its limit does not depend on the regions beyond.
+    let range: Range = first?.[0].length === plan.limit ? throughRegion(plan, parts.at(-1)?.route ?? plan) : plan;
+    for (let attempt = 0; ; attempt++, range = plan) {
+      const result = await scanPinned(call, { ...plan, ...range }, pages);
+      const isWhole = range.start === plan.start && range.end === plan.end;
+      if (result !== undefined && (isWhole || result[0].length === plan.limit)) return result;
+      await backOff(call, attempt);
+    }
+  });
+}
+
+const throughRegion = (plan: ScanPlan, { start, end }: Range): Range =>
+  intersection(plan, plan.isReverse ? { start, end: "" } : { start: "", end });
+
+async function collect(
+  call: ReadCall,
+  plan: ScanPlan,
+  readPage: (request: ScanPlan) => Promise<Page>,
+): Promise<Result> {
+  const groups = new ExpiryGroups();
+  const entries = await collectPages(call.ctx, plan, async (request) => {
+    const { rows, rest } = await readPage(request);
+    return { rows: rows.filter(groups.isVisible).map((row) => entryOf(call.ctx, row)), rest };
+  });
+  return [entries, groups];
+}
+
+/** Undefined if it gave up because the scan is long. It adds the pages that it has read to `pages`. */
+async function scanIfShort(
+  call: ReadCall,
+  plan: ScanPlan,
+  pages: Map<string, StampedPage>,
+): Promise<Result | undefined> {
+  const scan = { isLong: false, hasGivenUp: false };
+  const result = await collect(call, plan, async (request) => {
+    scan.hasGivenUp = scan.isLong;
+    if (scan.hasGivenUp) return { rows: [], rest: undefined };
+    const page = await readCurrentPage(call, request, true);
+    pages.set(idOf(request), page.part ? page : { ...page, rows: [] });
+    if (page.part && plan.limit > MAX_BUF_SIZE) scan.isLong ||= page.isTruncated || pages.size > MAX_UNPINNED_PAGES;
+    return page;
+  });
+  return scan.hasGivenUp ? undefined : result;
+}
+
+/** Undefined if a pin was lost. Pages that were read before are not read again if their region is unchanged. */
+async function scanPinned(
+  call: ReadCall,
+  plan: ScanPlan,
+  earlier: ReadonlyMap<string, StampedPage>,
+): Promise<Result | undefined> {
+  const cut = await takeCut(call, plan, true);
+  const isCurrent = ({ start, route, stamp }: Part): boolean => {
+    const pinned = partAt(cut, start);
+    return pinned.route === route && pinned.stamp.revision === stamp.revision && stamp.validUntil === 0;
+  };
+  return withPins(call, cut, () =>
+    collect(call, plan, async (request) => {
+      const page = earlier.get(idOf(request));
+      return page?.part && isCurrent(page.part) ? page : readPageAt(call, cut, request);
+    }),
+  );
+}

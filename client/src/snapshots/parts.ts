@@ -1,0 +1,82 @@
+/** The part of a read that one region has answered, and the second round that validates it. */
+import { RheaError, fromLatin1 } from "@rhea/common";
+import { ReadKind, SnapshotStep, type ReadInit, type ReadStamp } from "@rhea/proto";
+import type { Route } from "../routing/route.js";
+import { classifyReadError } from "../sending/retry-policy.js";
+import type { Range } from "../watch/position.js";
+import type { ReadCall, Response } from "./read-call.js";
+
+/** Keys in one region: a list, or else the whole range. */
+export interface Part extends Range {
+  readonly keys: readonly Buffer[] | undefined;
+  readonly route: Route;
+  readonly stamp: ReadStamp;
+  readonly leaderStoreId: number;
+}
+
+/** Undefined if the store gave no stamp, because the cluster is below feature level 9. */
+export function partOf({ result, route }: Response, { start, end }: Range, keys?: readonly Buffer[]): Part | undefined {
+  const [stamp] = result.stamps;
+  return stamp && { start, end, keys, route, stamp, leaderStoreId: result.leaderStoreId || stamp.storeId };
+}
+
+export function areStamped(parts: readonly (Part | undefined)[]): parts is readonly Part[] {
+  return !parts.includes(undefined);
+}
+
+/** Sends a read to the store that stamped a part. */
+export function sendTo(call: ReadCall, { start, route, stamp }: Part, read: ReadInit): Promise<Response> {
+  return call.send({ routeKey: start, target: { storeId: stamp.storeId, route }, read });
+}
+
+/** Ignores an error that another attempt may not get, and throws any other. */
+export function ignoreTransient(thrown: unknown): undefined {
+  const error = RheaError.from(thrown);
+  if (classifyReadError(error.code) === "final") throw error;
+  return undefined;
+}
+
+/** Whether every part still is as its stamp says. If so, they all were at the moment of this call. */
+export async function areUnchanged(call: ReadCall, parts: readonly Part[]): Promise<boolean> {
+  const validate = (part: Part): Promise<Response> => {
+    const { keys, stamp, start, end } = part;
+    const snapshot = { step: SnapshotStep.SNAPSHOT_VALIDATE, stamp };
+    return sendTo(
+      call,
+      part,
+      keys === undefined
+        ? { kind: ReadKind.READ_SCAN, key: fromLatin1(start), endKey: fromLatin1(end), snapshot }
+        : { kind: ReadKind.READ_MULTI_GET, keys, snapshot },
+    );
+  };
+  const responses = await Promise.all(parts.map(validate)).catch(ignoreTransient);
+  return responses?.every(({ result }) => result.exists) ?? false;
+}
+
+/** Whether parts that were read at different moments are also the state at one. */
+export async function areOneInstant(call: ReadCall, parts: readonly Part[]): Promise<boolean> {
+  return parts.length <= 1 || areUnchanged(call, parts);
+}
+
+export function belowSnapshotsLevel({ name }: ReadCall): RheaError {
+  const why = "reading at one instant needs feature level 9: upgrade all stores and PD members";
+  return new RheaError("VERSION_UNSUPPORTED", `${name}: ${why}`);
+}
+
+export function intersection(a: Range, b: Range): Range {
+  const end = b.end === "" || (a.end !== "" && a.end < b.end) ? a.end : b.end;
+  return { start: a.start > b.start ? a.start : b.start, end };
+}
+
+/** The last of `parts`, which are in key order, that starts at or before the key. */
+export function partAt(parts: readonly Part[], key: string): Part {
+  let [at, after] = [0, parts.length];
+  while (after - at > 1) {
+    const middle = (at + after) >>> 1;
+    if ((parts[middle]?.start ?? "") <= key) at = middle;
+    else after = middle;
+  }
+  const part = parts[at];
+  if (part === undefined) throw new RheaError("INTERNAL", "a snapshot has no parts");
+  return part;
+}

@@ -1,0 +1,85 @@
+/** A range as it was at one instant, kept readable by renewing its pins. */
+import { RheaError, fromLatin1, isInRange, toLatin1, type TimerHandle } from "@rhea/common";
+import { SNAPSHOT_LIMITS, type KeyValue } from "@rhea/proto";
+import type { CallContext } from "../calls/call-context.js";
+import type { ScanPlan } from "../calls/scan-options.js";
+import { readPageAt, type Page } from "../calls/scan-pages.js";
+import { quoteKey } from "../keys.js";
+import type { Range } from "../watch/position.js";
+import { takeCut } from "./cut.js";
+import { ExpiryGroups } from "./expiry-groups.js";
+import { intersection, type Part } from "./parts.js";
+import { releasePins, renewPins } from "./pins.js";
+import type { ReadCall } from "./read-call.js";
+import { inOrderOf, readKeysAt } from "./read-rows.js";
+
+const RENEW_MS = SNAPSHOT_LIMITS.pinLeaseMs / 4;
+
+export class PinnedRange {
+  readonly range: Range;
+  readonly parts: readonly Part[];
+  readonly #ctx: CallContext;
+  readonly #groups = new ExpiryGroups();
+  #timer: TimerHandle | undefined;
+  #whyClosed: string | undefined;
+
+  private constructor(ctx: CallContext, { start, end }: Range, parts: readonly Part[], maxAgeMs: number) {
+    this.#ctx = ctx;
+    this.range = { start, end };
+    this.parts = parts;
+    this.#renewUntil(ctx.clock.monotonicMs() + maxAgeMs, `is older than its maxAgeMs of ${maxAgeMs}`);
+  }
+
+  static async open(call: ReadCall, range: Range, maxAgeMs: number): Promise<PinnedRange> {
+    return new PinnedRange(call.ctx, range, await takeCut(call, range, true), maxAgeMs);
+  }
+
+  async readKeys(call: ReadCall, keys: readonly Buffer[]): Promise<(KeyValue | undefined)[]> {
+    this.#requireOpen(call);
+    const outside = keys.find((key) => !isInRange(toLatin1(key), this.range.start, this.range.end));
+    if (outside !== undefined) throw this.#outsideError(call, `key ${quoteKey(outside)}`);
+    return inOrderOf(keys, (await readKeysAt(call, this.parts, keys)).filter(this.#groups.isVisible));
+  }
+
+  async readPage(call: ReadCall, request: ScanPlan): Promise<Page> {
+    this.#requireOpen(call);
+    const { start, end } = intersection(request, this.range);
+    if (start !== request.start || end !== request.end || (end !== "" && start >= end))
+      throw this.#outsideError(call, "the range");
+    const { rows, rest } = await readPageAt(call, this.parts, request);
+    return { rows: rows.filter(this.#groups.isVisible), rest };
+  }
+
+  async close(why = "is closed"): Promise<void> {
+    if (this.#whyClosed !== undefined) return;
+    this.#whyClosed = why;
+    this.#timer?.cancel();
+    await releasePins(this.#ctx, this.parts);
+  }
+
+  #renewUntil(endMs: number, whyEnded: string): void {
+    const { clock, scheduler, sender } = this.#ctx;
+    const leftMs = Math.max(0, endMs - clock.monotonicMs());
+    this.#timer = scheduler.setTimer(Math.min(leftMs, RENEW_MS), () => {
+      if (leftMs <= RENEW_MS) void this.close(whyEnded);
+      else if (!sender.isClosed) {
+        void renewPins(this.#ctx, this.parts, RENEW_MS);
+        this.#renewUntil(endMs, whyEnded);
+      }
+    });
+  }
+
+  #requireOpen({ name }: ReadCall): void {
+    if (this.#whyClosed !== undefined)
+      throw new RheaError("SNAPSHOT_EXPIRED", `${name}: the snapshot ${this.#whyClosed}: take a new one`);
+  }
+
+  #outsideError({ name }: ReadCall, what: string): RheaError {
+    const { start, end } = this.range;
+    const bounds = `from ${quoteKey(fromLatin1(start))} ${end === "" ? "on" : `up to ${quoteKey(fromLatin1(end))}`}`;
+    return new RheaError(
+      "INVALID_ARGUMENT",
+      `${name}: ${what} is not within the snapshot, which has the keys ${bounds}`,
+    );
+  }
+}

@@ -1,0 +1,136 @@
+/** Reads a list of keys, by default as they were at one instant. */
+import { RheaError, toLatin1 } from "@rhea/common";
+import { LIMITS, ReadKind, SnapshotStep, type KeyValue, type ReadInit } from "@rhea/proto";
+import type { CallContext } from "../calls/call-context.js";
+import { fanOut } from "../calls/fan-out.js";
+import type { ConsistentReadOptions } from "../options.js";
+import { readModeOf, wantsOneInstant, type ReadMode } from "../read-mode.js";
+import { backOff, lockedCut } from "./cut.js";
+import { ExpiryGroups, withWholeGroups } from "./expiry-groups.js";
+import { areOneInstant, areStamped, belowSnapshotsLevel, partAt, partOf, sendTo, type Part } from "./parts.js";
+import { readPinned, withPins } from "./pins.js";
+import { ReadCall, responseOf } from "./read-call.js";
+
+const WITH_STAMP = { step: SnapshotStep.SNAPSHOT_READ };
+const FROM_LEADER = readModeOf(undefined, "leader");
+
+interface Rows {
+  /** In the order of the keys, with their revisions. They share memory with the stores' messages. */
+  readonly rows: (KeyValue | undefined)[];
+  /** False if the options opted out, or the cluster is below feature level 9. */
+  readonly isConsistent: boolean;
+}
+
+export function readRows(
+  ctx: CallContext,
+  keys: readonly Buffer[],
+  options?: ConsistentReadOptions,
+  name = "multiGet",
+): Promise<Rows> {
+  return ReadCall.run(ctx, name, options, (call) =>
+    withWholeGroups(call, async () => {
+      const [found, isConsistent] = await readFound(call, keys, options);
+      const groups = new ExpiryGroups();
+      return [{ rows: inOrderOf(keys, found.filter(groups.isVisible)), isConsistent }, groups];
+    }),
+  );
+}
+
+export function inOrderOf(keys: readonly Buffer[], found: readonly KeyValue[]): (KeyValue | undefined)[] {
+  const byKey = new Map<string, KeyValue>();
+  for (const row of found) byKey.set(toLatin1(row.key), row);
+  return keys.map((key) => byKey.get(toLatin1(key)));
+}
+
+async function readFound(
+  call: ReadCall,
+  keys: readonly Buffer[],
+  options: ConsistentReadOptions | undefined,
+): Promise<[found: KeyValue[], isConsistent: boolean]> {
+  const mode = readModeOf(options, call.ctx.options.readFrom);
+  const snapshot = wantsOneInstant(options, mode) ? WITH_STAMP : undefined;
+  for (let attempt = 0; ; attempt++) {
+    const [found, parts] = await readCurrent(call, keys, mode, snapshot);
+    if (!areStamped(parts)) {
+      if (options?.consistent === true && parts.length > 1) throw belowSnapshotsLevel(call);
+      return [found, false];
+    }
+    if (await areOneInstant(call, parts)) return [found, true];
+    const cut = await lockedCut(call, parts, true);
+    const pinned = cut && (await withPins(call, cut, () => readKeysAt(call, cut, keys)));
+    if (pinned !== undefined) return [pinned, true];
+    await backOff(call, attempt);
+  }
+}
+
+/** Reads each region at a moment of its own. */
+async function readCurrent(
+  call: ReadCall,
+  keys: readonly Buffer[],
+  { stale, maxStalenessMs, isStale, prefers }: ReadMode,
+  snapshot: ReadInit["snapshot"],
+): Promise<[found: KeyValue[], parts: (Part | undefined)[]]> {
+  const found: KeyValue[] = [];
+  const parts: (Part | undefined)[] = [];
+  const keysOf = (pieces: readonly { readonly key: Buffer }[]): Buffer[] => pieces.map(({ key }) => key);
+  const [failure] = await fanOut(
+    call.ctx,
+    keys.map((key) => ({ key, start: toLatin1(key) })),
+    {
+      name: call.name,
+      isStale,
+      prefers,
+      maxPieces: LIMITS.readKeys,
+      read: (pieces) => ({
+        kind: ReadKind.READ_MULTI_GET,
+        keys: keysOf(pieces),
+        stale,
+        maxStalenessMs,
+        withRevisions: true,
+        snapshot,
+      }),
+      onResponse(pieces, result, operation) {
+        const response = responseOf(result, operation);
+        found.push(...response.result.entries);
+        parts.push(partOf(response, response.route, keysOf(pieces)));
+      },
+    },
+    call.options,
+  );
+  if (failure !== undefined) throw failure.error;
+  return [found, parts];
+}
+
+/** Reads keys from the pins of a cut that covers them. Throws SNAPSHOT_EXPIRED. */
+export async function readKeysAt(call: ReadCall, cut: readonly Part[], keys: readonly Buffer[]): Promise<KeyValue[]> {
+  const byPart = new Map<Part, Buffer[]>();
+  for (const key of keys) {
+    const part = partAt(cut, toLatin1(key));
+    const own = byPart.get(part);
+    if (own === undefined) byPart.set(part, [key]);
+    else own.push(key);
+  }
+  const readPart = ([part, own]: [Part, Buffer[]]): Promise<readonly KeyValue[]> =>
+    readPinned(call, part, {
+      pinned: (snapshot) => readFromPin(call, part, own, snapshot),
+      current: () => readCurrent(call, own, FROM_LEADER, WITH_STAMP),
+    });
+  return (await Promise.all([...byPart].map(readPart))).flat();
+}
+
+/** Asks for half of the keys at a time if they, or their values, exceed one message. */
+async function readFromPin(
+  call: ReadCall,
+  part: Part,
+  keys: readonly Buffer[],
+  snapshot: ReadInit["snapshot"],
+): Promise<readonly KeyValue[]> {
+  try {
+    const read = { kind: ReadKind.READ_MULTI_GET, keys, withRevisions: true, snapshot };
+    if (keys.length <= LIMITS.readKeys) return (await sendTo(call, part, read)).result.entries;
+  } catch (error) {
+    if (keys.length === 1 || RheaError.from(error).code !== "BATCH_TOO_LARGE") throw error;
+  }
+  const halves = [keys.slice(0, keys.length >> 1), keys.slice(keys.length >> 1)];
+  return (await Promise.all(halves.map((half) => readFromPin(call, part, half, snapshot)))).flat();
+}

@@ -1,0 +1,230 @@
+import assert from "node:assert/strict";
+import type { Entry, RheaClient } from "@rhea/client";
+import { SnapshotStep } from "@rhea/proto";
+import { rejection } from "@rhea/testkit";
+import { makeSimulation } from "./testing/simulation.js";
+
+type Simulation = Awaited<ReturnType<typeof makeSimulation>>;
+
+const SPLITS = ["b", "c", "d"];
+const KEYS = ["a", "b", "c", "d"];
+const valuesOf = (entries: readonly Entry[]) => entries.map(({ value }) => String(value));
+const keysOf = (entries: readonly Entry[]) => entries.map(({ key }) => String(key));
+const numbered = (count: number) =>
+  KEYS.flatMap((key) => Array.from({ length: count }, (_, i) => key + String(i).padStart(4, "0")));
+const writeAll = (kv: RheaClient, value: string, ttlMs?: number) =>
+  KEYS.reduce((txn, key) => txn.put(key, value, { ttlMs }), kv.atomic()).commit();
+const countOf = ({ proxy }: Simulation, step: SnapshotStep) =>
+  proxy.seen.filter(({ operation }) => operation.read?.snapshot?.step === step).length;
+const pass = ({ time }: Simulation, ms: number) => time.advance(ms);
+
+async function collect(entries: AsyncIterable<Entry>) {
+  const all: Entry[] = [];
+  for await (const entry of entries) all.push(entry);
+  return all;
+}
+
+async function filled(keys = KEYS) {
+  const sim = await makeSimulation(SPLITS);
+  await sim.stores.write(keys, "0");
+  await sim.time.finish(sim.client.multiGet(KEYS));
+  return sim;
+}
+
+/** Requests reach each store at another time, while `write` repeats as fast as it can. */
+async function besideWriter<T>(
+  sim: Simulation,
+  write: (kv: RheaClient, n: number) => Promise<unknown>,
+  read: () => Promise<T>,
+) {
+  sim.proxy.distanceMs.set(1, 1).set(2, 2).set(3, 3);
+  sim.proxy.readDelayMs = (storeId) => 9 * storeId;
+  const writer = { kv: sim.makeClient(), isOn: true, longestMs: 0, count: 0 };
+  const writing = (async () => {
+    while (writer.isOn) {
+      const startMs = sim.time.nowMs;
+      await write(writer.kv, ++writer.count);
+      writer.longestMs = Math.max(writer.longestMs, sim.time.nowMs - startMs);
+    }
+  })();
+  const results: T[] = [];
+  for (let i = 0; i < 3; i++) results.push(await sim.time.finish(read()));
+  writer.isOn = false;
+  await sim.time.finish(writing);
+  return { results, ...writer };
+}
+
+const READS: Record<string, (kv: RheaClient) => Promise<string[]>> = {
+  multiGet: async (kv) => (await kv.multiGet(KEYS)).map(String),
+  "multiGet from any replica": async (kv) => (await kv.multiGet(KEYS, { readFrom: "any" })).map(String),
+  "multiGet of more keys than a request holds": async (kv) =>
+    (await kv.multiGet([...KEYS, ...numbered(1_100)])).slice(0, 4).map(String),
+  scan: async (kv) => valuesOf(await kv.scan()),
+  "reverseScan with a limit": async (kv) => valuesOf(await kv.reverseScan({ limit: 4 })).reverse(),
+  iterator: async (kv) => valuesOf(await collect(kv.iterator({ consistent: true, bufSize: 1 }))),
+  snapshot: async (kv) => {
+    const snapshot = await kv.snapshot();
+    const values = [await snapshot.get("a"), ...(await snapshot.multiGet(["b", "c"]))].map(String);
+    values.push(...valuesOf(await snapshot.scan({ start: "d" })));
+    await snapshot.close();
+    return values;
+  },
+};
+
+describe("a read of several regions", () => {
+  for (const [name, read] of Object.entries(READS)) {
+    it(`sees whole transactions, without making the writer wait for its slow client (${name}) @slow`, async () => {
+      const sim = await filled();
+      const write = (kv: RheaClient, n: number) => writeAll(kv, String(n));
+      const { results, longestMs } = await besideWriter(sim, write, () => read(sim.client));
+      for (const values of results) assert.deepEqual(values, Array(4).fill(values[0]));
+      assert.ok(countOf(sim, SnapshotStep.SNAPSHOT_CUT) > 0);
+      assert.ok(longestMs < 9, `a write took ${longestMs} ms`);
+      await pass(sim, 100);
+      assert.equal(sim.stores.pins, 0);
+    });
+  }
+
+  it("sees plain writes in their order, unless it opts out @slow", async () => {
+    const sim = await filled();
+    const write = (kv: RheaClient, n: number) => kv.put("a", String(n)).then(() => kv.put("c", String(n)));
+    for (const consistent of [undefined, false]) {
+      await sim.stores.write(KEYS, "0");
+      const { results } = await besideWriter(sim, write, () => sim.client.multiGet(["a", "c"], { consistent }));
+      assert.equal(
+        results.every(([a, c]) => [0, 1].includes(Number(a) - Number(c))),
+        consistent === undefined,
+      );
+    }
+  });
+
+  it("takes no lock for writes to other keys of its regions @slow", async () => {
+    const sim = await filled();
+    await besideWriter(
+      sim,
+      (kv) => kv.put("a0", "other"),
+      () => sim.client.multiGet(KEYS),
+    );
+    assert.equal(countOf(sim, SnapshotStep.SNAPSHOT_CUT), 0);
+  });
+
+  it("writes no log entry", async () => {
+    const sim = await filled();
+    const before = sim.stores.appliedIndexes;
+    for (const read of Object.values(READS))
+      assert.deepEqual(await sim.time.finish(read(sim.client)), ["0", "0", "0", "0"]);
+    assert.deepEqual(sim.stores.appliedIndexes, before);
+  });
+
+  it("does not depend on regions beyond its limit @slow", async () => {
+    const sim = await filled();
+    sim.proxy.intercept = ({ regionId }) => (regionId > 11 ? "drop" : "serve");
+    const { results } = await besideWriter(
+      sim,
+      (kv) => kv.put("a", "1"),
+      () => sim.client.scan({ limit: 2 }),
+    );
+    assert.deepEqual(results.map(keysOf), Array(3).fill(["a", "b"]));
+  });
+
+  it("works as before below feature level 9, unless one instant is demanded", async () => {
+    const { client, stores, time } = await makeSimulation(SPLITS, {}, 3, { featureLevel: 8 });
+    await stores.write(KEYS);
+    assert.deepEqual(keysOf(await time.finish(client.scan())), KEYS);
+    assert.equal((await time.finish(client.multiGet(KEYS))).join(""), "vvvv");
+    const consistent = true;
+    for (const read of [
+      () => client.snapshot(),
+      () => client.scan({ consistent }),
+      () => client.multiGet(KEYS, { consistent }),
+    ])
+      assert.equal((await time.finish(rejection(read()))).code, "VERSION_UNSUPPORTED");
+  });
+
+  it("refuses to be both consistent and stale", async () => {
+    const { client } = await makeSimulation();
+    assert.match((await rejection(client.scan({ consistent: true, maxStalenessMs: 5 }))).message, /only one of them/);
+  });
+
+  for (const name of ["multiGet", "scan", "snapshot"]) {
+    it(`sees keys with one TTL expire together, though one region got them late (${name}) @slow`, async () => {
+      const sim = await filled();
+      sim.stores.loseResolves(300);
+      await sim.time.finish(writeAll(sim.client, "t", 3_000));
+      const counts = new Set<number>();
+      while (!counts.has(0)) {
+        counts.add((await sim.time.finish(READS[name]!(sim.client))).filter((value) => value === "t").length);
+        await pass(sim, 200);
+      }
+      assert.deepEqual([...counts], [4, 0]);
+    });
+  }
+});
+
+describe("a snapshot", () => {
+  it("keeps its state through writes, splits and leader changes, for longer than a pin's lease @slow", async () => {
+    const keys = numbered(120);
+    const sim = await filled(keys);
+    const { client, stores, time } = sim;
+    const snapshot = await time.finish(client.snapshot());
+    await time.finish(client.deleteRange({ start: "b" }));
+    await stores.write(["a0001", "new"], "1");
+    await stores.split(10, "a0050", 20, 2);
+    await stores.elect(11, 3);
+    await pass(sim, 70_000);
+    assert.deepEqual(keysOf(await time.finish(snapshot.scan())), keys);
+    assert.deepEqual(keysOf(await time.finish(collect(snapshot.iterator({ reverse: true })))), keys.toReversed());
+    assert.deepEqual((await time.finish(snapshot.multiGet(["a0001", "new"]))).map(String), ["0", "undefined"]);
+  });
+
+  it("outlives a store while that store's keys are unchanged, and says so once they change @slow", async () => {
+    const { client, stores, proxy, time } = await filled();
+    const snapshot = await time.finish(client.snapshot());
+    await stores.elect(11, 1);
+    proxy.kill(2);
+    assert.deepEqual(keysOf(await time.finish(snapshot.scan())), KEYS);
+    await stores.write(["b"], "1");
+    assert.match((await time.finish(rejection(snapshot.get("b")))).message, /store 2 has lost.*take a new snapshot/);
+    await proxy.start(2);
+    assert.equal(String(await time.finish(snapshot.get("b"))), "0");
+  });
+
+  it("frees the stores when it is too old, or its client is gone @slow", async () => {
+    const sim = await filled();
+    const old = await sim.time.finish(sim.client.snapshot({ maxAgeMs: 500 }));
+    await sim.time.finish(sim.client.snapshot());
+    await pass(sim, 600);
+    const { code, message } = await rejection(old.get("a"));
+    assert.deepEqual([code, message.includes("maxAgeMs of 500"), sim.stores.pins], ["SNAPSHOT_EXPIRED", true, 4]);
+    await sim.client.close();
+    await pass(sim, 61_000);
+    assert.equal(sim.stores.pins, 0);
+  });
+
+  it("refuses keys outside its range, and options that it cannot honour", async () => {
+    const { client, time } = await filled();
+    const snapshot = await time.finish(client.snapshot({ start: "b", end: "d" }));
+    assert.deepEqual(keysOf(await time.finish(snapshot.reverseScan())), ["c", "b"]);
+    for (const read of [
+      () => snapshot.get("d"),
+      () => snapshot.scan({ prefix: "a" }),
+      () => snapshot.scan({ start: "x" }),
+    ])
+      assert.match((await rejection(read())).message, /not within the snapshot, which has the keys from "b" up to "d"/);
+    assert.match(
+      (await rejection(snapshot.get("b", { readFrom: "any" } as object))).message,
+      /readFrom is not supported/,
+    );
+    assert.throws(() => snapshot.position, /forWatch: true/);
+  });
+
+  it("is where a watch can start", async () => {
+    const { client, stores, time } = await filled();
+    const snapshot = await time.finish(client.snapshot({ forWatch: true }));
+    await stores.write(["c"], "1");
+    const watch = await time.finish(client.watch({ from: snapshot.position }));
+    const first = await time.finish(watch[Symbol.asyncIterator]().next());
+    assert.ok(first.done !== true);
+    assert.deepEqual([first.value.key, first.value.value].map(String), ["c", "1"]);
+  });
+});

@@ -1,0 +1,119 @@
+/**
+ * The engine snapshots that a store holds for clients. A pin blocks nothing, and outlives its region's splits, merges
+ * and moves. It ends when it is released, or when its lease runs out.
+ */
+import { RheaError } from "@rhea/common";
+import { ReadKind, SNAPSHOT_LIMITS, type Read, type ReadResultInit } from "@rhea/proto";
+import type { StoreEnvironment } from "../../base/api.js";
+import type { KeyRange } from "../../format/descriptor.js";
+import { DATA, namespaceRange } from "../../format/keys.js";
+import type { KvSnapshot } from "../../kv/engine.js";
+import { ExpiryFilter } from "../expiry/expiry-filter.js";
+import { multiGet, scan } from "../read-rows.js";
+import type { ReplySink } from "../reply-sink.js";
+import type { RegionView } from "../view.js";
+import { checkSnapshotRead, rangeOfRead } from "./stamped-read.js";
+
+/** Limit on the writes that one user's pins keep in memory, because the engine did not have them yet. */
+const USER_BYTES = 32 << 20;
+const RETRY_MS = 100;
+
+interface Pin {
+  readonly region: RegionView;
+  readonly range: KeyRange;
+  readonly state: KvSnapshot & { readonly bytes: number };
+  /** Region time as it was at the pin. */
+  readonly time: { readonly timestamp: number; now(): number };
+  /** Monotonic. */
+  usedAtMs: number;
+  /** One for the table, and one for each read in progress. */
+  references: number;
+}
+
+export class Pins {
+  readonly #env: StoreEnvironment;
+  readonly #users = new Map<number, { readonly pins: Map<number, Pin>; bytes: number }>();
+  #lastId: number | undefined;
+
+  constructor(env: StoreEnvironment) {
+    this.#env = env;
+  }
+
+  get size(): number {
+    return [...this.#users.values()].reduce((sum, { pins }) => sum + pins.size, 0);
+  }
+
+  /** Pins the values of a range as they are applied now, and returns the pin's ID. Throws SERVER_BUSY. */
+  add(region: RegionView, range: KeyRange, user: number): number {
+    const own = this.#users.get(user) ?? { pins: new Map<number, Pin>(), bytes: 0 };
+    this.#users.set(user, own);
+    const state = region.context.overlay.pinRange(namespaceRange(DATA, range.start, range.end));
+    const [{ timestamp }, now] = [region.time, region.time.now()];
+    const time = { timestamp, now: (): number => now };
+    const pin = { region, range, state, time, usedAtMs: this.#env.clock.monotonicMs(), references: 1 };
+    if (own.pins.size >= SNAPSHOT_LIMITS.pins || (own.bytes > USER_BYTES && state.bytes > 0)) {
+      this.#unreference(pin);
+      const held = `${own.pins.size} regions and ${own.bytes} bytes of memory on store ${region.context.storeId}`;
+      throw new RheaError("SERVER_BUSY", `this user's snapshots hold ${held}: close those that are not needed`, {
+        details: { retryAfterMs: RETRY_MS },
+      });
+    }
+    // A random start keeps an ID from before a restart from naming another pin.
+    this.#lastId = (this.#lastId ?? this.#env.rng.bytes(6).readUIntLE(0, 6)) + 1;
+    own.pins.set(this.#lastId, pin);
+    own.bytes += state.bytes;
+    return this.#lastId;
+  }
+
+  /** Serves a multi-get or scan. Throws SNAPSHOT_EXPIRED, and what that read throws. */
+  async read(id: number, user: number, read: Read, sink: ReplySink): Promise<ReadResultInit> {
+    checkSnapshotRead(read);
+    const pin = this.#users.get(user)?.pins.get(id);
+    // A replica that has failed may have had wrong rows all along.
+    if (pin === undefined || pin.region.fault !== undefined)
+      throw new RheaError("SNAPSHOT_EXPIRED", "the store no longer holds the snapshot");
+    const [{ region, range, state, time }, { start, end }] = [pin, rangeOfRead(read)];
+    if (start < range.start || (range.end !== "" && (end === "" || end > range.end)))
+      throw new RheaError("INVALID_ARGUMENT", "the keys lie outside the pinned range");
+    this.renew(id, user);
+    pin.references++;
+    try {
+      const readRows = read.kind === ReadKind.READ_MULTI_GET ? multiGet : scan;
+      return await readRows(region, read, sink, new ExpiryFilter(time), state);
+    } catch (thrown) {
+      const error = RheaError.from(thrown);
+      if (error.code === "CORRUPTION" && region.state === "live") region.reportFault(error);
+      throw error;
+    } finally {
+      this.#unreference(pin);
+    }
+  }
+
+  renew(id: number, user: number): void {
+    const pin = this.#users.get(user)?.pins.get(id);
+    if (pin !== undefined) pin.usedAtMs = this.#env.clock.monotonicMs();
+  }
+
+  release(id: number, user: number): void {
+    const own = this.#users.get(user);
+    const pin = own?.pins.get(id);
+    if (own === undefined || pin === undefined) return;
+    own.pins.delete(id);
+    own.bytes -= pin.state.bytes;
+    this.#unreference(pin);
+  }
+
+  /** Releases the pins that were not used for this long. */
+  expire(idleMs: number = SNAPSHOT_LIMITS.pinLeaseMs): void {
+    const beforeMs = this.#env.clock.monotonicMs() - idleMs;
+    for (const [user, { pins }] of this.#users)
+      for (const [id, { usedAtMs }] of pins) if (usedAtMs <= beforeMs) this.release(id, user);
+  }
+
+  #unreference(pin: Pin): void {
+    if (--pin.references > 0) return;
+    pin.state.close().catch((error: unknown) => {
+      this.#env.logger.log("warn", `an engine snapshot did not close: ${RheaError.from(error).message}`);
+    });
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Takes a cut, the state of several regions at one instant, for a client whose keys change too often to read them
+ * without locks. A store runs it from the first lock to the last release, so a slow or dead client delays no writer.
+ */
+import type { RpcServer } from "@rhea/common";
+import { ReadLockStep, TransactionMethods } from "@rhea/proto";
+import type { ReadCut, ReadCutPart, ReadLockRequest, ReadLockResponseInit, ReadStampInit } from "@rhea/proto";
+import type { StoreEngineOptions } from "../base/api.js";
+import { requireCluster } from "../base/protocol.js";
+import { StoreCalls } from "../merge/store-calls.js";
+import type { CutParticipant } from "./cut-participant.js";
+
+const { READ_LOCK_TRY, READ_LOCK_WAIT, READ_LOCK_STAMP, READ_LOCK_RELEASE } = ReadLockStep;
+/** Locks last at most this long. It matters only if a store fails during the cut. */
+const LEASE_MS = { base: 1_000, perRegion: 10 } as const;
+
+type Send = (storeId: number, fields: Partial<ReadLockRequest>) => Promise<ReadLockResponseInit>;
+
+export class CutCoordinator {
+  /** Since the start. */
+  readonly counts = { completed: 0, failed: 0 };
+  readonly #options: StoreEngineOptions;
+  readonly #participant: CutParticipant;
+  readonly #calls: StoreCalls;
+  #started = 0;
+  #isClosed = false;
+
+  constructor(options: StoreEngineOptions, participant: CutParticipant) {
+    this.#options = options;
+    this.#participant = participant;
+    this.#calls = new StoreCalls(options);
+  }
+
+  addService(server: RpcServer): void {
+    server.unary(TransactionMethods.ReadLock, async (request) => {
+      requireCluster(request.clusterId, this.#options);
+      return this.#participant.handle(request);
+    });
+  }
+
+  /**
+   * Returns a stamp for each part, or none if a leader or range has changed. Waiting for all locks at once could
+   * deadlock with transactions, so if one is not free, they are taken in key order, as transactions take theirs.
+   */
+  async take(cut: ReadCut, user: number): Promise<ReadStampInit[]> {
+    const stamps = (await this.#attempt(cut, user, tryAll)) ?? (await this.#attempt(cut, user, lockInOrder));
+    this.counts[stamps === undefined ? "failed" : "completed"]++;
+    return stamps ?? [];
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#calls.close();
+    this.#participant.close();
+  }
+
+  async #attempt(cut: ReadCut, user: number, lock: typeof tryAll): Promise<ReadStampInit[] | undefined> {
+    const send = this.#newSender(cut, user);
+    const stores = storesOf(cut.parts);
+    const locks = await lock(send, cut.parts);
+    const isLocked = locks.every(({ ok }) => ok === true);
+    // No lock stops a TTL. A write that one store let through early could precede an expiry that another then pins.
+    const keepLocks = cut.pin && locks.some(({ mayExpire }) => mayExpire === true);
+    const stampAt = async (storeId: number): Promise<[number, ReadStampInit[]]> => [
+      storeId,
+      [...((await send(storeId, { step: READ_LOCK_STAMP, keepLocks })).stamps ?? [])],
+    ];
+    const byStore = new Map(isLocked ? await Promise.all(stores.map(stampAt)) : []);
+    if (!isLocked || keepLocks) for (const storeId of stores) void send(storeId, { step: READ_LOCK_RELEASE });
+    const stamps = cut.parts.flatMap(({ storeId }) => byStore.get(storeId)?.shift() ?? []);
+    const isComplete = stamps.length === cut.parts.length && [...byStore.values()].every((rest) => rest.length === 0);
+    return isComplete ? stamps : undefined;
+  }
+
+  #newSender({ parts, pin }: ReadCut, user: number): Send {
+    const { clusterId, storeId: ownId, incarnation } = this.#options;
+    const id = `${ownId}.${incarnation}.${++this.#started}`;
+    const leaseMs = LEASE_MS.base + LEASE_MS.perRegion * parts.length;
+    return async (storeId, fields) => {
+      if (this.#isClosed) return {};
+      const request = {
+        clusterId,
+        id,
+        leaseMs,
+        pin,
+        user,
+        step: READ_LOCK_TRY,
+        parts: [],
+        keepLocks: false,
+        ...fields,
+      };
+      if (storeId === ownId) return this.#participant.handle(request);
+      const response = await this.#calls.tryCall(storeId, (channel) =>
+        channel.unary(TransactionMethods.ReadLock, request, { timeoutMs: leaseMs }),
+      );
+      return response ?? {};
+    };
+  }
+}
+
+const storesOf = (parts: readonly ReadCutPart[]): number[] => [...new Set(parts.map(({ storeId }) => storeId))];
+
+function tryAll(send: Send, parts: readonly ReadCutPart[]): Promise<ReadLockResponseInit[]> {
+  return Promise.all(
+    storesOf(parts).map((id) =>
+      send(id, { step: READ_LOCK_TRY, parts: parts.filter(({ storeId }) => storeId === id) }),
+    ),
+  );
+}
+
+/** Neighbours on one store share a request. */
+async function lockInOrder(send: Send, parts: readonly ReadCutPart[]): Promise<ReadLockResponseInit[]> {
+  const responses: ReadLockResponseInit[] = [];
+  let from = 0;
+  for (const [at, { storeId }] of parts.entries()) {
+    if (parts[at + 1]?.storeId === storeId) continue;
+    const response = await send(storeId, { step: READ_LOCK_WAIT, parts: parts.slice(from, at + 1) });
+    responses.push(response);
+    if (response.ok !== true) break;
+    from = at + 1;
+  }
+  return responses;
+}

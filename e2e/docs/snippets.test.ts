@@ -9,7 +9,13 @@ import { killAll, run } from "../harness/process.js";
 import { prebuiltRelease } from "../harness/release.js";
 import { untilReplicated } from "../harness/tls-cluster.js";
 
-const PAGES = ["client/README.md", "docs/guides/from-rheakv.md", "docs/guides/transactions.md", "docs/guides/watch.md"];
+const PAGES = [
+  "client/README.md",
+  "docs/guides/from-rheakv.md",
+  "docs/guides/transactions.md",
+  "docs/guides/snapshots.md",
+  "docs/guides/watch.md",
+];
 const TSC = inClone("node_modules/@typescript/native/bin/tsc");
 const STRICT = ["--strict", "--noUncheckedIndexedAccess", "--skipLibCheck", "--ignoreConfig"];
 const FOR_NODE = ["--module", "nodenext", "--target", "es2023", "--lib", "es2023", "--types", "node"];

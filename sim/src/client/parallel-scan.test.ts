@@ -22,18 +22,18 @@ async function makeFilledSimulation(regions: number, keysEach: number, options: 
 
 describe("a scan without a limit", () => {
   for (const call of ["scan", "reverseScan"] as const) {
-    it(`reads eight regions at a time, each once, with two lookups (${call}) @slow`, async () => {
+    it(`reads eight regions at a time, each once, then validates all, with two lookups (${call}) @slow`, async () => {
       const { client, proxy, time, keys } = await makeFilledSimulation(48, 2);
       proxy.responseDelayMs = 100;
       let most = 0;
-      proxy.intercept = () => {
-        most = Math.max(most, client.stats().outstanding);
+      proxy.intercept = ({ operation }) => {
+        if (operation.read?.snapshot?.stamp === null) most = Math.max(most, client.stats().outstanding);
         return "serve";
       };
       const startMs = time.nowMs;
       assert.deepEqual(keysOf(await time.finish(client[call]())), call === "scan" ? keys : keys.toReversed());
       assert.ok(time.nowMs - startMs <= 800, `${time.nowMs - startMs} ms; one region after the other takes 4,800`);
-      assert.deepEqual([most, proxy.seen.length, proxy.lookups], [8, 48, 2]);
+      assert.deepEqual([most, proxy.seen.length, proxy.lookups], [8, 2 * 48, 2]);
     });
   }
 
@@ -103,14 +103,14 @@ describe("a scan without a limit", () => {
 });
 
 describe("a scan with a limit", () => {
-  it("reads only the regions that it needs, though all routes are known", async () => {
+  it("reads and validates only the regions that it needs, though all routes are known", async () => {
     const { client, proxy, time } = await makeFilledSimulation(6, 2);
     await time.finish(client.ready());
     await time.finish(client.scan({ limit: 4 }));
     await time.finish(client.reverseScan({ limit: 3 }));
     assert.deepEqual(
       proxy.seen.map(({ regionId }) => regionId),
-      [10, 11, 15, 14],
+      [10, 11, 10, 11, 15, 14, 15, 14],
     );
   });
 });

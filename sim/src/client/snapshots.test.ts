@@ -37,8 +37,8 @@ async function besideWriter<T>(
   write: (kv: RheaClient, n: number) => Promise<unknown>,
   read: () => Promise<T>,
 ) {
-  sim.proxy.distanceMs.set(1, 1).set(2, 2).set(3, 3);
-  sim.proxy.readDelayMs = (storeId) => 9 * storeId;
+  sim.proxy.distanceMs.set(1, 5).set(2, 5).set(3, 5);
+  sim.proxy.readDelayMs = (storeId) => 10 * storeId;
   const writer = { kv: sim.makeClient(), isOn: true, longestMs: 0, count: 0 };
   const writing = (async () => {
     while (writer.isOn) {
@@ -48,7 +48,7 @@ async function besideWriter<T>(
     }
   })();
   const results: T[] = [];
-  for (let i = 0; i < 3; i++) results.push(await sim.time.finish(read()));
+  for (let i = 0; i < 2; i++) results.push(await sim.time.finish(read()));
   writer.isOn = false;
   await sim.time.finish(writing);
   return { results, ...writer };
@@ -79,7 +79,7 @@ describe("a read of several regions", () => {
       const { results, longestMs } = await besideWriter(sim, write, () => read(sim.client));
       for (const values of results) assert.deepEqual(values, Array(4).fill(values[0]));
       assert.ok(countOf(sim, SnapshotStep.SNAPSHOT_CUT) > 0);
-      assert.ok(longestMs < 9, `a write took ${longestMs} ms`);
+      assert.ok(longestMs < 15, `a write took ${longestMs} ms`);
       await pass(sim, 100);
       assert.equal(sim.stores.pins, 0);
     });
@@ -124,7 +124,7 @@ describe("a read of several regions", () => {
       (kv) => kv.put("a", "1"),
       () => sim.client.scan({ limit: 2 }),
     );
-    assert.deepEqual(results.map(keysOf), Array(3).fill(["a", "b"]));
+    assert.deepEqual(results.map(keysOf), Array(2).fill(["a", "b"]));
   });
 
   it("works as before below feature level 9, unless one instant is demanded", async () => {

@@ -78,8 +78,10 @@ describe("a local cluster with backups in its file", () => {
     await stop();
     rmSync(dataDir, { recursive: true });
 
-    writeFileSync(file, manifests(keyOf("wrong"), { restoreFrom: {} }, keyspace("a", {})));
     cluster = await start();
+    assert.equal((await reason(cluster, "BackupsExist")).isReady, false);
+
+    writeFileSync(file, manifests(keyOf("wrong"), { restoreFrom: {} }, keyspace("a", {})));
     const failed = await reason(cluster, "RestoreFailed");
     assert.equal(failed.isReady, false);
     assert.match(failed.cluster.conditions.find(({ type }) => type === "Restored")?.message ?? "", /key/);

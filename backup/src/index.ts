@@ -18,6 +18,7 @@ export { listBackups, listPoints } from "./repository/list.js";
 export { parseAt, resolvePoint } from "./repository/resolve.js";
 export { verifyPoint } from "./repository/verify.js";
 export { cutSource, type CutSourceOptions } from "./cut/cut-source.js";
+export { decideBootstrap, type BootstrapRequest } from "./restore/bootstrap.js";
 export type { Margins } from "./restore/counters.js";
 export { materializePoint } from "./restore/materialize.js";
 export type { KeyCounts } from "./restore/keys.js";

@@ -49,6 +49,15 @@ export function addRestoreCommand(program: Command, run: Runner): void {
         "for jobs: write the restored point and any warnings there, as JSON",
       ).conflicts("dryRun"),
     )
+    .addOption(
+      new Option(
+        "--bootstrap <mode>",
+        "for a new cluster that will archive to --from: open it empty if no former cluster has backups there; otherwise restore them (if-exists) or fail (empty)",
+      )
+        .choices(["if-exists", "empty"])
+        .conflicts(["prefix", "keyspace", "replace", "dryRun"]),
+    )
+    .option("--supersede-cluster <id>", "with --bootstrap: start empty if this cluster was the last to archive")
     .option("--revision-margin <n>", "added to fencing tokens and etcd revisions")
     .option("--sequence-margin <n>", "added to sequences")
     .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR");

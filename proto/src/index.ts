@@ -66,5 +66,6 @@ export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.j
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
+export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";

@@ -24,6 +24,7 @@ describe("BackupAgent", () => {
       latestRestorableTime: "2023-11-14T22:15:20.000Z",
       lastBaseTime: "2023-11-14T22:13:20.000Z",
       lastVerifiedTime: "2023-11-14T22:13:21.000Z",
+      completedRounds: 36,
     });
   });
 

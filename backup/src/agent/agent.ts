@@ -23,7 +23,7 @@ const FULL_VERIFY_INTERVAL_MS = 7 * DAY_MS;
 const MAX_BASE_BACKOFF_MS = 6 * HOUR_MS;
 const MAINTENANCE_POLL_MS = 1_000;
 const MAINTENANCE_RETRY_MS = 60_000;
-const LAST_POINT_WAIT_MS = 3_000;
+const LAST_POINT_WAIT_MS = 10_000;
 const METADATA_WAIT_MS = 3_000;
 /** A restore keeps a reference to each change block in memory, so a chain with more gets a new base early. */
 const MAX_CHANGE_BLOCKS = 1_000_000;
@@ -70,6 +70,7 @@ export class BackupAgent {
   #verifiedMs: number | undefined;
   /** The last chain that failed verification, and how many did in a row. */
   #damage: { chain: string; count: number } | undefined;
+  #completedRounds = 0;
   #lastRound = Promise.resolve(true);
 
   constructor(options: AgentOptions) {
@@ -89,6 +90,7 @@ export class BackupAgent {
         lastBaseTime: rfc3339(parseChain(latest.chain).startMs),
       }),
       ...(this.#verifiedMs !== undefined && { lastVerifiedTime: rfc3339(this.#verifiedMs) }),
+      completedRounds: this.#completedRounds,
       ...(error !== "" && { error }),
       ...(this.#warning !== undefined && { warning: this.#warning }),
     };
@@ -109,7 +111,7 @@ export class BackupAgent {
     ]);
   }
 
-  /** Call before aborting `signal`, to archive the last writes. Gives up with a warning after a few seconds. */
+  /** Call before aborting `signal`, to archive the last writes. Gives up with a warning after ten seconds. */
   async writeLastPoint(): Promise<void> {
     const { env, signal } = this.#options;
     if (this.#writer?.state === undefined) return;
@@ -148,7 +150,9 @@ export class BackupAgent {
     this.#writer ??= this.#newWriter({ resume: await loadNewestChain(repository, this.#clusterId, env.logger) });
     const writer = this.#writer;
     const entry = await this.#completeRound(writer, force);
-    if (writer === this.#writer) this.#publish(entry);
+    if (writer !== this.#writer) return;
+    this.#publish(entry);
+    this.#completedRounds++;
   }
 
   async #completeRound(writer: ChainWriter, force = false): Promise<ManifestEntry> {

@@ -37,6 +37,8 @@ export interface ChainWriterOptions {
   readonly env: Pick<Environment, "rng">;
   /** PD's last response. */
   readonly metadata?: (() => ClusterMetadata | undefined) | undefined;
+  /** Default: the name in the cluster's previous point. */
+  readonly clusterName?: string | undefined;
   readonly isOnce?: boolean;
   /** A chain to continue, in a new segment: the part of a chain that one agent process writes. */
   readonly resume?: ChainState | undefined;
@@ -199,6 +201,7 @@ export class ChainWriter {
       parent: parent?.self,
       keyId: repository.codec.keyId,
       storeBoots: cut.storeBoots,
+      clusterName: this.#options.clusterName ?? previous?.clusterName,
       restoredFrom,
       highestRevision: revisions.reduce((a, b) => Math.max(a, b), parent?.highestRevision ?? 0),
       metadata,

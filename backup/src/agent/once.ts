@@ -10,7 +10,10 @@ import type { BackupResult } from "./status.js";
 const MAX_ROUNDS = 5;
 const RETRY_DELAY_MS = 1_000;
 
-export interface BackupOptions extends Pick<ChainWriterOptions, "repository" | "cuts" | "signal" | "onProgress"> {
+export interface BackupOptions extends Pick<
+  ChainWriterOptions,
+  "repository" | "cuts" | "clusterName" | "signal" | "onProgress"
+> {
   readonly env: Pick<Environment, "rng" | "scheduler">;
   readonly readMetadata: () => Promise<ClusterMetadata | undefined>;
 }

@@ -7,6 +7,8 @@ export interface BackupStatus {
   readonly latestRestorableTime?: string;
   readonly lastBaseTime?: string;
   readonly lastVerifiedTime?: string;
+  /** Rounds of this process that found or left all writes archived. It also rises while the cluster is idle. */
+  readonly completedRounds: number;
   /** Present while archiving, a new base, verification or retention is failing. */
   readonly error?: string;
   /** Present while the destination keeps expired backups. Archiving is unaffected. */

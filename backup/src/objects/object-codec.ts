@@ -108,8 +108,12 @@ function findKey(name: string, keyId: string, keys: readonly EncryptionKey[]): E
   const problem =
     keys.length === 0
       ? "no encryption key was given: pass --encryption-key-file"
-      : `the wrong key was given (${keys.map(({ id }) => id).join(", ")}): add the right one to the encryption key file`;
-  throw new RheaError("INVALID_CONFIG", `backup object ${name} is encrypted with key ${keyId}, but ${problem}`);
+      : `the wrong key was given (${keys.map(({ id }) => id).join(", ")}): add the right one to --encryption-key-file`;
+  const summary =
+    "the destination's backups are encrypted with a key that is missing: add it to --encryption-key-file, or change --to to a new location";
+  throw new RheaError("INVALID_CONFIG", `backup object ${name} is encrypted with key ${keyId}, but ${problem}`, {
+    details: { summary },
+  });
 }
 
 /** Programs use `nodeObjectCodec`, which compresses off the main thread. */
@@ -141,6 +145,12 @@ export function objectCodec(options: ObjectCodecOptions = {}): ObjectCodec {
         throw new RheaError(
           "INVALID_CONFIG",
           `backup object ${name} is not encrypted, but an encryption key was given: omit the key if this backup was made without one, and write encrypted backups to a new location`,
+          {
+            details: {
+              summary:
+                "the destination has unencrypted backups, and encrypted ones need a new location: change --to, or remove --encryption-key-file",
+            },
+          },
         );
       }
       const payload = encryption

@@ -34,6 +34,8 @@ export interface ManifestBody<Block = StoredBlock> {
   readonly keyId: string | undefined;
   /** The incarnation ids of the store processes that took part. */
   readonly storeBoots: readonly string[];
+  /** The name of its RheaCluster, if known. Unlike the id, it stays when a lost cluster is created again. */
+  readonly clusterName?: string | undefined;
   readonly restoredFrom?: Origin | undefined;
   readonly highestRevision: number;
   readonly metadata: ClusterMetadata | undefined;
@@ -100,6 +102,7 @@ const checkShape = record({
   parent: optional(reference(parseManifestName)),
   keyId: optional(text()),
   storeBoots: list(text()),
+  clusterName: optional(text()),
   restoredFrom: optional(record({ clusterId: count, timeMs: time })),
   highestRevision: count,
   metadata: optional(record({ timeMs: time, featureLevel: count, config: record({}), timestamp: text(/^\d+$/) })),

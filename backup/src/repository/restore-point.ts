@@ -74,6 +74,8 @@ export interface PointSelector {
   readonly clusterId?: number | undefined;
   /** The default for `clusterId`, if that cluster has a point for the time. */
   readonly preferredClusterId?: number | undefined;
+  /** Passes over clusters of other names, if one of this name has a point for the time. */
+  readonly clusterName?: string | undefined;
   /** Selects the last successor of this cluster, or the cluster itself if it has none. */
   readonly successorOf?: number | undefined;
   /** Also accept a point with gaps outside these ranges. An empty list accepts any point. */

@@ -33,6 +33,23 @@ describe("choosing among clusters", () => {
     assert.equal(await chosen({ atMs: last.timeMs, preferredClusterId: 10 }), 7);
   });
 
+  it("passes over a cluster that came back empty, once its predecessor was restored", async () => {
+    const { archive, chosen } = sharedRepository();
+    const original = await archive(7);
+    await archive(8);
+    await assert.rejects(chosen(), /several clusters/);
+    await archive(9, original);
+    assert.equal(await chosen(), 9);
+  });
+
+  it("asks among clusters that ran side by side, even if one was restored", async () => {
+    const { archive, chosen } = sharedRepository();
+    await archive(7);
+    await archive(8);
+    await archive(9, await archive(7));
+    await assert.rejects(chosen(), /several clusters/);
+  });
+
   it("knows a copy after its first point and its source's have expired", async () => {
     const { archive, chosen, names, store } = sharedRepository();
     await archive(8, await archive(7));

@@ -1,7 +1,7 @@
 /** Chooses whose backups to use, where several clusters share a repository. */
 import { RheaError } from "@rhea/common";
 import { entriesOf, type Chain } from "./catalog.js";
-import { firstReadable, readManifest } from "./manifest.js";
+import { firstReadable, readManifest, type Origin } from "./manifest.js";
 import { rfc3339, type ManifestEntry } from "./names.js";
 import { mapConcurrently } from "./read-ahead.js";
 import type { PointSelector, Repository } from "./restore-point.js";
@@ -44,14 +44,44 @@ function endMs({ entries, last }: ClusterPoints): number {
   return (entries.findLast(({ isComplete }) => isComplete) ?? last).timeMs;
 }
 
-/** Each original cluster, followed by its successors. A restored cluster that began while its predecessor still archived is a copy, and is left out. */
-async function restoreLineages(repository: Repository, clusters: readonly ClusterPoints[]): Promise<ClusterPoints[][]> {
-  if (clusters.length < 2) return [[...clusters]];
-  const members = await mapConcurrently(clusters, async (cluster) => {
-    const origin = (await firstReadable(repository, [cluster.last, cluster.first]))?.restoredFrom;
-    return { cluster, originalId: origin?.clusterId ?? cluster.clusterId, startMs: origin?.timeMs ?? 0 };
+/** With what its manifests say about it. Both fields are undefined if those are unreadable. */
+export interface ArchivedCluster extends ClusterPoints {
+  readonly name: string | undefined;
+  readonly origin: Origin | undefined;
+}
+
+export function identifyClusters(
+  repository: Repository,
+  clusters: readonly ClusterPoints[],
+): Promise<ArchivedCluster[]> {
+  return mapConcurrently(clusters, async (cluster) => {
+    const manifest = await firstReadable(repository, [cluster.last, cluster.first]);
+    return { ...cluster, name: manifest?.clusterName, origin: manifest?.restoredFrom };
   });
-  const byOriginal = new Map<number, ClusterPoints[]>();
+}
+
+/** The clusters that have this name or may have had it, and their successors under any name. */
+export function clustersNamed(clusters: readonly ArchivedCluster[], name: string | undefined): ArchivedCluster[] {
+  const matches = (each: ArchivedCluster) => name === undefined || (each.name ?? name) === name;
+  const successors = lineagesOf(clusters).flatMap((lineage) => {
+    const at = lineage.findIndex((each) => each.name === name);
+    return at < 0 ? [] : lineage.slice(at);
+  });
+  return clusters.filter((each) => matches(each) || successors.includes(each));
+}
+
+async function restoreLineages(repository: Repository, clusters: readonly ClusterPoints[]): Promise<ClusterPoints[][]> {
+  return clusters.length < 2 ? [[...clusters]] : lineagesOf(await identifyClusters(repository, clusters));
+}
+
+/** Each original cluster, followed by its successors. A restored cluster that began while its predecessor still archived is a copy, and is left out. */
+function lineagesOf(clusters: readonly ArchivedCluster[]): ArchivedCluster[][] {
+  const members = clusters.map((cluster) => ({
+    cluster,
+    originalId: cluster.origin?.clusterId ?? cluster.clusterId,
+    startMs: cluster.origin?.timeMs ?? 0,
+  }));
+  const byOriginal = new Map<number, ArchivedCluster[]>();
   for (const { cluster, originalId, startMs } of members.sort((a, b) => a.startMs - b.startMs)) {
     const earlier = byOriginal.get(originalId) ?? [];
     if (earlier.every((each) => endMs(each) < startMs)) byOriginal.set(originalId, [...earlier, cluster]);
@@ -59,16 +89,41 @@ async function restoreLineages(repository: Repository, clusters: readonly Cluste
   return [...byOriginal.values()];
 }
 
+/**
+ * The last cluster with points for the time, unless that is a guess. Several lineages count as one deployment that was
+ * created again if they never archived at once, their names agree, and the last cluster is named or was restored.
+ */
+function currentCluster(
+  clusters: readonly ArchivedCluster[],
+  hasTime: (cluster: ClusterPoints) => boolean,
+): ArchivedCluster | undefined {
+  const lineages = lineagesOf(clusters).filter((each) => each.some(hasTime));
+  const [last, ...others] = lineages
+    .flatMap((each) => each.findLast(hasTime) ?? [])
+    .sort((a, b) => endMs(b) - endMs(a));
+  if (last === undefined || others.length === 0) return last;
+  const own = lineages.find((each) => each.includes(last)) ?? [];
+  const overlapsOwn = (other: ArchivedCluster) =>
+    !own.includes(other) && own.some((each) => each.first.timeMs <= endMs(other) && other.first.timeMs <= endMs(each));
+  const isSameDeployment =
+    (last.name ?? last.origin) !== undefined &&
+    others.every(({ name }) => name === undefined || name === last.name) &&
+    !lineages.flat().some(overlapsOwn);
+  return isSameDeployment ? last : undefined;
+}
+
 /** Chooses among `usable`, which are some of the clusters in `chains`. Throws INVALID_ARGUMENT if that would be a guess. */
 export async function selectCluster(
   repository: Repository,
   chains: readonly Chain[],
   usable: readonly ClusterPoints[],
-  { atMs, preferredClusterId, successorOf }: PointSelector,
+  { atMs, preferredClusterId, successorOf, clusterName }: PointSelector,
 ): Promise<{ cluster: ClusterPoints | undefined; warnings: string[] }> {
   const source = usable.find(({ clusterId }) => clusterId === successorOf);
   if (source !== undefined) {
-    const lineage = (await restoreLineages(repository, usable)).find((each) => each.includes(source));
+    const lineage = (await restoreLineages(repository, usable)).find((each) =>
+      each.some(({ clusterId }) => clusterId === successorOf),
+    );
     return { cluster: lineage?.at(-1) ?? source, warnings: [] };
   }
   const hasTime = ({ first, last }: ClusterPoints): boolean =>
@@ -78,13 +133,14 @@ export async function selectCluster(
   const preferred = inWindow.find(({ clusterId }) => clusterId === preferredClusterId);
   if (preferred !== undefined || newest === undefined) return { cluster: preferred, warnings: [] };
 
-  const [cluster, ambiguous] = (await restoreLineages(repository, usable)).flatMap(
-    (each) => each.findLast(hasTime) ?? [],
-  );
+  const all = await identifyClusters(repository, usable);
+  const candidates = all.some((each) => each.name === clusterName && hasTime(each))
+    ? clustersNamed(all, clusterName)
+    : all;
+  const cluster = currentCluster(candidates, hasTime);
   if (
     cluster === undefined ||
-    ambiguous !== undefined ||
-    (atMs === undefined && endMs(newest) - endMs(cluster) > MAX_COPY_LEAD_MS)
+    (atMs === undefined && candidates.some((each) => endMs(each) - endMs(cluster) > MAX_COPY_LEAD_MS))
   ) {
     await readManifest(repository, newest.last); // reports a wrong key, which hides how clusters are related
     const problem = `${repository.store.location} has backups of several clusters: choose one with --source-cluster`;

@@ -45,3 +45,9 @@ export async function openRepositoryStorage(
     codec: nodeObjectCodec(encryptionKeyFile),
   };
 }
+
+/** The operator passes the RheaCluster's name in the environment, because an older image would refuse a flag. */
+export function clusterNameOf({ env }: Pick<CliEnvironment, "env">): string | undefined {
+  const name = env["RHEA_CLUSTER_NAME"];
+  return name === "" ? undefined : name;
+}

@@ -1,5 +1,5 @@
 /** Turns the flags of `restore` into a request. */
-import type { RestoreRequest, RestoreScope } from "@rhea/backup";
+import type { BootstrapRequest, RestoreRequest, RestoreScope } from "@rhea/backup";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { keyspaceNameProblem } from "@rhea/proto";
 import { numberWithin, optionalNumber } from "../commands/context.js";
@@ -8,6 +8,8 @@ import type { RepositoryFlags } from "./repository-flags.js";
 export interface RestoreFlags extends RepositoryFlags {
   readonly from?: string;
   readonly abort?: boolean;
+  readonly bootstrap?: BootstrapRequest["mode"];
+  readonly supersedeCluster?: string;
   readonly at?: string;
   readonly id?: string;
   readonly sourceCluster?: string;
@@ -47,6 +49,15 @@ function scopeOf({ prefix, toPrefix, keyspace, as, owner, ifAbsent, skipIfRestor
     refuse("--skip-if-restored needs --owner to recognise the keyspace");
   const problem = keyspaceNameProblem(keyspace) ?? keyspaceNameProblem(as ?? keyspace);
   return problem === undefined ? { kind: "keyspace", from: keyspace, to: as ?? keyspace, owner } : refuse(problem);
+}
+
+/** Undefined without `--bootstrap`. Throws INVALID_ARGUMENT. */
+export function bootstrapOf(flags: RestoreFlags): Omit<BootstrapRequest, "selector"> | undefined {
+  const { bootstrap: mode, supersedeCluster, at, id, sourceCluster, revisionMargin, sequenceMargin } = flags;
+  if (mode === undefined && supersedeCluster !== undefined) refuse("--supersede-cluster needs --bootstrap");
+  if (mode === "empty" && (at ?? id ?? sourceCluster ?? revisionMargin ?? sequenceMargin) !== undefined)
+    refuse("--bootstrap=empty restores nothing, so it takes no point, source cluster or margin");
+  return mode && { mode, supersedeClusterId: optionalNumber(supersedeCluster, "--supersede-cluster") };
 }
 
 /** Leaves out `--at`, which is checked against the repository. Throws INVALID_ARGUMENT. */

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import {
   applyRestore,
   cutSource,
+  decideBootstrap,
   inspectTarget,
   isInUse,
   parseAt,
@@ -14,12 +15,13 @@ import {
 import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError } from "@rhea/common";
+import { STARTED_EMPTY } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
 import { promptUser, printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, warn, type Progress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
-import { openRepositoryStorage } from "./repository-flags.js";
-import { requestOf, type RestoreFlags } from "./restore-flags.js";
+import { clusterNameOf, openRepositoryStorage } from "./repository-flags.js";
+import { bootstrapOf, requestOf, type RestoreFlags } from "./restore-flags.js";
 import { countsText, planRecord, planText, scopeText } from "./restore-report.js";
 import { writeResultFile } from "./result-file.js";
 import { RUNTIME } from "./run-source.js";
@@ -40,6 +42,7 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   if (flags.from === undefined)
     throw new RheaError("INVALID_ARGUMENT", "--from is required: give a directory or s3://BUCKET/PREFIX");
   const request = requestOf(flags);
+  const bootstrap = bootstrapOf(flags);
   const { scope } = request;
   const repository = await openRepositoryStorage(cli, flags.from, flags);
   const atMs = flags.at === undefined ? undefined : await parseAt(repository, flags.at, Date.now());
@@ -47,6 +50,11 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   const target = await inspectTarget(await context.anotherClient({ forRestore }), scope);
   if (flags.skipIfRestored === true && isRestored(scope, target))
     return printText(context, { result: "already-restored" }, "no restore is pending: nothing was changed\n");
+  if (bootstrap !== undefined && target.info.restore?.atBootstrap !== true)
+    throw new RheaError(
+      "OPERATION_REFUSED",
+      "--bootstrap needs a new cluster whose PD was started with --await-restore",
+    );
   const progress = startProgress(context);
   const dependencies: RestoreDependencies = {
     repository,
@@ -62,7 +70,15 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
     onConflict = "replace";
   }
   try {
-    const selector = { ...request.selector, atMs };
+    const selector = { ...request.selector, atMs, clusterName: clusterNameOf(cli) };
+    if (bootstrap !== undefined) {
+      const notify = (message: string) => progress.warn(message);
+      const start = await decideBootstrap(
+        { ...dependencies, notify },
+        { ...bootstrap, selector, unfinished: target.unfinished },
+      );
+      if (start === "empty") return await openEmpty({ context, flags, progress, dependencies });
+    }
     const plan = await planRestore(dependencies, { ...request, selector, onConflict }, target);
     await showAndApply({ context, flags, progress, dependencies }, plan).finally(() => plan.source.close());
   } finally {
@@ -73,6 +89,15 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
 async function confirm({ cli }: CommandContext, action: string): Promise<void> {
   if (cli.isTerminal && (await promptUser(cli, `Type yes to ${action}: `)) === "yes") return;
   throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+}
+
+/** PD records the empty start, so that the operator can tell it from an aborted restore. */
+async function openEmpty({ context, flags, dependencies: { client } }: RestoreRun): Promise<void> {
+  if (flags.yes !== true) await confirm(context, "open the cluster empty");
+  await client.admin.beginRestore(STARTED_EMPTY);
+  await client.admin.endRestore(STARTED_EMPTY);
+  await printText(context, { result: "started-empty" }, "there is nothing to restore: the cluster starts empty\n");
+  await writeResultFile(context.cli.cwd, flags.resultFile, { id: STARTED_EMPTY, time: new Date().toISOString() });
 }
 
 async function abort(context: CommandContext, { yes = false }: RestoreFlags): Promise<void> {

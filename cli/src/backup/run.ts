@@ -8,7 +8,7 @@ import { interruptible, printText, type CommandContext } from "../commands/conte
 import { durationMs } from "../commands/duration.js";
 import { progressBar, startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
-import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
+import { clusterNameOf, openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
 import { writeResultFile } from "./result-file.js";
 import { RUNTIME, openSource } from "./run-source.js";
 
@@ -57,7 +57,10 @@ function withBackupOptions<T>(
       await cli.sleep(STOP_GRACE_MS, done.signal);
     };
     try {
-      return await Promise.race([work({ ...source, repository, env: RUNTIME, signal }), interrupted()]);
+      return await Promise.race([
+        work({ ...source, repository, clusterName: clusterNameOf(cli), env: RUNTIME, signal }),
+        interrupted(),
+      ]);
     } finally {
       done.abort();
       abort.abort();

@@ -1,5 +1,6 @@
 /** The restorable window and the BackupHealthy condition. */
 import type { BackupLocation, ClusterBackupStatus } from "../api/index.js";
+import { nameFields } from "./field-names.js";
 import type { JobState } from "./job-state.js";
 import type { BackupCondition, Gate } from "./restore-gate.js";
 
@@ -10,7 +11,13 @@ const MAX_ERROR_LENGTH = 600;
 const TIMES = ["earliestRestorableTime", "latestRestorableTime", "lastBaseTime", "lastVerifiedTime"] as const;
 
 /** The agent's `/status`. */
-export type AgentReport = Omit<ClusterBackupStatus, "destination"> & { readonly error?: string };
+export type AgentReport = Omit<ClusterBackupStatus, "destination"> & {
+  readonly error?: string;
+  readonly completedRounds?: number;
+};
+
+/** Whether the writes before a suspension have reached the destination. */
+export type LastPoint = "pending" | "archived" | "missing";
 
 /** Keeps only what the CRD accepts: the agent may be of another version, and one rejected field would block the whole status. */
 export function parseAgentReport(body: unknown): AgentReport {
@@ -21,9 +28,10 @@ export function parseAgentReport(body: unknown): AgentReport {
       typeof value === "string" && /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(value) && !Number.isNaN(Date.parse(value));
     return isTime ? [[key, new Date(value).toISOString()] as const] : [];
   });
-  const { error } = fields;
+  const { error, completedRounds } = fields;
   return {
     ...Object.fromEntries(times),
+    ...(typeof completedRounds === "number" ? { completedRounds } : {}),
     ...(typeof error === "string" ? { error: error.slice(0, MAX_ERROR_LENGTH) } : {}),
   };
 }
@@ -32,6 +40,8 @@ interface BackupHealthInput {
   readonly location: BackupLocation;
   readonly gate: Gate;
   readonly isSuspended: boolean;
+  /** Undefined if the agent cannot tell. */
+  readonly lastPoint?: LastPoint | undefined;
   readonly agent: JobState;
   /** Undefined while the agent does not answer. */
   readonly report: AgentReport | undefined;
@@ -45,16 +55,26 @@ export function backupHealth(input: BackupHealthInput): { status: ClusterBackupS
   const destination = (s3 === undefined ? [directory?.path, directory?.claimName] : [s3.url, s3.endpoint])
     .filter(Boolean)
     .join(" on ");
-  const { error: _error, ...times } = input.report ?? {};
+  const { error: _error, completedRounds: _rounds, ...times } = input.report ?? {};
   const status = { ...(input.before?.destination === destination ? input.before : {}), destination, ...times };
   const [conditionStatus, reason, message] = classifyHealth(input, status);
-  return { status, condition: { type: "BackupHealthy", status: conditionStatus, reason, message } };
+  return {
+    status,
+    condition: { type: "BackupHealthy", status: conditionStatus, reason, message: nameFields(message, "backup") },
+  };
 }
 
 function classifyHealth(
-  { gate, isSuspended, agent, report, wallMs }: BackupHealthInput,
+  { gate, isSuspended, lastPoint, agent, report, wallMs }: BackupHealthInput,
   { latestRestorableTime: latest, lastVerifiedTime: verified }: ClusterBackupStatus,
 ): [status: BackupCondition["status"], reason: string, message: string] {
+  if (lastPoint === "pending") return ["Unknown", "Suspending", "the stores stop once the last writes are archived"];
+  if (lastPoint === "missing")
+    return [
+      "False",
+      "LastPointMissing",
+      "the cluster is suspended, but its last writes may not be archived: keep its volumes, or set suspend to false until the backup is healthy",
+    ];
   if (isSuspended) return ["Unknown", "Suspended", "the cluster is suspended"];
   if (gate !== "open") return ["Unknown", "WaitingForRestore", "backups start after the restore"];
   if ("why" in agent) return ["False", "AgentFailed", agent.why];

@@ -2,10 +2,11 @@
  * backup: the decisions about backups and restores that Kubernetes and local clusters share. Pure: a spec and observations go in, and
  * `rheactl` commands and conditions come out. The platforms run the commands; the operator itself never opens a backup.
  */
-export { backupHealth, parseAgentReport, type AgentReport } from "./health.js";
+export { backupHealth, parseAgentReport, type AgentReport, type LastPoint } from "./health.js";
 export {
   describeFailure,
   describeRestore,
+  lacksBootstrap,
   onDemandStatus,
   parseResult,
   problemOf,
@@ -18,6 +19,7 @@ export {
   keyspaceRestoreJob,
   onDemandJob,
   secretProblem,
+  startsClosed,
   type Job,
 } from "./jobs.js";
 export { gateOf, restoredCondition, withBackupConditions, type BackupCondition, type Gate } from "./restore-gate.js";

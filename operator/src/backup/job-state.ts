@@ -1,5 +1,6 @@
 /** What a platform observes of a job. */
 import type { RheaBackupStatus } from "../api/index.js";
+import { nameFields, type Subject } from "./field-names.js";
 
 /** The restore point that a job has written or restored. */
 interface JobResult {
@@ -18,6 +19,8 @@ export type JobState =
   | { readonly kind: "succeeded"; readonly result: JobResult | undefined };
 
 const MAX_MESSAGE_LENGTH = 600;
+const NO_BOOTSTRAP =
+  "this version of Rhea has no restoreFrom.ifExists: upgrade the cluster with spec.version or spec.image";
 
 /** Reads what `rheactl --result-file` wrote; undefined for anything else. */
 export function parseResult(text: string): JobResult | undefined {
@@ -35,8 +38,8 @@ export function parseResult(text: string): JobResult | undefined {
 }
 
 /** The message of a Restored condition. */
-export function describeRestore({ id, time, warnings = [] }: JobResult): string {
-  return [`restored point ${id} of ${time}`, ...warnings].join("; warning: ");
+export function describeRestore({ id, time, warnings = [] }: JobResult, subject: Subject): string {
+  return [`restored point ${id} of ${time}`, ...warnings.map((each) => nameFields(each, subject))].join("; warning: ");
 }
 
 /** Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. */
@@ -44,15 +47,21 @@ export function describeFailure(output: string, exit: string): string {
   const lines = output.trim().split("\n");
   const start = lines.findLastIndex((line) => /^error\b/.test(line));
   const cause = start < 0 ? [exit, lines.at(-1)].filter(Boolean).join(": ") : lines.slice(start).join(" ");
+  if (cause.includes("unknown option '--bootstrap")) return NO_BOOTSTRAP;
   if (/unknown command/.test(cause))
     return "this version of Rhea has no backups: upgrade the cluster with spec.version or spec.image";
   return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);
 }
 
 /** Why a job cannot start, has failed, or failed before its current attempt. */
-export function problemOf(state: JobState): string | undefined {
-  if (state.kind === "running") return state.lastFailure;
-  return "why" in state ? state.why : undefined;
+export function problemOf(state: JobState, subject: Subject): string | undefined {
+  const why = state.kind === "running" ? state.lastFailure : "why" in state ? state.why : undefined;
+  return why && nameFields(why, subject);
+}
+
+/** Whether the job failed because its image cannot look for a former cluster's backups. */
+export function lacksBootstrap(state: JobState): boolean {
+  return problemOf(state, "cluster") === NO_BOOTSTRAP;
 }
 
 /** The status of a RheaBackup. */
@@ -65,7 +74,7 @@ export function onDemandStatus(state: JobState): RheaBackupStatus {
     case "running":
       return { phase: "Running" };
     case "failed":
-      return { phase: "Failed", error: state.why };
+      return { phase: "Failed", error: nameFields(state.why, "backup") };
     case "succeeded":
       return state.result === undefined
         ? { phase: "Failed", error: "rheactl ended without reporting a backup" }

@@ -40,17 +40,33 @@ export function onDemandJob(backup: BackupSpec): Job {
   return { ...agentJob(backup), kind: "once", flags: {} };
 }
 
-/** Undefined if the spec asks for no restore. */
+/** Whether a new cluster refuses clients until its restore job has ended. A shared PD cannot start a guest closed. */
+export function startsClosed({ backup, restoreFrom, pd }: RheaClusterSpec): boolean {
+  return (restoreFrom ?? backup) !== undefined && pd?.cluster === undefined;
+}
+
+/** Opens a new cluster. Without `restoreFrom`, it only checks that no former cluster has left backups. */
 export function clusterRestoreJob({ backup, restoreFrom }: RheaClusterSpec): Job | undefined {
   const location = restoreFrom?.source ?? backup?.destination;
-  if (restoreFrom === undefined || location === undefined) return undefined;
-  const { time, id, resources = backup?.resources, podTemplate = backup?.podTemplate } = restoreFrom;
+  if (location === undefined) return undefined;
+  const {
+    time,
+    id,
+    source,
+    ifExists,
+    resources = backup?.resources,
+    podTemplate = backup?.podTemplate,
+  } = restoreFrom ?? {};
+  const isOptional = ifExists === true && source === undefined;
+  const bootstrap = restoreFrom === undefined ? "empty" : isOptional ? "if-exists" : undefined;
   const flags = {
+    bootstrap,
+    "supersede-cluster": bootstrap && backup?.supersedeClusterId,
     at: time,
     id,
-    "source-cluster": restoreFrom.sourceClusterId,
-    "revision-margin": restoreFrom.revisionMargin,
-    "sequence-margin": restoreFrom.sequenceMargin,
+    "source-cluster": restoreFrom?.sourceClusterId,
+    "revision-margin": restoreFrom?.revisionMargin,
+    "sequence-margin": restoreFrom?.sequenceMargin,
   };
   return { kind: "restore", location, flags, ...defined({ resources, podTemplate }) };
 }

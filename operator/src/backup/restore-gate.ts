@@ -2,15 +2,17 @@
  * Whether a cluster waits for its restore. PD records that when the cluster is bootstrapped, and the restore clears it, so neither an edited
  * spec nor a lost status can start a restore on a cluster that has served.
  */
+import { STARTED_EMPTY } from "@rhea/proto";
 import type { Condition, RheaClusterSpec } from "../api/index.js";
 import type { PdView, Plan } from "../plan/index.js";
 import { describeRestore, problemOf, type JobState } from "./job-state.js";
+import { startsClosed } from "./jobs.js";
 
 export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "message">;
 
 /**
  * `closed`: a new cluster waits for its first data. `manual`: a user's `rheactl restore` has closed a cluster that was open, and the operator
- * must not interfere. `unknown`: the spec asks for a restore, and PD has not said yet whether one is due. `incomplete`: the gate opened before
+ * must not interfere. `unknown`: the cluster may have started closed, and PD has not said yet. `incomplete`: the gate opened before
  * the restore finished, for example because PD was rebuilt.
  */
 export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete";
@@ -18,12 +20,14 @@ export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete";
 /** With any of these, a second restore would miss the backups taken since the first. */
 const PINNING_FIELDS = ["source", "sourceClusterId", "time", "id"] as const;
 const PINNING_ADVICE = "; so that a later restore takes this cluster's newest backup, remove ";
+/** The reasons of a Restored condition that need a person. */
+const STALLED_REASONS = ["RestoreFailed", "RestoreIncomplete", "AwaitingRestore", "BackupsExist", "CheckFailed"];
 
 /** Without a view, the last Restored condition decides. */
 export function gateOf(
   spec: RheaClusterSpec,
   conditions: readonly BackupCondition[] = [],
-  view?: Pick<PdView, "isBootstrapped" | "restoreGate" | "restoredFrom">,
+  view?: Pick<PdView, "isBootstrapped" | "restoreGate" | "restoredFrom" | "recordsLost">,
 ): Gate {
   const { status, reason } = conditions.find(({ type }) => type === "Restored") ?? {};
   const wasPending = spec.restoreFrom !== undefined && status === "False" && reason !== "ManualRestore";
@@ -31,6 +35,8 @@ export function gateOf(
     return view.restoreGate ?? (wasPending && view.restoredFrom === undefined ? "incomplete" : "open");
   if (reason === "RestoreIncomplete") return "incomplete";
   if (status === "False") return reason === "ManualRestore" ? "manual" : "closed";
+  const isNew = status === "Unknown" || (view !== undefined && view.recordsLost === undefined);
+  if (isNew && status !== "True" && startsClosed(spec)) return "unknown";
   return status === "True" || spec.restoreFrom === undefined ? "open" : "unknown";
 }
 
@@ -40,6 +46,7 @@ export function restoredCondition(
   gate: Gate,
   job: JobState,
   conditions: readonly BackupCondition[] = [],
+  view?: Pick<PdView, "restoredFrom">,
 ): BackupCondition | undefined {
   const condition = (status: Condition["status"], reason: string, message: string) => ({
     type: "Restored",
@@ -60,28 +67,46 @@ export function restoredCondition(
       "ManualRestore",
       "the cluster refuses clients until rheactl restore has finished; if it was interrupted, run it again",
     );
-  if (spec.restoreFrom === undefined)
-    return gate === "open"
-      ? undefined
-      : condition(
-          "False",
-          "AwaitingRestore",
-          "the cluster refuses clients until a restore has finished: run rheactl restore, or set spec.restoreFrom",
-        );
-  if (gate === "closed") {
-    const why = problemOf(job);
-    if (why !== undefined) return condition("False", "RestoreFailed", why);
-    return condition("False", "Restoring", "the cluster refuses clients until the backup is restored");
-  }
-  const [reason, message] = outcomeOf(
-    job,
-    conditions.find(({ type }) => type === "Restored"),
-  );
+  if (gate === "closed") return condition("False", ...whyClosed(spec, problemOf(job, "cluster")));
+  if (spec.restoreFrom === undefined) return undefined;
+  const before = conditions.find(({ type }) => type === "Restored");
+  const [reason, message] = outcomeOf(job, before, view?.restoredFrom);
   return condition("True", reason, message + pinningAdvice(spec));
 }
 
-function outcomeOf(job: JobState, before: BackupCondition | undefined): [reason: string, message: string] {
-  if (job.kind === "succeeded" && job.result !== undefined) return ["Restored", describeRestore(job.result)];
+function whyClosed(
+  { backup, restoreFrom }: RheaClusterSpec,
+  problem: string | undefined,
+): [reason: string, message: string] {
+  const closed = "the cluster refuses clients until";
+  if (restoreFrom !== undefined) {
+    if (problem !== undefined) {
+      const isPinned = PINNING_FIELDS.some((field) => restoreFrom[field] !== undefined);
+      const mayStartEmpty = !isPinned && restoreFrom.ifExists !== true && problem.endsWith("has no backups");
+      return ["RestoreFailed", mayStartEmpty ? `${problem}: to start empty, set restoreFrom.ifExists: true` : problem];
+    }
+    const wait = "its backup, if any, is restored; that begins two minutes after the former cluster's last point";
+    return ["Restoring", `${closed} ${restoreFrom.ifExists === true ? wait : "the backup is restored"}`];
+  }
+  if (backup === undefined)
+    return [
+      "AwaitingRestore",
+      `${closed} a restore has finished: set spec.restoreFrom, or open it as it is with rheactl restore --abort --yes (on Kubernetes, through kubectl rhea ctl)`,
+    ];
+  const checking = `${closed} backup.destination is checked for a former cluster's backups`;
+  if (problem === undefined) return ["CheckingBackups", checking];
+  return problem.startsWith("ALREADY_EXISTS") ? ["BackupsExist", problem] : ["CheckFailed", `${checking}: ${problem}`];
+}
+
+function outcomeOf(
+  job: JobState,
+  before: BackupCondition | undefined,
+  restoredFrom: string | undefined,
+): [reason: string, message: string] {
+  const result = job.kind === "succeeded" ? job.result : undefined;
+  if (result !== undefined && result.id !== STARTED_EMPTY) return ["Restored", describeRestore(result, "cluster")];
+  if (before?.status === "False" && restoredFrom === STARTED_EMPTY)
+    return ["StartedEmpty", "the cluster started empty, because backup.destination had nothing to restore"];
   if (before?.status === "True") return [before.reason, before.message.split(PINNING_ADVICE)[0] ?? ""];
   if (before?.status === "False" && before.reason !== "ManualRestore") return ["Restored", "the backup was restored"];
   return ["AlreadyInitialized", "spec.restoreFrom has no effect, because the cluster already exists"];
@@ -99,7 +124,7 @@ export function withBackupConditions(plan: Plan, added: readonly (BackupConditio
   const restore = added.find((each) => each?.type === "Restored" && each.status === "False");
   const isHealthy = conditions.some(({ type, status }) => type === "Ready" && status === "True");
   const overrides: Record<string, Condition["status"]> = { Available: "False" };
-  if (restore?.reason === "RestoreFailed" || restore?.reason === "RestoreIncomplete")
+  if (STALLED_REASONS.includes(restore?.reason ?? ""))
     Object.assign(overrides, { Ready: "False", Stalled: "True", Reconciling: "False" });
   else if (isHealthy) Object.assign(overrides, { Ready: "False", Reconciling: "True" });
   const own = conditions.map((condition) => {

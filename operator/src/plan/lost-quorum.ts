@@ -9,6 +9,22 @@ export function recoverCommand({ desired }: Context): string {
   return `kubectl rhea recover ${desired.name} (without Kubernetes: rheactl recover)`;
 }
 
+/** Reports that no store has data, so that neither a rebuild of PD nor a forced recovery can help. */
+export function checkTotalLoss({ observed: { stores, view, host } }: Context): PlanPart | undefined {
+  const served = stores.filter(({ initialised }) => initialised);
+  const hasServed = served.length > 0 || (stores.length === 0 && view?.recordsLost !== undefined && host === undefined);
+  const mayHaveData = stores.some(
+    ({ initialised, directory, wasCreatedEmpty }) =>
+      directory !== "missing" && (initialised || wasCreatedEmpty === false),
+  );
+  if (!hasServed || mayHaveData) return undefined;
+  const restore =
+    host === undefined
+      ? "set spec.restoreFrom, and if claims are left, set suspend, delete them all and unset it (without Kubernetes: delete the data directory)"
+      : "delete the RheaCluster and its claims, create it again and run rheactl restore";
+  return blocked("cluster", `the volumes of all stores are lost: bring them back, or restore a backup: ${restore}`);
+}
+
 /** Reports regions that would have no quorum even with the stores that are starting. */
 export function checkQuorum(context: Context): PlanPart {
   const { view, stores } = context;

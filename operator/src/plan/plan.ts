@@ -9,7 +9,7 @@ import { decideSpread, type SpreadDecision } from "./spread.js";
 import { computeDisruptions, type Disruptions } from "./disruptions.js";
 import { checkIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./store-health.js";
-import { recoverCommand, checkQuorum } from "./lost-quorum.js";
+import { recoverCommand, checkQuorum, checkTotalLoss } from "./lost-quorum.js";
 import type { AutoscaleState, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
 import { placeStores } from "./placement.js";
@@ -74,9 +74,10 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision): Pla
     return observed.guests === undefined
       ? planSuspend(context)
       : dropRedundantActions(planForGuests(context, observed.guests));
+  const totalLoss = checkTotalLoss(context);
   return dropRedundantActions(
     joinParts(
-      checkQuorum(context),
+      totalLoss ?? checkQuorum(context),
       observed.host === undefined ? planPdMembers(context) : EMPTY_PLAN,
       planProcesses(context),
       planClusterConfig(context),
@@ -84,7 +85,7 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision): Pla
       checkSpace(context),
       checkDivergence(context),
       checkIsolation(context),
-      checkPdView(context),
+      totalLoss === undefined ? checkPdView(context) : EMPTY_PLAN,
     ),
   );
 }

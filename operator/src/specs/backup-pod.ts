@@ -69,7 +69,7 @@ export function buildBackupPod(input: BackupPodInput): Pod {
   return pod;
 }
 
-function containerOf({ desired, image, job }: BackupPodInput): Container {
+function containerOf({ cluster, desired, image, job }: BackupPodInput): Container {
   const { credentialsSecret, caSecret } = job.location.s3 ?? {};
   const args = argumentsOf(job, {
     directory: (path) => posix.join(CLAIM_PATH, posix.join("/", path)),
@@ -93,6 +93,8 @@ function containerOf({ desired, image, job }: BackupPodInput): Container {
     env: [
       { name: "RHEA_DUAL_STACK", value: "true" },
       { name: "RHEA_CLUSTER_FILE", value: "/etc/rhea/client/cluster.json" },
+      // A guest starts without a check of the destination, so its backups must not supersede those of its name.
+      ...(cluster.pdCluster === undefined ? [{ name: "RHEA_CLUSTER_NAME", value: cluster.name }] : []),
       ...(credentialsSecret === undefined ? [] : credentials(credentialsSecret)),
       ...(caSecret === undefined ? [] : [{ name: "NODE_EXTRA_CA_CERTS", value: "/etc/rhea/s3-ca/ca.crt" }]),
     ],

@@ -11,8 +11,10 @@ export interface PdPodInput extends PodInput {
   readonly hasServed: boolean;
   /** This member has served, so on an empty volume it must exit instead of reinitializing. */
   readonly isInitialised: boolean;
-  /** The spec has `restoreFrom`. */
+  /** A new cluster starts closed to clients, if its image can do that. */
   readonly awaitsRestore?: boolean;
+  /** The spec has `restoreFrom`, so an image that cannot must not start a new cluster. */
+  readonly requiresRestore?: boolean;
   /** Names of the other members. */
   readonly others: readonly string[];
 }
@@ -30,7 +32,7 @@ export function buildPdPod(input: PdPodInput): Pod {
   const { configMap, paths = [] } = desired.plugins;
   const plugins = configMap === undefined ? paths : [...paths, PLUGINS_DIRECTORY];
   // An older image ignores the variable and refuses the flag: an existing cluster keeps running, and a new one does not start empty.
-  const awaitRestore = input.awaitsRestore === true && !hasServed ? true : undefined;
+  const awaitRestore = input.requiresRestore === true && !hasServed ? true : undefined;
   const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins, awaitRestore };
   const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";
   return buildPod({ ...input, component: "pd", hasLogVolume: false, plugins: configMap, settings, initialState });

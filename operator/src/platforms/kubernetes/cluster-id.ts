@@ -39,3 +39,8 @@ export function clusterIdOf(
   const clusterId = known ?? (isOfEarlierVersion ? legacyClusterId(namespace, name) : idFromUid());
   return { clusterId, ...(originals.length === 0 ? {} : { copyOf: [...new Set(originals)] }) };
 }
+
+/** The id with which a cluster starts again after the loss of all its volumes. */
+export function successorIdOf({ uid, clusterId }: ClusterIdentity): number {
+  return clusterIdFrom(createHash("sha256").update(`${uid}/${clusterId}`).digest());
+}

@@ -70,6 +70,11 @@ export function recordRepairEvents(context: EventContext, operations: readonly P
   reconcilerState.repairs = new Set(repairs.map(({ operationId }) => operationId));
 }
 
+export function recordVolumesLost(context: EventContext, note: string): void {
+  context.deps.logger.log("warn", note, { cluster: context.objects.key });
+  record(context, { type: "Warning", reason: "VolumesLost", action: "Restore", note });
+}
+
 function record({ deps, objects }: EventContext, event: Omit<EventInput, "regarding">): void {
   const { name, namespace, uid, resourceVersion } = objects.object.metadata ?? {};
   // List items may lack apiVersion and kind.

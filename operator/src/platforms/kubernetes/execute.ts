@@ -1,6 +1,7 @@
 /** Executes one action of the plan on Kubernetes or the placement driver (PD). Object names are deterministic, so every action is idempotent. */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { startsClosed } from "../../backup/index.js";
 import { RESOURCES } from "../../kube/index.js";
 import type { Action, MemberRecord, Observed, StorePlacement } from "../../plan/index.js";
 import {
@@ -99,13 +100,14 @@ async function start(
   const isInitialised = record?.initialised === true;
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);
-  const awaitsRestore = objects.object.spec.restoreFrom !== undefined;
+  const { spec } = objects.object;
+  const restore = { awaitsRestore: startsClosed(spec), requiresRestore: spec.restoreFrom !== undefined };
   const hasServed = [...pds, ...stores].some(({ initialised }) => initialised);
   await writer.create(
     RESOURCES.pods,
     component === "store"
       ? withPlacement(buildStorePod({ ...common, hasLogVolume: hasLogVolume(objects, name) }), identity, placement)
-      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others, awaitsRestore }),
+      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others, ...restore }),
   );
 }
 
@@ -161,7 +163,7 @@ async function confirmClaims({ objects, deps }: ExecuteContext, component: Compo
 }
 
 /** Deletes the pod, claims and certificate, and the RheaStore last, so that an interrupted deletion is resumed. */
-async function deleteMember(context: ExecuteContext, component: Component, name: string): Promise<void> {
+export async function deleteMember(context: ExecuteContext, component: Component, name: string): Promise<void> {
   const { objects, writer, deps } = context;
   const record = recordOf(context, name);
   const pod = objects.pods[component].get(name);

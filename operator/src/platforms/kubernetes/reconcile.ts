@@ -4,6 +4,8 @@ import { withBackupConditions } from "../../backup/index.js";
 import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
 import { isPdAction } from "../pd-actions.js";
+import { stopAgentFirst } from "./backups/last-point.js";
+import { beginNewCluster, needsNewCluster, removeLostCluster } from "./backups/lost-volumes.js";
 import { syncBackup, type BackupOutcome } from "./backups/sync-backup.js";
 import { syncCertificates, type CertificatesState } from "./certificates.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
@@ -85,10 +87,11 @@ export async function reconcileCluster(
     return { requeueAfterMs: BUSY_MS };
   if (await isSuspendOutdated(deps, objects, planned, object)) return { requeueAfterMs: BUSY_MS };
   const context: ReconcileContext = { deps, reconcilerState, times, objects, observed, plan: planned, writer };
+  if (await needsNewCluster(context)) return replaceLostCluster(context);
   let outcome: Outcome;
   let backup: BackupOutcome;
   try {
-    outcome = await applyPlan(context);
+    outcome = await applyPlan({ ...context, plan: stopAgentFirst(context, planned) });
     backup = await syncBackup({ ...context, writer: withSyncBudget(writer, clock) });
   } catch (error) {
     if (isNamespaceTerminating(error)) return { requeueAfterMs: RESYNC_MS }; // the cluster is about to be deleted
@@ -104,6 +107,13 @@ export async function reconcileCluster(
   const isConverged =
     planned.actions.length === 0 && outcome.failures === 0 && (isReady(planned.status) || isIdle(context));
   return { requeueAfterMs: isConverged ? RESYNC_MS : BUSY_MS };
+}
+
+async function replaceLostCluster(context: ReconcileContext): Promise<{ readonly requeueAfterMs: number }> {
+  const blocked = await removeLostCluster(context);
+  if (blocked.length === 0) await beginNewCluster(context);
+  else await writeStatus(context, blocked, undefined, { conditions: [] });
+  return { requeueAfterMs: BUSY_MS };
 }
 
 /** A watch can be silent for minutes. Other actions keep the cluster serving, but `suspend` does not, so the API server must confirm it. */

@@ -1,5 +1,5 @@
 import type { Admin } from "@rhea/client";
-import type { AgentReport } from "../../backup/index.js";
+import type { AgentReport, LastPoint } from "../../backup/index.js";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
 import type { Blocked, PdView } from "../../plan/index.js";
 
@@ -71,6 +71,8 @@ export class ReconcilerState {
         readonly publishedAtMs: number;
       }
     | undefined;
+  /** While a suspension waits for the backup agent: since when, and the first count of rounds that it reported. */
+  suspension: { readonly sinceMs: number; rounds?: number | undefined; outcome?: LastPoint } | undefined;
   /** Statuses as they were written last, by kind and name. */
   readonly statuses = new Map<string, { readonly text: string; readonly atMs: number }>();
 

@@ -108,7 +108,7 @@ function members(sources: RecordSources, component: Component, others: readonly 
 }
 
 /** The member whose claim has this name; other names stay as they are. */
-function memberOfClaim(name: string): string {
+export function memberOfClaim(name: string): string {
   return name.replace(/^(data|log)-/, "");
 }
 

@@ -101,7 +101,8 @@ export class LocalKeyspaces {
     }
     if (info?.state === KeyspaceState.KEYSPACE_LOADING && info.owner !== RESTORE_OWNER) return true;
     const job = keyspaceRestoreJob(document, this.#platform.state.accepted.spec, RESTORE_OWNER);
-    const problem = typeof job === "string" ? job : problemOf(await this.#jobs.ensure(`restore.${name}`, job));
+    const problem =
+      typeof job === "string" ? job : problemOf(await this.#jobs.ensure(`restore.${name}`, job), "keyspace");
     if (problem !== undefined) throw new RheaError("UNAVAILABLE", `its restore has failed: ${problem}`);
     return true;
   }

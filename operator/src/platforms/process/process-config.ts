@@ -53,7 +53,7 @@ export function pdConfig(
     dataDir: layout.pdDir(name),
     ...(initialised ? { initialState: "existing" } : isFirst ? { initialState: hasServed ? "lost" : "new" } : {}),
     join: isFirst ? undefined : others,
-    awaitRestore: state.accepted.spec.restoreFrom === undefined ? undefined : true,
+    awaitRestore: (state.accepted.spec.restoreFrom ?? state.accepted.spec.backup) === undefined ? undefined : true,
     ...pdSettings(desired),
   });
 }

@@ -34,6 +34,14 @@ export function jobPodName(clusterName: string, kind: "backup" | "restore", uid 
   return `${clusterName}-${kind}-${hashOf(uid).slice(0, 14)}`;
 }
 
+export function agentPodName(cluster: { readonly name: string }): string {
+  return `${cluster.name}-backup`;
+}
+
+export function restorePodName(cluster: { readonly name: string }): string {
+  return `${cluster.name}-restore`;
+}
+
 /** Reads the informer cache. */
 export function findJobPod({ deps, objects }: JobContext, name: string): Pod | undefined {
   return deps.caches.pods.store.get(`${objects.identity.namespace}/${name}`);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
+import { STARTED_EMPTY } from "@rhea/proto";
 import { Registry } from "prom-client";
 import type { RheaClusterSpec } from "../../../api/index.js";
 import { withBackupConditions } from "../../../backup/index.js";
@@ -39,6 +40,7 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
     ...api,
     logger: silentLogger,
     metrics: createPlatformMetrics(registry),
+    connectPd: () => ({ endRestore: async () => void (environment.restoreGate = undefined) }),
     readAgentStatus: () => Promise.resolve(environment.report),
   };
   const reconcile = async () => {
@@ -88,7 +90,6 @@ describe("spec.backup", () => {
     ["a changed Secret", RESOURCES.secrets, "bucket", { data: secretData({ AWS_ACCESS_KEY_ID: "new" }) }],
     ["a new image", CLUSTERS, "demo", { status: { image: "rhea:2" } }],
     ["other user IDs", CLUSTERS, "demo", { spec: { userIds: "Platform" } }],
-    ["a suspension", CLUSTERS, "demo", { spec: { suspend: true } }],
     ["its removal from the spec", CLUSTERS, "demo", { spec: { backup: null } }],
     ["an eviction", RESOURCES.pods, "demo-backup", { status: { phase: "Failed" } }],
   ] as const)
@@ -198,6 +199,68 @@ describe("spec.restoreFrom", () => {
       const { api, reconcile } = setUp({ backup, restoreFrom: {}, mode: "Plan" }, gate);
       await reconcile();
       assert.deepEqual(api.writes, []);
+    }
+  });
+});
+
+describe("a new cluster with spec.backup", () => {
+  const argsOf = ({ api }: ReturnType<typeof setUp>) =>
+    api.get(RESOURCES.pods, "demo-restore")?.spec?.containers[0]?.args?.join(" ") ?? "";
+
+  it("stays closed and archives nothing beside a former cluster's backups, until they are superseded", async () => {
+    const fixture = setUp({ backup }, "closed");
+    const { api, environment, reconcile } = fixture;
+    assert.match(await reconcile(), /Ready=False CheckingBackups/);
+    api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(1, "error UNAVAILABLE: no answer"));
+    assert.match(await reconcile(), /Stalled=True CheckFailed: .*no answer/);
+    api.edit(
+      RESOURCES.pods,
+      "demo-restore",
+      jobPodStatus(1, "error ALREADY_EXISTS: set --bootstrap=if-exists or --supersede-cluster=7"),
+    );
+    assert.match(
+      await reconcile(),
+      /Stalled=True BackupsExist: .*restoreFrom: { ifExists: true } or backup.supersedeClusterId: 7/,
+    );
+    api.edit(CLUSTERS, "demo", { spec: { backup: { supersedeClusterId: 7 } } });
+    await reconcile();
+    await reconcile();
+    assert.match(argsOf(fixture), /--bootstrap=empty --supersede-cluster=7/);
+    assert.equal(api.get(RESOURCES.pods, "demo-backup"), undefined);
+    environment.restoreGate = undefined;
+    assert.doesNotMatch(await reconcile(), /Ready=False|Restored/);
+    assert.deepEqual(api.writes, ["delete pods demo-restore", "create pods demo-backup"]);
+  });
+
+  it("names ifExists for an empty location, and then reports an empty start", async () => {
+    const fixture = setUp({ backup, restoreFrom: {} }, "closed");
+    const { api, environment, reconcile } = fixture;
+    await reconcile();
+    api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(1, "error NOT_FOUND: s3://b/demo has no backups"));
+    assert.match(await reconcile(), /set restoreFrom.ifExists: true/);
+    api.edit(CLUSTERS, "demo", { spec: { restoreFrom: { ifExists: true } } });
+    await reconcile();
+    await reconcile();
+    assert.match(argsOf(fixture), /--bootstrap=if-exists/);
+    Object.assign(environment, { restoreGate: undefined, restoredFrom: STARTED_EMPTY });
+    await reconcile();
+    assert.match(await reconcile(), /Ready=True[^]*Restored=True StartedEmpty/);
+  });
+
+  it("opens on an image that cannot check, unless it is to restore", async () => {
+    for (const [more, expected] of [
+      [{}, /Ready=True/],
+      [{ restoreFrom: { ifExists: true } }, /RestoreFailed: .*upgrade/],
+    ] as const) {
+      const { api, reconcile } = setUp({ backup, ...more }, "closed");
+      await reconcile();
+      api.edit(
+        RESOURCES.pods,
+        "demo-restore",
+        jobPodStatus(2, "error INVALID_ARGUMENT: unknown option '--bootstrap=x'"),
+      );
+      await reconcile();
+      assert.match(await reconcile(), expected);
     }
   });
 });

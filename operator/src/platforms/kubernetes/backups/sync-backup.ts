@@ -6,6 +6,7 @@ import {
   backupHealth,
   clusterRestoreJob,
   gateOf,
+  lacksBootstrap,
   parseAgentReport,
   restoredCondition,
   type BackupCondition,
@@ -15,11 +16,13 @@ import {
 import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
 import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
+import { pdAdmin } from "../pd-connection.js";
 import type { ReconcilerState } from "../reconciler-state.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { isRheaReady } from "../readiness.js";
 import { attempt } from "../writer.js";
-import { findJobPod, jobStateOf, ensureJobPod } from "./job-pod.js";
+import { findJobPod, jobStateOf, ensureJobPod, agentPodName, restorePodName } from "./job-pod.js";
+import { trackLastPoint } from "./last-point.js";
 
 const POLL_MS = 5_000;
 /** The window moves every few seconds, and every status write wakes all who watch the cluster. */
@@ -36,8 +39,8 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   const { identity, desired } = objects;
   const { spec, status: live } = objects.object;
   const gate = gateOf(spec, live?.conditions, observed.view);
-  const restored = restoredCondition(spec, gate, await syncRestore(context, gate), live?.conditions);
-  const name = `${identity.name}-backup`;
+  const restored = restoredCondition(spec, gate, await syncRestore(context, gate), live?.conditions, observed.view);
+  const name = agentPodName(identity);
   const agent = await syncAgent(context, name, gate);
   const policy = deps.caches.networkpolicies.store.get(objectKey(buildBackupNetworkPolicy(identity)));
   if (policy !== undefined && !desired.networkPolicy.isEnabled && context.plan.mode === "Reconcile")
@@ -47,10 +50,14 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
     return { conditions: [restored] };
   }
   const polled = agent.kind === "running" ? await pollAgent(context, findJobPod(context, name)) : undefined;
+  const lastPoint = trackLastPoint(context, agent, polled?.report);
+  if (desired.suspend && lastPoint !== "pending" && context.plan.mode === "Reconcile")
+    await removePod(context, findJobPod(context, name));
   const input = {
     location: spec.backup.destination,
     gate,
     isSuspended: desired.suspend,
+    lastPoint: gate === "open" ? lastPoint : undefined,
     agent,
     before: live?.backup,
     wallMs: times.wallMs,
@@ -65,7 +72,7 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
 
 async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobState> {
   const { object, identity, desired } = context.objects;
-  const name = `${identity.name}-restore`;
+  const name = restorePodName(identity);
   const pod = findJobPod(context, name);
   const state = jobStateOf(pod);
   if (context.plan.mode !== "Reconcile" || gate === "unknown") return state;
@@ -73,9 +80,28 @@ async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobSt
   // A restore opens the gate shortly before it reports its result.
   if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running"))
     await removePod(context, pod);
-  else if (gate === "closed" && (pod !== undefined || isReady(context.plan.status)))
-    return ensureJobPod(context, name, job);
+  else if (gate === "closed" && (pod !== undefined || canStartRestore(context))) {
+    const current = await ensureJobPod(context, name, job);
+    return object.spec.restoreFrom === undefined && lacksBootstrap(current) ? openUnchecked(context) : current;
+  }
   return state;
+}
+
+/** A restore waits for all stores, to spread its load. A mere check must not keep a partly scheduled cluster closed. */
+function canStartRestore({ objects, plan }: ReconcileContext): boolean {
+  const isAvailable = plan.status.conditions.some(({ type, status }) => type === "Available" && status === "True");
+  return isReady(plan.status) || (objects.object.spec.restoreFrom === undefined && isAvailable);
+}
+
+/** An image that cannot check the destination starts empty, as with its own operator. PD refuses once a restore began. */
+async function openUnchecked({ deps, objects, reconcilerState }: ReconcileContext): Promise<JobState> {
+  try {
+    await pdAdmin(deps, objects, reconcilerState).endRestore("");
+  } catch (error) {
+    return { kind: "failed", why: RheaError.from(error).message };
+  }
+  deps.logger.log("warn", "the image is too old to check for a former cluster's backups", { cluster: objects.key });
+  return { kind: "starting" };
 }
 
 async function syncAgent(context: ReconcileContext, name: string, gate: Gate): Promise<JobState> {
@@ -85,9 +111,8 @@ async function syncAgent(context: ReconcileContext, name: string, gate: Gate): P
   if (context.plan.mode !== "Reconcile") return jobStateOf(pod);
   // A lost node never confirms the deletion. Two agents at once are safe.
   if (Date.parse(pod?.metadata?.deletionTimestamp ?? "") < context.times.wallMs) await removePod(context, pod, 0);
-  else if (backup === undefined || desired.suspend || (gate !== "open" && gate !== "unknown"))
-    await removePod(context, pod);
-  else if (gate === "open" && (pod !== undefined || [...pods.store.values()].some(isRheaReady)))
+  else if (backup === undefined || (gate !== "open" && gate !== "unknown")) await removePod(context, pod);
+  else if (gate === "open" && !desired.suspend && (pod !== undefined || [...pods.store.values()].some(isRheaReady)))
     return ensureJobPod(context, name, agentJob(backup));
   return jobStateOf(pod);
 }
@@ -105,12 +130,13 @@ async function removePod(
 }
 
 async function pollAgent(
-  { deps, reconcilerState, times: { nowMs } }: ReconcileContext,
+  { deps, objects, reconcilerState, times: { nowMs } }: ReconcileContext,
   pod: Pod | undefined,
 ): Promise<ReconcilerState["agent"]> {
   const [podUid, ip] = [pod?.metadata?.uid, pod?.status?.podIP];
   const last = reconcilerState.agent?.podUid === podUid ? reconcilerState.agent : undefined;
-  if (ip === undefined || (last !== undefined && nowMs - last.atMs < POLL_MS)) return last;
+  const { suspend } = objects.desired;
+  if (ip === undefined || (!suspend && last !== undefined && nowMs - last.atMs < POLL_MS)) return last;
   const report = await deps
     .readAgentStatus?.(`${ip.includes(":") ? `[${ip}]` : ip}:${AGENT_PORT}`)
     .then(parseAgentReport, (error: unknown) => {
@@ -121,7 +147,7 @@ async function pollAgent(
   const hasChanged =
     report !== undefined &&
     (last?.published === undefined || Object.keys(report).join() !== Object.keys(last.published).join());
-  const isDue = last === undefined || hasChanged || nowMs - last.publishedAtMs >= STATUS_EVERY_MS;
+  const isDue = suspend || last === undefined || hasChanged || nowMs - last.publishedAtMs >= STATUS_EVERY_MS;
   reconcilerState.agent = {
     ...(isDue ? { published: report, publishedAtMs: nowMs } : last),
     podUid,

@@ -37,7 +37,7 @@ export async function syncRestore(
     return readiness("RestoreNotAllowed", refusal);
   }
   const state = await ensureJobPod(context, podName(object), job);
-  const why = problemOf(state);
+  const why = problemOf(state, "keyspace");
   if (why === undefined) return condition;
   if (!isCrossNamespace(object)) return readiness("RestoreFailed", why);
   // The full error can name the bucket, the cluster's Secrets and other tenants' keyspaces.
@@ -78,14 +78,14 @@ async function collectResult(
     return {};
   }
   const keyspace = keyspaceNameOf(object);
-  logger.log("info", "restored a keyspace", { keyspace, result: describeRestore(state.result) });
+  logger.log("info", "restored a keyspace", { keyspace, result: describeRestore(state.result, "keyspace") });
   // Warnings about the backup as a whole can name the bucket and other tenants' keyspaces.
   const warnings = (state.result.warnings ?? []).map((warning) =>
     !isCrossNamespace(object) || warning.startsWith(`keyspace ${keyspace} `)
       ? warning
       : "the cluster's administrator finds details in the operator's log",
   );
-  return { restored: describeRestore({ ...state.result, warnings: [...new Set(warnings)] }) };
+  return { restored: describeRestore({ ...state.result, warnings: [...new Set(warnings)] }, "keyspace") };
 }
 
 /** Reads the informer cache. */

@@ -56,7 +56,8 @@ export class LocalBackups {
 
   /** Starts and stops the jobs, and returns the plan with their status. */
   async sync(plan: Plan, view: PdView | undefined): Promise<Plan> {
-    const { spec } = this.#platform.state.accepted;
+    const { spec, metadata } = this.#platform.state.accepted;
+    this.#jobs.clusterName = metadata?.name;
     const gate = gateOf(spec, this.#conditions, view);
     const isSuspended = spec.suspend === true;
     if (isSuspended && plan.mode === "Reconcile") await this.#jobs.stopAll();
@@ -69,6 +70,7 @@ export class LocalBackups {
       gate,
       await this.#syncRestore(gate, canStart && isReady(plan.status)),
       this.#conditions,
+      view,
     );
     if (plan.mode === "Reconcile" && (spec.backup === undefined || gate !== "open")) await this.#jobs.stop(AGENT);
     const canBackUp = canStart && gate === "open";

@@ -17,7 +17,8 @@ import { localAddress, pickPort } from "../ports.js";
 import { Supervisor } from "../supervisor.js";
 import { startWatchdog } from "../watchdog.js";
 
-const STOP_GRACE_MS = 3_000;
+/** The agent takes up to ten seconds for its last point. */
+const STOP_GRACE_MS = 12_000;
 const MAX_BACKOFF_MS = 60_000;
 
 interface Options {
@@ -42,6 +43,7 @@ interface Run {
 export class LocalJobs {
   /** Those of the cluster file. */
   secrets: SecretTexts = new Map();
+  clusterName: string | undefined;
   readonly #options: Options;
   readonly #runs = new Map<string, Run>();
   /** Created with the first job, since its watchdog is a process. */
@@ -123,6 +125,7 @@ export class LocalJobs {
     const env = {
       ...childEnvironment(process.env),
       RHEA_CLUSTER_FILE: layout.clusterFile,
+      RHEA_CLUSTER_NAME: this.clusterName,
       ...(s3?.credentialsSecret === undefined ? {} : { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN }),
       ...(s3?.caSecret === undefined ? {} : { NODE_EXTRA_CA_CERTS: write("ca.crt", entries(s3.caSecret)["ca.crt"]) }),
     };

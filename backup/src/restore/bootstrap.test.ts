@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { RheaError } from "@rhea/common";
+import fc from "fast-check";
+import { resolvePoint } from "../repository/resolve.js";
+import { archiveFixture } from "../testing/archive-fixture.js";
+import { decideBootstrap, type BootstrapRequest } from "./bootstrap.js";
+
+const selector = { clusterName: "demo" };
+
+function setUp() {
+  const fixture = archiveFixture();
+  const { repository, time, cluster, point, newWriter } = fixture;
+  const dependencies = {
+    repository,
+    nowMs: () => time.clock.wallMs(),
+    sleep: (ms: number) => time.advance(ms),
+    notify: () => undefined,
+  };
+  return {
+    ...fixture,
+    decide: (more: Partial<BootstrapRequest> = {}) =>
+      decideBootstrap(dependencies, { mode: "if-exists", selector, ...more }),
+    archive: (clusterId: number, clusterName?: string, restoredFrom = "") => {
+      Object.assign(cluster, { clusterId, restoredFrom });
+      return point(newWriter({ clusterName }));
+    },
+  };
+}
+
+describe("the start of a new cluster", () => {
+  it("follows the last cluster through any sequence of restores, rollbacks and fresh starts @slow", async () => {
+    const steps = fc.array(fc.constantFrom("restore", "rollback", "afresh", "lost before its first point"), {
+      maxLength: 7,
+    });
+    await fc.assert(
+      fc.asyncProperty(steps, fc.boolean(), async (sequence, isFirstNamed) => {
+        const { decide, archive, repository } = setUp();
+        assert.deepEqual([await decide(), await decide({ mode: "empty" })], ["empty", "empty"]);
+        const { timeMs } = await archive(1, isFirstNamed ? "demo" : undefined);
+        let last = 1;
+        let supersedeClusterId: number | undefined; // stays in the manifest
+        for (const step of [...sequence, "restore"]) {
+          await assert.rejects(
+            decide({ mode: "empty", supersedeClusterId }),
+            new RegExp(`--supersede-cluster=${last} `),
+          );
+          if (step === "afresh") supersedeClusterId = last;
+          assert.equal(await decide({ supersedeClusterId }), step === "afresh" ? "empty" : "restore");
+          const point = await resolvePoint(repository, { ...selector, atMs: step === "rollback" ? timeMs : undefined });
+          assert.equal(point.clusterId, step === "rollback" ? 1 : last);
+          if (step !== "lost before its first point") await archive(++last, "demo", step === "afresh" ? "" : point.id);
+        }
+      }),
+      { numRuns: 20 },
+    );
+  });
+
+  it("never takes an unreadable location, or data without manifests, for an empty one", async () => {
+    const { decide, archive, repository, store, names } = setUp();
+    await archive(7, "demo");
+    for (const name of await names()) if (!name.startsWith("data/")) await store.delete(name);
+    await assert.rejects(decide(), /damaged backup of cluster 7/);
+    assert.equal(await decide({ supersedeClusterId: 7 }), "empty");
+    repository.store.list = () => {
+      throw new RheaError("UNAVAILABLE", "connection refused");
+    };
+    for (const mode of ["empty", "if-exists"] as const) await assert.rejects(decide({ mode }), /connection refused/);
+  });
+
+  it("does not take over from an idle cluster, and waits only until two minutes after its last point", async () => {
+    const { decide, startAgent, time, cluster } = setUp();
+    const agent = startAgent(selector);
+    await time.advance(1_000);
+    for (const supersedeClusterId of [undefined, cluster.clusterId])
+      await assert.rejects(decide({ supersedeClusterId }), /still archives/);
+    await agent.stop();
+    await time.advance(50_000);
+    assert.equal(await decide(), "restore");
+    assert.equal(time.clock.wallMs() - Date.parse(agent.status().latestRestorableTime ?? ""), 120_000);
+  });
+
+  it("shares a location with a running cluster of another name", async () => {
+    const { decide, archive, startAgent, repository } = setUp();
+    await archive(7, "other");
+    assert.equal(await decide({ mode: "empty" }), "empty");
+    await archive(8, "demo");
+    await archive(7, "other");
+    startAgent();
+    assert.equal(await decide(), "restore");
+    assert.equal((await resolvePoint(repository, selector)).clusterId, 8);
+    await assert.rejects(resolvePoint(repository), /several clusters/);
+  });
+
+  it("follows a cluster that is renamed, and renamed back", async () => {
+    const { decide, archive, repository } = setUp();
+    await archive(7, "demo");
+    assert.equal(await decide({ selector: { clusterName: "renamed" } }), "restore");
+    await archive(8, "renamed", (await resolvePoint(repository)).id);
+    assert.equal((await resolvePoint(repository, selector)).clusterId, 8);
+  });
+
+  it("is never empty if a point is named or partly restored", async () => {
+    const { decide } = setUp();
+    for (const pinned of [{ atMs: 1 }, { id: "p" }, { clusterId: 7 }])
+      assert.equal(await decide({ selector: pinned }), "restore");
+    assert.equal(await decide({ unfinished: "p" }), "restore");
+    await assert.rejects(decide({ mode: "empty", unfinished: "p" }), /unfinished/);
+  });
+});

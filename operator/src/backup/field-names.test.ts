@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { nameFields } from "./field-names.js";
+
+describe("a job's message in a condition", () => {
+  for (const [subject, message, expected] of [
+    ["cluster", "choose one with --source-cluster; a", "choose one with restoreFrom.sourceClusterId; a"],
+    [
+      "cluster",
+      "or an --id from rheactl backup list --points",
+      "or a restoreFrom.id from rheactl backup list --points",
+    ],
+    ["keyspace", "choose an earlier point with --at", "choose an earlier point with restoreFrom.time"],
+    ["keyspace", "choose one with --source-cluster", "choose one with rheactl restore --source-cluster"],
+    [
+      "backup",
+      "change --to, or remove --encryption-key-file",
+      "change backup.destination, or remove encryptionKeySecret",
+    ],
+    ["backup", '--schedule: "a --to" given for s3://a--to', 'backup.schedule: "a --to" given for s3://a--to'],
+  ] as const)
+    it(`reads: ${expected}`, () => assert.equal(nameFields(message, subject), expected));
+});

@@ -1,0 +1,47 @@
+/** Rewrites the advice of `rheactl` for users who edit a manifest: it names flags, and a condition must name fields. */
+
+/** Whose condition shows the message: that of a backup, or of the restore of a cluster or a keyspace. */
+export type Subject = "backup" | "cluster" | "keyspace";
+
+const COMMON: Readonly<Record<string, string>> = {
+  to: "backup.destination",
+  schedule: "backup.schedule",
+  retention: "backup.retention",
+  "encryption-key-file": "encryptionKeySecret",
+  "s3-endpoint": "s3.endpoint",
+  "s3-region": "s3.region",
+};
+const RESTORE = {
+  ...COMMON,
+  at: "restoreFrom.time",
+  id: "restoreFrom.id",
+  "revision-margin": "restoreFrom.revisionMargin",
+  "scratch-dir": "the volume tmp in podTemplate",
+};
+const FIELDS: Readonly<Record<Subject, typeof COMMON>> = {
+  backup: COMMON,
+  keyspace: { ...RESTORE, keyspace: "restoreFrom.keyspace", as: "metadata.name" },
+  cluster: {
+    ...RESTORE,
+    "source-cluster": "restoreFrom.sourceClusterId",
+    "sequence-margin": "restoreFrom.sequenceMargin",
+    "supersede-cluster": "backup.supersedeClusterId",
+  },
+};
+
+/** A quoted value, a whole command, or a flag on its own. */
+const TOKEN = /"[^"]*"|\brheactl [^;,)]*|(?<=^|[ (])--([a-z][-a-z0-9]*)(=?)/g;
+
+/** A restore's flag that has no field is shown with the command that takes it. */
+export function nameFields(message: string, subject: Subject): string {
+  return message
+    .replaceAll("--bootstrap=if-exists", "restoreFrom: { ifExists: true }")
+    .replaceAll("pass --encryption-key-file", "set --encryption-key-file")
+    .replaceAll("an --id", "a --id")
+    .replace(TOKEN, (token, flag: string | undefined, equals: string) => {
+      if (flag === undefined) return token;
+      const field = FIELDS[subject][flag];
+      if (typeof field !== "string") return subject === "backup" ? token : `rheactl restore ${token}`;
+      return equals === "" ? field : `${field}: `;
+    });
+}

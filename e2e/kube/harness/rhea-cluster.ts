@@ -39,6 +39,7 @@ export interface RheaClusterObject extends KubeObject {
     readonly plan?: readonly unknown[];
     readonly endpoints?: unknown;
     readonly pd?: unknown;
+    readonly clusterId?: number;
     readonly backup?: Readonly<
       Partial<Record<"earliestRestorableTime" | "latestRestorableTime" | "lastVerifiedTime", string>>
     >;

@@ -10,6 +10,7 @@ describe("a job's message in a condition", () => {
       "or a restoreFrom.id from rheactl backup list --points",
     ],
     ["keyspace", "choose an earlier point with --at", "choose an earlier point with restoreFrom.time"],
+    ["keyspace", "at 12:00:00Z (--id p)", "at 12:00:00Z (set restoreFrom.time to that, or restoreFrom.id to p)"],
     ["keyspace", "choose one with --source-cluster", "choose one with rheactl restore --source-cluster"],
     [
       "backup",

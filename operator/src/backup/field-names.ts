@@ -38,6 +38,7 @@ export function nameFields(message: string, subject: Subject): string {
     .replaceAll("--bootstrap=if-exists", "restoreFrom: { ifExists: true }")
     .replaceAll("pass --encryption-key-file", "set --encryption-key-file")
     .replaceAll("an --id", "a --id")
+    .replaceAll("Z (--id ", "Z (set --at to that, or --id to ")
     .replace(TOKEN, (token, flag: string | undefined, equals: string) => {
       if (flag === undefined) return token;
       const field = FIELDS[subject][flag];

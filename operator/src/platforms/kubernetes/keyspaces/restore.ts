@@ -41,6 +41,9 @@ export async function syncRestore(
   if (why === undefined) return condition;
   if (!isCrossNamespace(object)) return readiness("RestoreFailed", why);
   // The full error can name the bucket, the cluster's Secrets and other tenants' keyspaces.
+  const lastTime = /it last existed at ([-\d]+T[\d:.]+Z)/.exec(why)?.[1];
+  if (lastTime !== undefined)
+    return readiness("RestoreFailed", `the keyspace last existed at ${lastTime}: set restoreFrom.time to that`);
   const cause = /\bNOT_FOUND\b/.test(why)
     ? "no backup has this keyspace at the requested point"
     : "the restore has failed";

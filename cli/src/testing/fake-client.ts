@@ -20,12 +20,9 @@ export function fakeClient(values: Map<string, Buffer>): RheaClient {
       values.delete(String(key));
     },
     async *iterator(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
-      const [start, end] = [options.start ?? "", options.end].map((bound) => bound?.toString());
-      for (const key of [...values.keys()].sort()) {
-        if (key < (start ?? "") || (end !== undefined && key >= end)) continue;
-        yield { key: Buffer.from(key), value: values.get(key) ?? Buffer.alloc(0) };
-      }
+      yield* entriesOf(values, options);
     },
+    scan: async (options = {}) => entriesOf(values, options),
     async getSequence(_key, step = 1) {
       return { start: 5, end: 5 + step };
     },
@@ -34,4 +31,12 @@ export function fakeClient(values: Map<string, Buffer>): RheaClient {
     },
   };
   return client as RheaClient;
+}
+
+function entriesOf(values: ReadonlyMap<string, Buffer>, options: ScanOptions): Entry[] {
+  const [start = "", end] = [options.start, options.end].map((bound) => bound?.toString());
+  const keys = [...values.keys()].sort().filter((key) => key >= start && (end === undefined || key < end));
+  return keys
+    .slice(0, options.limit)
+    .map((key) => ({ key: Buffer.from(key), value: values.get(key) ?? Buffer.alloc(0) }));
 }

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import * as tls from "node:tls";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { callerUri, type TlsFiles } from "@rhea/common";
-import { nodeRng } from "@rhea/common/env-node";
+import { callerUri, type RpcChannel, type TlsFiles } from "@rhea/common";
+import { nodeClock, nodeRng } from "@rhea/common/env-node";
 import { createCa, describeCertificate, issue, type KeyPair } from "@rhea/operator";
+import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
 import { launchMember, ready } from "./harness/members.js";
 import { killAll, PROGRAMS, run, until } from "./harness/process.js";
@@ -18,6 +19,34 @@ const WRITERS = 8;
 
 function newCa(name: string): Promise<KeyPair> {
   return createCa({ name, nowMs: Date.now(), validMs: HOUR_MS, rng: nodeRng });
+}
+
+/** Starts a watch. The returned function breaks its connections, and rejects with the error that ends the loop. */
+async function startWatch(pd: string[], files: TlsFiles): Promise<() => Promise<unknown>> {
+  const real = grpcNet({ tls: files });
+  const streams: { close(error: Error): void }[] = [];
+  const open = (address: string): RpcChannel => {
+    const channel = real.connect(address);
+    const openStream = channel.stream.bind(channel);
+    channel.stream = (method) => {
+      const stream = openStream(method);
+      streams.push(stream);
+      return stream;
+    };
+    return channel;
+  };
+  const net = { ...real, connect: open };
+  // Skips the minute for which a refusal must last.
+  let skippedMs = 0;
+  const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
+  const kv = await connect({ pd, timeoutMs: 2_500 }, { net, clock });
+  const watch = await kv.watch({ key: "idle", progressMs: 500, onStale: () => (skippedMs += 60_000) });
+  return () => {
+    for (const stream of streams.splice(0)) stream.close(new Error("connection lost"));
+    return watch[Symbol.asyncIterator]()
+      .next()
+      .finally(() => kv.close());
+  };
 }
 
 describe("a cluster under TLS", function () {
@@ -98,6 +127,9 @@ describe("a cluster under TLS", function () {
     const put = await run(PROGRAMS.rheactl, ["--pd", pd.join(","), ...rheactl, "put", "by/rheactl", "1"]);
     assert.equal(put.code, 0, put.err);
 
+    const distrusting = await startWatch(pd, await install("distrusting", first, [first]));
+    const distrusted = await startWatch(pd, await install("distrusted", first, [first, second]));
+
     const load = { isOver: false, writes: 0, connections: 0 };
     const writing = Array.from({ length: WRITERS }, async (_, writer) => {
       for (let serial = 0; !load.isOver; serial++, load.writes++) await kv.put(`key/${writer}/${serial}`, `${serial}`);
@@ -131,6 +163,10 @@ describe("a cluster under TLS", function () {
     assert.equal((await kv.get("key/0/0"))?.toString(), "0");
     assert.equal((await kv.get("by/rheactl"))?.toString(), "1");
 
+    const watchesEnded = Promise.all([
+      assert.rejects(distrusting(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not signed by a CA/ }),
+      assert.rejects(distrusted(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not to accept/ }),
+    ]);
     const short = { pd, timeoutMs: 1_500 };
     const outsider = await install("outsider", stranger, [second]);
     const refused = (error: Error): boolean => /seems not to accept this side's certificate/.test(error.message);
@@ -140,6 +176,7 @@ describe("a cluster under TLS", function () {
     await assert.rejects(connect(short), /it may require TLS/);
     const plain = { stores: [addresses.get("store-1") ?? ""], timeoutMs: 1_500 };
     await assert.rejects(connect(plain), /it may require TLS/);
+    await watchesEnded;
   });
 
   it("does not start with files that are missing or no good, and says which", async () => {

@@ -88,7 +88,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     return this.#closeReason;
   }
 
-  /** Whether the latest attempt failed because one side did not accept the other's certificate. */
+  /** Whether one side has refused the other's certificate since the last established connection. */
   get isCertificateRefused(): boolean {
     return this.#isCertificateRefused;
   }
@@ -97,6 +97,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
   established(): void {
     this.#progress = "established";
     this.#closeReason = undefined;
+    this.#isCertificateRefused = false;
     if (this.#newest !== undefined) this.#pending.delete(this.#newest);
   }
 
@@ -140,7 +141,6 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
       },
       waitForReady: () => {
         this.#progress = "waiting"; // a new attempt
-        this.#isCertificateRefused = false;
         return Promise.resolve();
       },
       getCallCredentials: () => callCredentials ?? grpc.CallCredentials.createEmpty(),

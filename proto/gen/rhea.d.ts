@@ -1149,6 +1149,7 @@ export interface KeyChange {
   value: Uint8Array;
   previous: Uint8Array | null;
   previousOmitted: boolean;
+  transactionId: string;
 }
 export interface KeyChangeInit {
   readonly step?: number | undefined;
@@ -1157,6 +1158,7 @@ export interface KeyChangeInit {
   readonly value?: Uint8Array | undefined;
   readonly previous?: Uint8Array | null | undefined;
   readonly previousOmitted?: boolean | undefined;
+  readonly transactionId?: string | undefined;
 }
 export declare const KeyChange: MessageCodec<KeyChange, KeyChangeInit>;
 export interface ChangesPage {
@@ -1164,12 +1166,14 @@ export interface ChangesPage {
   next: ChangeMark | null;
   more: boolean;
   oldest: ChangeMark | null;
+  consistent: boolean;
 }
 export interface ChangesPageInit {
   readonly changes?: readonly KeyChangeInit[] | undefined;
   readonly next?: ChangeMarkInit | null | undefined;
   readonly more?: boolean | undefined;
   readonly oldest?: ChangeMarkInit | null | undefined;
+  readonly consistent?: boolean | undefined;
 }
 export declare const ChangesPage: MessageCodec<ChangesPage, ChangesPageInit>;
 export interface WatchPosition {

@@ -2028,6 +2028,7 @@ function readKeyChange(r) {
   let $value = NO_BYTES;
   let $previous = null;
   let $previousOmitted = false;
+  let $transactionId = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2037,18 +2038,20 @@ function readKeyChange(r) {
       case 34: $value = r.bytes(); break;
       case 42: $previous = r.bytes(); break;
       case 48: $previousOmitted = r.bool(); break;
+      case 58: $transactionId = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted };
+  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId };
 }
-function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted }, w = new Writer()) {
+function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId }, w = new Writer()) {
   if ($step != null && $step !== 0) w.uint32(8).uint64($step);
   if ($kind != null && $kind !== 0) w.uint32(16).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(26).bytes($key);
   if ($value != null && $value.length > 0) w.uint32(34).bytes($value);
   if ($previous != null) w.uint32(42).bytes($previous);
   if ($previousOmitted != null && $previousOmitted !== false) w.uint32(48).bool($previousOmitted);
+  if ($transactionId != null && $transactionId !== "") w.uint32(58).string($transactionId);
   return w;
 }
 export const KeyChange = { encode: writeKeyChange, decode: (bytes) => readKeyChange(readerOf(bytes)) };
@@ -2058,6 +2061,7 @@ function readChangesPage(r) {
   let $next = null;
   let $more = false;
   let $oldest = null;
+  let $consistent = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2065,16 +2069,18 @@ function readChangesPage(r) {
       case 18: { const end = r.enter(); $next = readChangeMark(r); r.leave(end); break; }
       case 24: $more = r.bool(); break;
       case 34: { const end = r.enter(); $oldest = readChangeMark(r); r.leave(end); break; }
+      case 40: $consistent = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { changes: $changes, next: $next, more: $more, oldest: $oldest };
+  return { changes: $changes, next: $next, more: $more, oldest: $oldest, consistent: $consistent };
 }
-function writeChangesPage({ changes: $changes, next: $next, more: $more, oldest: $oldest }, w = new Writer()) {
+function writeChangesPage({ changes: $changes, next: $next, more: $more, oldest: $oldest, consistent: $consistent }, w = new Writer()) {
   if ($changes != null) for (let i = 0; i < $changes.length; i++) writeKeyChange($changes[i], w.uint32(10).fork()).ldelim();
   if ($next != null) writeChangeMark($next, w.uint32(18).fork()).ldelim();
   if ($more != null && $more !== false) w.uint32(24).bool($more);
   if ($oldest != null) writeChangeMark($oldest, w.uint32(34).fork()).ldelim();
+  if ($consistent != null && $consistent !== false) w.uint32(40).bool($consistent);
   return w;
 }
 export const ChangesPage = { encode: writeChangesPage, decode: (bytes) => readChangesPage(readerOf(bytes)) };

@@ -33,3 +33,5 @@ export const TRANSACTIONS_LEVEL = 8;
 export const SNAPSHOTS_LEVEL = 9;
 /** From this level on transactions can check versions and locks, name a failed check, and take shared intents. */
 export const VERSIONS_LEVEL = 9;
+/** From this level on changelogs record which transaction made a change. */
+export const TRANSACTION_IDS_LEVEL = 9;

@@ -72,8 +72,15 @@ export class ChangePage {
   }
 
   #take(change: KeyChange): void {
-    const { step, kind, key, value } = change;
-    const wanted = { step, kind, key, value, previous: this.#query.withPrevious ? change.previous : undefined };
+    const { step, kind, key, value, transactionId } = change;
+    const wanted = {
+      step,
+      kind,
+      key,
+      value,
+      transactionId,
+      previous: this.#query.withPrevious ? change.previous : undefined,
+    };
     this.#bytes += sizeOf(wanted);
     this.taken.push(wanted);
   }
@@ -86,20 +93,21 @@ export class ChangePage {
     return this.taken.length === 0;
   }
 
-  /** `head`: after the region's newest change. */
-  finish(head: LogPosition): ChangesPageInit {
+  /** `head`: after the region's newest change. `isSettled`: at the head, the range has no unresolved write. */
+  finish(head: LogPosition, isSettled = false): ChangesPageInit {
     const next = isBefore(this.#until, this.#from) ? this.#from : this.#until;
     return {
       changes: this.taken.map(changeToWire),
       next: positionToWire(this.#query, next),
       more: isBefore(next, head),
+      consistent: isSettled && !isBefore(next, head),
     };
   }
 }
 
-function changeToWire({ step, kind, key, value, previous: wanted }: KeyChange): KeyChangeInit {
+function changeToWire({ step, kind, key, value, previous: wanted, transactionId }: KeyChange): KeyChangeInit {
   const [previous, previousOmitted] = wanted === "omitted" ? [undefined, true] : [wanted, false];
-  return { step, kind, key: fromLatin1(key), value, previous, previousOmitted };
+  return { step, kind, key: fromLatin1(key), value, previous, previousOmitted, transactionId };
 }
 
 function firstFrom(changes: readonly LogPosition[], from: LogPosition): number {

@@ -271,3 +271,24 @@ describe("a changelog", () => {
     assert.equal(capOfEach([100, 5_000, 0, 200], 1_600), 1_200);
   });
 });
+
+describe("transaction IDs in a changelog", () => {
+  async function idsAfterRestart(level: number): Promise<string[]> {
+    const subject = await openAtLevel(level);
+    const { next } = await page(subject);
+    await putAll(subject, ["a", "b"]);
+    await putAll(subject, ["c"]);
+    await putAll(subject, ["a", "b"]);
+    const { changes } = await page(await restart(subject), next);
+    return changes.map(({ transactionId }) => transactionId);
+  }
+
+  it("are shared by the changes of one write of several keys", async () => {
+    const ids = await idsAfterRestart(9);
+    assert.deepEqual([ids.map((id) => ids.indexOf(id)), ids[2]], [[0, 0, 2, 3, 3], ""]);
+  });
+
+  it("are not written while an older store could read them", async () => {
+    assert.deepEqual(await idsAfterRestart(8), ["", "", "", "", ""]);
+  });
+});

@@ -17,6 +17,8 @@ export interface KeyChange extends LogPosition {
   readonly value: Buffer | undefined;
   /** Undefined: there was none. `omitted`: it was not recorded. */
   readonly previous: Buffer | "omitted" | undefined;
+  /** Shared by the changes of a write of several keys, in all regions. ASCII. From feature level 9. */
+  readonly transactionId?: string | undefined;
 }
 
 /** All changes of a log from one position up to the next, which is exclusive. Each chunk begins where the one before it ends. */
@@ -46,13 +48,16 @@ export const positionAfter = ({ step, key }: LogPosition): LogPosition => ({ ste
 const POSITION_BYTES = 10;
 /** Then `kind u8 | value length u32 | previous length u32 | value | previous`. */
 const LENGTHS_BYTES = 9;
+/** A flag in `kind`: the change ends with `transaction ID length u16 | transaction ID`. */
+const HAS_TRANSACTION = 0x80;
 const NO_PREVIOUS = 0xffff_ffff;
 const OMITTED = 0xffff_fffe;
 
 /** The bytes of a change in its chunk. */
-export function sizeOf({ key, value, previous }: KeyChange): number {
+export function sizeOf({ key, value, previous, transactionId }: KeyChange): number {
+  const idBytes = transactionId === undefined ? 0 : 2 + transactionId.length;
   const previousBytes = typeof previous === "object" ? previous.length : 0;
-  return POSITION_BYTES + LENGTHS_BYTES + key.length + (value?.length ?? 0) + previousBytes;
+  return POSITION_BYTES + LENGTHS_BYTES + key.length + (value?.length ?? 0) + previousBytes + idBytes;
 }
 
 export function encodeChunk({ from, to, changes }: Chunk): Buffer {
@@ -61,12 +66,18 @@ export function encodeChunk({ from, to, changes }: Chunk): Buffer {
   const bytes = Buffer.allocUnsafe(length);
   let at = writePosition(bytes, to, writePosition(bytes, from, 0));
   for (const change of changes) {
-    const { kind, value, previous } = change;
-    at = bytes.writeUInt8(kind, writePosition(bytes, change, at));
+    const { kind, value, previous, transactionId } = change;
+    at = bytes.writeUInt8(
+      transactionId === undefined ? kind : kind | HAS_TRANSACTION,
+      writePosition(bytes, change, at),
+    );
     at = bytes.writeUInt32LE(value?.length ?? 0, at);
     at = bytes.writeUInt32LE(previous === "omitted" ? OMITTED : (previous?.length ?? NO_PREVIOUS), at);
     if (value !== undefined) at += value.copy(bytes, at);
     if (typeof previous === "object") at += previous.copy(bytes, at);
+    if (transactionId === undefined) continue;
+    at = bytes.writeUInt16LE(transactionId.length, at);
+    at += bytes.write(transactionId, at, "latin1");
   }
   return withChecksum(bytes);
 }
@@ -90,12 +101,21 @@ export function decodeChunk(row: Buffer): Chunk {
   const changes: KeyChange[] = [];
   while (at < bytes.length) {
     const { step, key } = readPosition();
-    const kind = bytes.readUInt8(at) as ChangeKind;
+    const flagged = bytes.readUInt8(at);
+    const kind = (flagged & ~HAS_TRANSACTION) as ChangeKind;
     const [valueBytes, previousBytes] = [bytes.readUInt32LE(at + 1), bytes.readUInt32LE(at + 5)];
     at += LENGTHS_BYTES;
     const value = kind === ChangeKind.CHANGE_PUT ? take(valueBytes) : undefined;
-    if (previousBytes < OMITTED) changes.push({ step, key, kind, value, previous: take(previousBytes) });
-    else changes.push({ step, key, kind, value, previous: previousBytes === OMITTED ? "omitted" : undefined });
+    const absent = previousBytes === OMITTED ? "omitted" : undefined;
+    const change: KeyChange = {
+      step,
+      key,
+      kind,
+      value,
+      previous: previousBytes < OMITTED ? take(previousBytes) : absent,
+    };
+    if ((flagged & HAS_TRANSACTION) === 0) changes.push(change);
+    else changes.push({ ...change, transactionId: take(take(2).readUInt16LE()).toString("latin1") });
   }
   return { from, to, changes };
 }

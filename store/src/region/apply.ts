@@ -246,7 +246,8 @@ function applyUserCommand(region: Region, entryCommand: EntryCommand, view: Entr
   const { result, changes, copiedBytes = 0 } = decideAndCount(region, view, entryCommand);
   view.noteReturned((result.value?.length ?? 0) + copiedBytes);
   for (const { key } of changes) view.forget(key);
-  if (changes.length > 0) writeRevision(region, changes.map(rowEncoder(region, entryCommand, changes.length)));
+  if (changes.length > 0)
+    writeRevision(region, changes.map(rowEncoder(region, entryCommand, changes.length)), entryCommand.command.txn?.id);
   finish(region, entryCommand, result);
 }
 
@@ -320,7 +321,7 @@ async function applyInSteps(
     abandon([entry], 0, gone(region));
     return;
   }
-  if (rows.length > 0) writeRevision(region, rows);
+  if (rows.length > 0) writeRevision(region, rows, entryCommand.command.txn?.id);
   finish(region, entryCommand, result);
   region.advance(entry.index, entry.term);
 }

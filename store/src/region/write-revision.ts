@@ -8,10 +8,10 @@ export interface Row {
   readonly envelope: Buffer | undefined;
 }
 
-/** Writes the region's next revision, all at once. */
-export function writeRevision(region: Region, rows: readonly Row[]): void {
+/** Writes the region's next revision, all at once. `attemptId`: the cross-region transaction that it is part of. */
+export function writeRevision(region: Region, rows: readonly Row[], attemptId?: string): void {
   region.revision++;
-  region.changes.recordWrites(rows);
+  region.changes.recordWrites(rows, attemptId);
   region.recentWrites.onWrite(rows);
   region.intentWaits.onWrite(rows);
   const tracked = region.changedKeys.begin(region.revision);

@@ -3,7 +3,7 @@
  * every replica. Invariant: while recording, the logs hold every change from {@link RegionChanges.oldest} on.
  */
 import { InvariantError } from "@rhea/common";
-import type { KeepChanges } from "@rhea/proto";
+import { TRANSACTION_IDS_LEVEL, type KeepChanges } from "@rhea/proto";
 import type { ExpiryHint } from "../expiry/expiry-hint.js";
 import { isBefore, positionAt, type LogPosition } from "../../format/changes.js";
 import type { KeyRange } from "../../format/descriptor.js";
@@ -23,7 +23,7 @@ interface Owner {
   readonly revision: number;
   readonly time: { readonly timestamp: number };
   readonly expiries: ExpiryHint;
-  readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay };
+  readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay; readonly featureLevel: number };
   readonly watchWaits: Pick<WatchWaits, "onChange" | "wakeAll">;
   markRecordDirty(): void;
 }
@@ -174,22 +174,36 @@ export class RegionChanges {
     return this.#lease;
   }
 
-  /** Records the rows of the region's present revision, which an entry is about to write. */
-  recordWrites(rows: readonly { readonly key: string; readonly envelope: Buffer | undefined }[]): void {
+  /** Records the rows of the region's present revision, which an entry is about to write. `attemptId`: of a cross-region transaction. */
+  recordWrites(
+    rows: readonly { readonly key: string; readonly envelope: Buffer | undefined }[],
+    attemptId?: string,
+  ): void {
     const before = this.#before;
     if (before === undefined) return;
     const replaced = rows.map(({ key, envelope }) => ({ key, before: before.replace(key, envelope), after: envelope }));
-    this.record(this.#region.revision, replaced);
+    const { revision } = this.#region;
+    this.#append(revision, replaced, attemptId ?? (rows.length > 1 ? this.#localId(revision) : undefined));
   }
 
   /** Records what a revision writes, in the same event-loop iteration. A range deletion calls it several times, in key order. */
   record(revision: number, rows: readonly Replacement[]): void {
+    this.#append(revision, rows, this.#localId(revision));
+  }
+
+  /** The transaction ID of a write within the region. After a split or merge, the revision alone would be ambiguous. */
+  #localId(revision: number): string {
+    return `${this.#region.regionId}@${revision}`;
+  }
+
+  #append(revision: number, rows: readonly Replacement[], transactionId: string | undefined): void {
     const own = this.#segments.at(-1)?.log;
     if (own === undefined) return;
-    const { time, watchWaits } = this.#region;
+    const { time, watchWaits, context } = this.#region;
+    const hasId = transactionId !== undefined && context.featureLevel >= TRANSACTION_IDS_LEVEL;
     const withPrevious = this.#lease?.previous !== undefined;
     for (const change of describeChanges(rows, { revision, timestamp: time.timestamp, withPrevious })) {
-      own.append(change);
+      own.append(hasId ? { ...change, transactionId } : change);
       watchWaits.onChange(change);
     }
   }

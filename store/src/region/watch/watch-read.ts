@@ -1,5 +1,5 @@
 /** Serves a native watch on the leader as a long poll: returns the changes from the client's position (`LogPosition`), or parks the read until there is one. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, isInRange, toLatin1 } from "@rhea/common";
 import {
   CommandKind,
   KeepChanges,
@@ -49,7 +49,7 @@ export function readChanges(
   if (source === undefined || others.length > 0 || isOnDisk(source, from))
     return readLater(region, pending, query, from);
   const page = readFromMemory(pending, query, from, source);
-  const response = counted(region, page.finish(head));
+  const response = counted(region, page.finish(head, !page.isEmpty && hasNoIntents(region, query)));
   const mayWait = requested !== undefined && waitMs > 0 && page.isEmpty && response.more !== true;
   return mayWait && watchWaits.add(query, waitMs, id, sink) ? undefined : { changes: response };
 }
@@ -107,6 +107,11 @@ function aheadError({ regionId, changes }: RegionView, read: Read, from: LogPosi
     : new RheaError("INVALID_ARGUMENT", `${what}: its position is not of this data; watch without it`);
 }
 
+function hasNoIntents({ intents }: RegionView, { start, end }: Query): boolean {
+  for (const key of intents.holders.keys()) if (isInRange(key, start, end)) return false;
+  return true;
+}
+
 const isOnDisk = ({ log, until }: ChangeSource, from: LogPosition): boolean =>
   isBefore(from, log.memoryStart) && isBefore(from, until);
 
@@ -118,6 +123,7 @@ async function readLater(
   from: LogPosition,
 ): Promise<ReadResultInit> {
   const { head } = region.changes;
+  const isSettled = hasNoIntents(region, query);
   const sources = region.changes.sourcesAt(query, from);
   const pages = await Promise.all(
     sources.map(async (source) => {
@@ -130,7 +136,7 @@ async function readLater(
   const page = new ChangePage(query, from, head);
   for (const { until } of pages) page.endAt(until);
   page.add(pages.flatMap(({ taken }) => taken).sort((a, b) => (isBefore(a, b) ? -1 : 1)));
-  return { changes: counted(region, page.finish(head)) };
+  return { changes: counted(region, page.finish(head, isSettled)) };
 }
 
 function readFromMemory(

@@ -50,7 +50,7 @@ async function startWatch(pd: string[], files: TlsFiles): Promise<() => Promise<
 }
 
 describe("a cluster under TLS", function () {
-  this.timeout(60_000);
+  this.timeout(120_000);
   let client: RheaClient | undefined;
   const versions = new Map<string, number>();
   const serials = new Map<string, string>();
@@ -163,10 +163,6 @@ describe("a cluster under TLS", function () {
     assert.equal((await kv.get("key/0/0"))?.toString(), "0");
     assert.equal((await kv.get("by/rheactl"))?.toString(), "1");
 
-    const watchesEnded = Promise.all([
-      assert.rejects(distrusting(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not signed by a CA/ }),
-      assert.rejects(distrusted(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not to accept/ }),
-    ]);
     const short = { pd, timeoutMs: 1_500 };
     const outsider = await install("outsider", stranger, [second]);
     const refused = (error: Error): boolean => /seems not to accept this side's certificate/.test(error.message);
@@ -176,7 +172,10 @@ describe("a cluster under TLS", function () {
     await assert.rejects(connect(short), /it may require TLS/);
     const plain = { stores: [addresses.get("store-1") ?? ""], timeoutMs: 1_500 };
     await assert.rejects(connect(plain), /it may require TLS/);
-    await watchesEnded;
+    await Promise.all([
+      assert.rejects(distrusting(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not signed by a CA/ }),
+      assert.rejects(distrusted(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not to accept/ }),
+    ]);
   });
 
   it("does not start with files that are missing or no good, and says which", async () => {

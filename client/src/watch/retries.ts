@@ -93,8 +93,7 @@ export class Retries {
           const refusal = await probe.refusalAt(request.key);
           if (!request.isWanted()) break;
           const nowMs = clock.monotonicMs();
-          refusedSinceMs = refusal && (refusedSinceMs ?? nowMs);
-          if (refusal !== undefined && nowMs - (refusedSinceMs ?? nowMs) >= REFUSAL_MS) throw refusedError(refusal);
+          if (refusal !== undefined && nowMs - (refusedSinceMs ??= nowMs) >= REFUSAL_MS) throw refusedError(refusal);
           this.#onFailing(request, refusal ?? error, nowMs - startMs);
         }
       }

@@ -206,6 +206,7 @@ function addWatchCommand(program: Command, run: Runner): void {
     .option("--end <key>", "up to here (exclusive)")
     .option("--from <position>", "go on where an earlier watch ended; alone, with the keys of that watch")
     .option("--previous", "also print the value that a change replaces")
+    .option("--atomic", "print the changes of each transaction together, also across regions")
     .option("--limit <n>", "end after this many changes")
     .option("--base64", "print keys and values in base64")
     .action(run(watch));

@@ -5,6 +5,8 @@ import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
 import { DATA_CALLS } from "./arguments/data-calls.js";
 import { withChecks } from "./arguments/signature.js";
+import type { CacheCalls } from "./cache/cache.js";
+import { createCacheCalls } from "./cache/running-cache.js";
 import { createAtomicCalls, type AtomicCalls } from "./calls/atomic.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
@@ -24,6 +26,7 @@ import { CachedStores, serviceHint } from "./routing/store-hints.js";
 import { Sender } from "./sending/sender.js";
 import { createSnapshotCalls, type SnapshotCalls } from "./snapshots/snapshot.js";
 import { Timestamps, type TimestampCalls } from "./timestamps/timestamp-calls.js";
+import { createRetryDependencies } from "./watch/retries.js";
 import { createWatchCalls, type WatchCalls } from "./watch/watch-calls.js";
 
 /** Counters since the client was made. */
@@ -63,6 +66,7 @@ export interface RheaClient
     LockCalls,
     ExecuteCalls,
     WatchCalls,
+    CacheCalls,
     TimestampCalls {
   /** Administration through PD. Calls reject with INVALID_ARGUMENT where no PD was given. */
   readonly admin: Admin;
@@ -126,6 +130,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const singleKey = createSingleKeyCalls(ctx);
   const locks = createLockCalls(ctx, env);
   const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
+  const retrying = createRetryDependencies(ctx, env);
   const client: RheaClient = {
     ...locks.calls,
     ...timestamps.calls,
@@ -138,7 +143,8 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...createAtomicCalls(ctx),
     ...createExecuteCalls(ctx),
     ...createBatchCalls(singleKey),
-    ...createWatchCalls(ctx, env, cluster),
+    ...createWatchCalls(ctx, retrying),
+    ...createCacheCalls(ctx, retrying, env.warn),
     admin: createAdminCalls(pd, resolved.timeoutMs, env),
     ready: async (call) => waitReady(router, env, timeoutOf(call, resolved.timeoutMs), call?.signal),
     stats: () => ({ ...sender.stats(), ...router.stats }),

@@ -10,6 +10,7 @@ import { rangeOf, type BytesOptions, type RangeOptions } from "./data.js";
 interface WatchFlags extends RangeOptions, BytesOptions {
   readonly from?: string;
   readonly previous?: boolean;
+  readonly atomic?: boolean;
   readonly limit?: string;
 }
 
@@ -46,7 +47,7 @@ function recordOf(event: WatchEvent, position: string, isBase64: boolean): objec
 
 /** Ends with exit code 130 on Ctrl-C. Throws COMPACTED, or a lasting refusal. */
 export async function watch(context: CommandContext, key: string | undefined, flags: WatchFlags): Promise<void> {
-  const options = { ...targetOf(key, flags), from: flags.from, previous: flags.previous };
+  const options = { ...targetOf(key, flags), from: flags.from, previous: flags.previous, atomic: flags.atomic };
   const limit = optionalNumber(flags.limit, "--limit") ?? Infinity;
   const client = await context.client();
   await interruptible(context.cli, async ({ signal }) => {

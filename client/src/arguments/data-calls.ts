@@ -151,6 +151,7 @@ export const DATA_CALLS = {
   batch: asyncCall({ operations: iterable, options: options.BATCH }),
   execute: asyncCall({ call: PROCEDURE_CALL, options: options.EXECUTE }),
   watch: asyncCall({ options: options.WATCH }),
+  cache: asyncCall({ options: options.CACHE }),
   lock: syncCall({ target: key, options: options.LOCK }),
   elect: syncCall({ name: key, options: options.ELECT }),
   getTimestamp: asyncCall({ options: options.TIMESTAMP }),

@@ -1,6 +1,6 @@
 /** The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place. */
 import { RheaError } from "@rhea/common";
-import { abortSignal, boolean, bytes, milliseconds, unchecked, unsigned, type Check } from "./checks.js";
+import { abortSignal, boolean, bytes, callback, milliseconds, unchecked, unsigned, type Check } from "./checks.js";
 import { CONDITIONS, exceptIfAbsent } from "./conditions.js";
 import { shape, type UnsupportedOption } from "./shape.js";
 
@@ -227,10 +227,32 @@ export const WATCH = shape({
   previous: [unchecked, "prevKv prevValue withPrevious"],
   onProgress: [unchecked, "progressNotify"],
   progressMs: milliseconds,
+  atomic: [unchecked, "consistent transactional batches"],
+  maxBatchBytes: unchecked,
   onStale: [unchecked, "onError onDisconnect"],
   onRecovered: [unchecked, "onReconnect"],
   ...CALL_FIELDS,
 });
+
+export const CACHE = shape(
+  {
+    ...RANGE_FIELDS,
+    onChange: [callback, "onUpdate listener"],
+    onError: callback,
+    onStale: [callback, "onDisconnect"],
+    onRecovered: [callback, "onReconnect"],
+    ...CALL_FIELDS,
+  },
+  [
+    OTHER_RANGE,
+    ENCODING,
+    { names: "ttl ttlMs limit maxSize maxBytes maxEntries", advice: "a cache holds all keys of its range" },
+  ],
+);
+export const CACHE_RANGE = shape(RANGE_FIELDS, [
+  OTHER_RANGE,
+  { names: "limit reverse", advice: "slice or reverse the result" },
+]);
 
 const WAIT_NAMES = "timeout wait waitMs waitTime acquireTimeout";
 const WAIT: UnsupportedOption = { names: WAIT_NAMES, advice: "pass timeoutMs to tryLock, lock or campaign" };

@@ -1,10 +1,18 @@
 /** Fetches one linearizable page of changes from every region of a watch, to establish its start position. */
+import { WATCH_LIMITS } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import type { Page, PageRequests, PageRequest } from "./page-requests.js";
 import type { Part } from "./position.js";
 
 /** The minimum page size, however many regions there are. */
-export const MIN_PAGE_BYTES = 16 << 10;
+const MIN_PAGE_BYTES = 16 << 10;
+/** Approximate limit on a watch's queued pages. Each region's page holds at least one change. */
+const BUFFER_BYTES = 8 << 20;
+
+/** The size of the later pages of a watch. */
+export function pageBytesFor(regions: number): number {
+  return Math.floor(Math.min(Math.max(BUFFER_BYTES / regions, MIN_PAGE_BYTES), WATCH_LIMITS.pageBytes));
+}
 
 /** Returns a page from each region in key order, and the position at which they start, or the oldest available one after a compaction. */
 export async function fetchFirstPages(

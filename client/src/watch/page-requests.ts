@@ -25,6 +25,8 @@ export interface Page extends Range {
   readonly changes: readonly KeyChange[];
   readonly next: ChangeMark;
   readonly more: boolean;
+  /** The changes lead to a state that the range had at one instant. */
+  readonly isConsistent: boolean;
   /** Present: changes before this mark are gone. */
   readonly oldest: ChangeMark | undefined;
 }
@@ -38,8 +40,16 @@ const copyMark = (mark: ChangeMark): ChangeMark => ({ ...mark, key: Uint8Array.f
 function decodePage({ start, end }: Range, result: KvResult): Page {
   const page = readResult(result).changes;
   if (!page?.next) throw new RheaError("INTERNAL", "a store answered a watch with something else");
-  const { changes, more, next, oldest } = page;
-  return { start, end, changes, more, next: copyMark(next), oldest: oldest === null ? undefined : copyMark(oldest) };
+  const { changes, more, next, oldest, consistent: isConsistent } = page;
+  return {
+    start,
+    end,
+    changes,
+    more,
+    isConsistent,
+    next: copyMark(next),
+    oldest: oldest === null ? undefined : copyMark(oldest),
+  };
 }
 
 export class PageRequests {

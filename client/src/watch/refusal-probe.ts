@@ -1,11 +1,10 @@
 /** Tells a refusal, which retries will not mend, from an outage. One probe serves all watches of a client. */
-import { RheaError, type RpcChannel } from "@rhea/common";
+import { RheaError, type Net, type RpcChannel } from "@rhea/common";
 import { KvMethods, PdMethods } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
-import type { ClientEnvironment } from "../environment.js";
-import type { KnownCluster } from "../known-cluster.js";
+import { OPENING_MS } from "../environment.js";
 
-const PROBE = { timeoutMs: 2_000 };
+const PROBE = { timeoutMs: OPENING_MS };
 /** How long the result for an address is reused. */
 const CACHE_MS = 5_000;
 
@@ -18,14 +17,12 @@ const unanimous = (outcomes: readonly Outcome[]): RheaError | undefined =>
 
 export class RefusalProbe {
   readonly #ctx: CallContext;
-  readonly #env: ClientEnvironment;
-  readonly #cluster: KnownCluster;
+  readonly #net: Net;
   readonly #recent = new Map<string, { readonly atMs: number; readonly outcome: Promise<Outcome> }>();
 
-  constructor(ctx: CallContext, env: ClientEnvironment, cluster: KnownCluster) {
+  constructor(ctx: CallContext, net: Net) {
     this.#ctx = ctx;
-    this.#env = env;
-    this.#cluster = cluster;
+    this.#net = net;
   }
 
   /**
@@ -34,7 +31,7 @@ export class RefusalProbe {
    */
   async refusalAt(key: string): Promise<RheaError | undefined> {
     const { router, options } = this.#ctx;
-    const { clusterId } = this.#cluster;
+    const { clusterId } = this.#ctx.cluster;
     const replicas = router.get(key)?.replicas.flatMap(({ storeId }) => router.addressOf(storeId) ?? []);
     const [stores, members] = await Promise.all([
       this.#probeAll(replicas ?? [...router.addresses().values()], (channel) =>
@@ -59,8 +56,8 @@ export class RefusalProbe {
   async #probe(address: string, request: Request): Promise<Outcome> {
     let channel: RpcChannel | undefined;
     try {
-      channel = this.#env.net.connect(address);
-      this.#cluster.observe((await request(channel)).clusterId, address);
+      channel = this.#net.connect(address);
+      this.#ctx.cluster.observe((await request(channel)).clusterId, address);
       return "accepted";
     } catch (thrown) {
       const error = RheaError.from(thrown);

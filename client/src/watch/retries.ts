@@ -1,6 +1,8 @@
 /** Repeats the requests of a watch through an outage, reports the outage, and gives up on a lasting refusal. */
 import { RheaError, sleep, type Clock, type ErrorCode, type Scheduler } from "@rhea/common";
-import type { RefusalProbe } from "./refusal-probe.js";
+import type { CallContext } from "../calls/call-context.js";
+import type { ClientEnvironment } from "../environment.js";
+import { RefusalProbe } from "./refusal-probe.js";
 
 /** How a watch or a cache reports an outage. If a callback throws, the watch or cache ends with that error. */
 export interface StalenessOptions {
@@ -22,7 +24,12 @@ export interface RetryDependencies {
   readonly warn: (error: RheaError) => void;
 }
 
-const RETRYABLE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
+const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
+  "DEADLINE_EXCEEDED",
+  "LEADER_NOT_AVAILABLE",
+  "SERVER_BUSY",
+  "SNAPSHOT_EXPIRED",
+]);
 const PAUSE_MS = 250;
 /** Shorter outages, such as elections, are not reported, however short the client's timeout is. */
 const STALE_MS = 5_000;
@@ -30,8 +37,18 @@ const REPORT_INTERVAL_MS = 60_000;
 /** Time for renewed certificate files to arrive. */
 const REFUSAL_MS = 60_000;
 
+export function createRetryDependencies(ctx: CallContext, env: ClientEnvironment): RetryDependencies {
+  const { clock, scheduler } = env;
+  return {
+    clock,
+    scheduler,
+    probe: new RefusalProbe(ctx, env.net),
+    warn: rateLimited(clock, (error) => env.warn?.(error)),
+  };
+}
+
 /** Passes on at most one error a minute, because a client may have thousands of watches. */
-export function rateLimited(clock: Clock, report: (error: RheaError) => void): (error: RheaError) => void {
+function rateLimited(clock: Clock, report: (error: RheaError) => void): (error: RheaError) => void {
   let nextMs = -Infinity;
   return (error) => {
     if (clock.monotonicMs() < nextMs) return;

@@ -18,6 +18,10 @@ export interface WatchOptions extends CallOptions, StalenessOptions {
   readonly from?: string | undefined;
   /** Default false. True: events carry the value that they replace. To resume, the earlier watch must have asked for that too. */
   readonly previous?: boolean | undefined;
+  /** Default false. True: delivers whole transactions, also across regions. Needs feature level 9. */
+  readonly atomic?: boolean | undefined;
+  /** With `atomic`: the limit on one batch, counting keys, values and 512 bytes per event. At least 1 MiB; default 256 MiB. */
+  readonly maxBatchBytes?: number | undefined;
   /**
    * Called between two events, with the position, when every region has answered that it has nothing more. It is not called while one of them
    * cannot be reached.
@@ -32,6 +36,8 @@ export interface WatchPlan extends StalenessOptions {
   /** The position to resume from, which belongs to exactly that range. */
   readonly from: { readonly position: Position; readonly clusterId: number } | undefined;
   readonly withPrevious: boolean;
+  readonly isAtomic: boolean;
+  readonly maxBatchBytes: number;
   readonly onProgress: ((position: string) => void) | undefined;
   readonly progressMs: number;
   readonly signal: AbortSignal | undefined;
@@ -43,6 +49,8 @@ const NAMES = [
   "range",
   "from",
   "previous",
+  "atomic",
+  "maxBatchBytes",
   "onProgress",
   "progressMs",
   "onStale",
@@ -72,7 +80,26 @@ export function planWatch(options: WatchOptions | undefined): WatchPlan {
   const known = from === undefined ? range : rangeOf(from.position);
   if (from?.position.length === 0 || known.start !== range.start || known.end !== range.end)
     throw invalid("the position is of other keys: resume with the keys of the watch that gave it, or with fewer");
-  return { range, from, withPrevious: previous, onProgress, progressMs, onStale, onRecovered, signal };
+  return {
+    range,
+    from,
+    withPrevious: previous,
+    onProgress,
+    progressMs,
+    onStale,
+    onRecovered,
+    signal,
+    ...batching(options ?? {}),
+  };
+}
+
+function batching({ atomic = false, maxBatchBytes }: WatchOptions): Pick<WatchPlan, "isAtomic" | "maxBatchBytes"> {
+  if (typeof atomic !== "boolean") throw invalid("atomic must be true or false");
+  if (!atomic && maxBatchBytes !== undefined) throw invalid("maxBatchBytes needs atomic: true");
+  return {
+    isAtomic: atomic,
+    maxBatchBytes: integerOption(maxBatchBytes, "maxBatchBytes", 256 << 20, 1 << 20, Number.MAX_SAFE_INTEGER),
+  };
 }
 
 function requestedRange({ key, prefix, range }: WatchOptions): Range | undefined {

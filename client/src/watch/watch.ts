@@ -1,30 +1,15 @@
 /** A running watch: long-polls each region for pages of changes, and queues them for the caller's iterator. */
 import { RheaError } from "@rhea/common";
-import { ChangeKind, WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
+import type { ChangeMark, KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
-import { detach } from "../keys.js";
 import { coversRange } from "../routing/route.js";
-import { MIN_PAGE_BYTES, fetchFirstPages } from "./first-pages.js";
+import { compactedAt, type CompactedError } from "./compacted.js";
+import { eventOf, type WatchEvent } from "./events.js";
+import { pageBytesFor } from "./first-pages.js";
 import type { Page, PageRequests, PageRequest } from "./page-requests.js";
 import { advance, encodePosition, isSameMark, coalesce, type Part } from "./position.js";
 import type { Retries } from "./retries.js";
 import type { WatchPlan } from "./watch-options.js";
-
-/** What all events have. */
-export interface WatchEventBase {
-  readonly key: Buffer;
-  /** Counts the writes of the key's region: it never falls from one event of a key to the next, and is the same for all keys of one atomic write. */
-  readonly revision: number;
-  /** With the option `previous`: the value that it replaces; absent if there was none. */
-  readonly previous?: Buffer;
-  /** With that option, in place of `previous`: the value is not known, because writes that replaced over 16 MiB were applied together. */
-  readonly isPreviousOmitted?: true;
-}
-
-/** A change of one key. `expire`: its time to live was over. A delete of an absent key is no change, but for the limit at `isPreviousOmitted`. */
-export type WatchEvent =
-  | (WatchEventBase & { readonly kind: "put"; readonly value: Buffer })
-  | (WatchEventBase & { readonly kind: "delete" | "expire"; readonly value?: undefined });
 
 /**
  * Iterate over it once. It continues through leader changes, splits, merges and outages, and ends when it is closed or the loop is left. The loop throws
@@ -39,23 +24,6 @@ export interface Watch extends AsyncIterable<WatchEvent> {
   /** Ends the loop without an error. Idempotent. */
   close(): void;
 }
-
-/** Changes that the watch has not seen were compacted. Start a new watch, and read the keys again. */
-export class CompactedError extends RheaError {
-  /** The oldest position from which a watch can resume; what lay before it is left out. */
-  readonly oldest: string;
-
-  constructor(oldest: string) {
-    const why =
-      "the stores no longer keep them (changelog.keepMs, changelog.maxBytes), or kept no previous values then";
-    super("COMPACTED", `watch: changes after its position are gone: ${why}; start a new watch and read the keys again`);
-    this.name = "CompactedError";
-    this.oldest = oldest;
-  }
-}
-
-/** Approximate limit on a watch's queued pages. Each region's page holds at least one change. */
-const BUFFER_BYTES = 8 << 20;
 
 export interface WatchDependencies {
   readonly ctx: CallContext;
@@ -149,15 +117,8 @@ export class RunningWatch implements Watch {
     }
   }
 
-  /** Other regions may be compacted too, so all are queried for a position that is valid everywhere. */
-  async #compacted({ start, end }: Page, from: ChangeMark): Promise<CompactedError> {
-    const { ctx, requests, clusterId } = this.#deps;
-    const known = [...this.#position];
-    advance(known, { start, end, from });
-    const { position } = await fetchFirstPages(ctx, requests, known, ctx.options.timeoutMs).catch(() => ({
-      position: known,
-    }));
-    return new CompactedError(encodePosition(position, clusterId));
+  #compacted({ start, end }: Page, from: ChangeMark): Promise<CompactedError> {
+    return compactedAt(this.#deps.ctx, this.#deps.requests, this.#position, { start, end, from });
   }
 
   *#deliverPage(page: Page): Generator<WatchEvent, void, undefined> {
@@ -167,7 +128,7 @@ export class RunningWatch implements Watch {
     for (const change of page.changes) {
       if (this.#ending !== undefined) return;
       delivering.last = change;
-      yield eventOf(change);
+      yield eventOf(change, this.#deps.clusterId);
     }
     this.#delivering = undefined;
     advance(this.#position, { start, end, from: page.next });
@@ -176,11 +137,11 @@ export class RunningWatch implements Watch {
   /** Gets the next page of a range, however long that takes. */
   async #follow(request: PageRequest): Promise<void> {
     const { retries, requests, plan } = this.#deps;
-    const maxBytes = Math.min(Math.max(BUFFER_BYTES / this.#regions, MIN_PAGE_BYTES), WATCH_LIMITS.pageBytes);
+    const maxBytes = pageBytesFor(this.#regions);
     const isWanted = (): boolean => this.#ending === undefined && this.#pending.get(request.end) === request;
     this.#pending.set(request.end, request);
     try {
-      const attempt = (isRetry: boolean) => requests.poll(request, isRetry ? 0 : plan.progressMs, Math.floor(maxBytes));
+      const attempt = (isRetry: boolean) => requests.poll(request, isRetry ? 0 : plan.progressMs, maxBytes);
       const response = await retries.run({ key: request.start, isWanted, attempt });
       if (!isWanted()) return;
       this.#pending.delete(request.end);
@@ -243,15 +204,4 @@ export class RunningWatch implements Watch {
     this.#queue.push(item);
     this.#wake?.();
   }
-}
-
-function eventOf({ kind, step, key, value, previous, previousOmitted }: KeyChange): WatchEvent {
-  const base: WatchEventBase = {
-    key: detach(key),
-    revision: Math.ceil(step / 2),
-    ...(previous !== null && { previous: detach(previous) }),
-    ...(previousOmitted && { isPreviousOmitted: true }),
-  };
-  if (kind === ChangeKind.CHANGE_PUT) return { kind: "put", ...base, value: detach(value) };
-  return { kind: kind === ChangeKind.CHANGE_EXPIRE ? "expire" : "delete", ...base };
 }

@@ -236,6 +236,23 @@ describe("RheaData on Kubernetes @slow", function () {
     assert.equal(await fixture.finish(fixture.kv.get(".rheadata/other/@copied")), undefined);
   });
 
+  it("shows a cache one generation at a time, across regions", async () => {
+    const { kv } = fixture;
+    const { regionId } = (await fixture.finish(kv.admin.regions())).routes.at(-1)!.region!;
+    await fixture.finish(kv.admin.addOperation({ kind: "split", regionId, splitKey: "team/cached/m" }));
+    await fixture.wait(3_000);
+    assert.equal(String((await fixture.finish(kv.admin.regions())).routes.at(-1)?.region?.startKey), "team/cached/m");
+    const seen: string[] = [];
+    const onChange = (): void => void seen.push(cache.entries().map(({ value }) => String(value)).join(""));
+    const cache = await fixture.finish(kv.cache({ prefix: "team/cached/", onChange }));
+    for (const data of [{ a: "1", z: "1" }, { a: "2", b: "2", y: "2" }, { z: "3" }]) {
+      await apply("cached", { data });
+      await fixture.wait(1_000);
+    }
+    cache.close();
+    assert.deepEqual(seen, ["11", "222", "3"]);
+  });
+
   it("ignores the late transaction of a deposed operator", async () => {
     await apply("stale", { data: { a: "1" } });
     const watch = await fixture.finish(fixture.kv.watch({ key: "team/stale/a" }));

@@ -1,0 +1,205 @@
+/** Fills a cache from a snapshot, and keeps it current. */
+import { RheaError, fromLatin1, isInRange, sleep, toLatin1, type ErrorCode } from "@rhea/common";
+import { WATCH_LIMITS } from "@rhea/proto";
+import { CACHE_RANGE } from "../arguments/data-options.js";
+import { checkOptions } from "../arguments/signature.js";
+import type { CallContext } from "../calls/call-context.js";
+import { encodeKey, encodeRange, quoteKey, type Key, type KeyRange } from "../keys.js";
+import { intersection } from "../snapshots/parts.js";
+import { createSnapshotCalls } from "../snapshots/snapshot.js";
+import { versionsUnsupported } from "../version.js";
+import { BatchReader } from "../watch/batch-reader.js";
+import { eventOf } from "../watch/events.js";
+import { decodePosition, type Position, type Range } from "../watch/position.js";
+import { Retries, type RetryDependencies } from "../watch/retries.js";
+import type { Cache, CacheCalls, CacheOptions } from "./cache.js";
+import { CachedEntries, cacheEntry, type CacheEntry } from "./cached-entries.js";
+
+const BATCHES = { withPrevious: false, progressMs: WATCH_LIMITS.waitMs, maxBatchBytes: 64 << 20 } as const;
+/** INVALID_ARGUMENT: the position is ahead of its region, which a forced recovery has taken back. */
+const MENDED_BY_LISTING: ReadonlySet<ErrorCode> = new Set(["COMPACTED", "BATCH_TOO_LARGE", "INVALID_ARGUMENT"]);
+/** Keeps a cache that cannot catch up from listing without a break. */
+const RELIST_PAUSE_MS = 250;
+/** A snapshot is lost when one of its stores restarts. */
+const FIRST_LIST_ATTEMPTS = 3;
+
+interface Listing {
+  readonly entries: Map<string, CacheEntry>;
+  readonly position: Position;
+}
+
+/** `warn` is the default for `onError`. */
+export function createCacheCalls(
+  ctx: CallContext,
+  retrying: RetryDependencies,
+  warn: CacheOptions["onError"],
+): CacheCalls {
+  return {
+    async cache(options?: CacheOptions) {
+      if (options === undefined || (options.prefix ?? options.start ?? options.end) === undefined)
+        throw new RheaError("INVALID_ARGUMENT", 'cache: give prefix, or start and end; { prefix: "" } caches all keys');
+      const resolved = { ...options, onError: options.onError ?? warn };
+      return RunningCache.start(ctx, new Retries(retrying, resolved), resolved);
+    },
+  };
+}
+
+class RunningCache implements Cache {
+  readonly #ctx: CallContext;
+  readonly #retries: Retries;
+  readonly #options: CacheOptions;
+  readonly #range: Range;
+  readonly #stop = new AbortController();
+  #entries = new CachedEntries();
+  /** Undefined while the keys are being listed. */
+  #reader: BatchReader | undefined;
+  #error: RheaError | undefined;
+  readonly #onAbort = (): void => this.close();
+
+  private constructor(ctx: CallContext, retries: Retries, options: CacheOptions) {
+    this.#ctx = ctx;
+    this.#retries = retries;
+    this.#options = options;
+    this.#range = encodeRange(options);
+    options.signal?.addEventListener("abort", this.#onAbort);
+    if (options.signal?.aborted === true) this.close();
+  }
+
+  static async start(ctx: CallContext, retries: Retries, options: CacheOptions): Promise<Cache> {
+    const cache = new RunningCache(ctx, retries, options);
+    for (let attempt = 1; ; attempt++) {
+      try {
+        cache.#install(await cache.#list());
+        void cache.#follow();
+        return cache;
+      } catch (error) {
+        if (RheaError.from(error).code === "SNAPSHOT_EXPIRED" && attempt < FIRST_LIST_ATTEMPTS) continue;
+        cache.close();
+        throw error;
+      }
+    }
+  }
+
+  get(key: Key): Buffer | undefined {
+    return this.getEntry(key)?.value;
+  }
+
+  has(key: Key): boolean {
+    return this.getEntry(key) !== undefined;
+  }
+
+  getEntry(key: Key): CacheEntry | undefined {
+    const bytes = encodeKey(key);
+    const name = toLatin1(bytes);
+    if (!isInRange(name, this.#range.start, this.#range.end)) throw this.#outsideError(`key ${quoteKey(bytes)}`);
+    return this.#contents.get(name);
+  }
+
+  entries(range?: KeyRange): CacheEntry[] {
+    const given = encodeRange(checkOptions(CACHE_RANGE, range, "entries") ?? {});
+    const wanted = { start: given.start || this.#range.start, end: given.end || this.#range.end };
+    const { start, end } = intersection(wanted, this.#range);
+    if (start !== wanted.start || end !== wanted.end || (end !== "" && start >= end))
+      throw this.#outsideError("the range");
+    return this.#contents.inRange(wanted);
+  }
+
+  get size(): number {
+    return this.#contents.size;
+  }
+
+  get isStale(): boolean {
+    return this.#error !== undefined || this.#reader === undefined || this.#retries.isStale;
+  }
+
+  get error(): RheaError | undefined {
+    return this.#error;
+  }
+
+  close(): void {
+    this.#end(new RheaError("CANCELLED", "the cache was closed", { cause: this.#options.signal?.reason }));
+  }
+
+  get #contents(): CachedEntries {
+    if (this.#error !== undefined) throw this.#error;
+    return this.#entries;
+  }
+
+  #end(error: RheaError): void {
+    this.#error ??= error;
+    this.#options.signal?.removeEventListener("abort", this.#onAbort);
+    this.#stop.abort(error);
+    this.#reader?.close(error);
+    this.#entries = new CachedEntries();
+  }
+
+  async #follow(): Promise<void> {
+    try {
+      for (;;) {
+        const update = await (this.#reader === undefined ? this.#listAgain() : this.#nextBatch(this.#reader));
+        const keys = update?.() ?? [];
+        if (keys.length > 0) this.#options.onChange?.(keys);
+      }
+    } catch (thrown) {
+      if (this.#error !== undefined) return;
+      const { code, message } = RheaError.from(thrown);
+      const error = new RheaError(code, `the cache has stopped: ${message}`, { cause: thrown });
+      this.#end(error);
+      if (!this.#ctx.sender.isClosed) this.#options.onError?.(error);
+    }
+  }
+
+  /** Returns the update, to be run in the same step as `onChange`; undefined if the keys must be listed again. */
+  async #nextBatch(reader: BatchReader): Promise<(() => Buffer[]) | undefined> {
+    try {
+      const batch = await reader.next();
+      reader.commit(batch);
+      return () =>
+        this.#contents.apply(batch.logs.flat().map((change) => eventOf(change, this.#ctx.cluster.clusterId)));
+    } catch (error) {
+      if (!MENDED_BY_LISTING.has(RheaError.from(error).code)) throw error;
+      this.#reader = undefined;
+      return undefined;
+    }
+  }
+
+  async #listAgain(): Promise<() => Buffer[]> {
+    await sleep(this.#ctx.scheduler, RELIST_PAUSE_MS);
+    const isWanted = (): boolean => this.#error === undefined;
+    const listing = await this.#retries.run({ key: this.#range.start, isWanted, attempt: () => this.#list() });
+    return () => this.#install(listing);
+  }
+
+  #install({ entries, position }: Listing): Buffer[] {
+    const changed = this.#contents.replace(entries);
+    this.#reader = new BatchReader(this.#ctx, this.#retries, BATCHES, position);
+    return changed;
+  }
+
+  async #list(): Promise<Listing> {
+    const call = { timeoutMs: this.#options.timeoutMs, signal: this.#stop.signal };
+    const range = { start: fromLatin1(this.#range.start), end: fromLatin1(this.#range.end) };
+    const snapshot = await createSnapshotCalls(this.#ctx).snapshot({
+      ...range,
+      ...call,
+      forWatch: true,
+      maxAgeMs: Infinity,
+    });
+    try {
+      const entries = new Map<string, CacheEntry>();
+      for await (const { key, value, version } of snapshot.iterator({ ...call, versions: true, bufSize: 1_000 })) {
+        if (version === undefined) throw versionsUnsupported();
+        entries.set(toLatin1(key), cacheEntry({ key, value, version }));
+      }
+      return { entries, position: decodePosition(snapshot.position).position };
+    } finally {
+      void snapshot.close();
+    }
+  }
+
+  #outsideError(what: string): RheaError {
+    const { start, end } = this.#range;
+    const bounds = `from ${quoteKey(fromLatin1(start))} ${end === "" ? "on" : `up to ${quoteKey(fromLatin1(end))}`}`;
+    return new RheaError("INVALID_ARGUMENT", `${what} is not within the cache, which has the keys ${bounds}`);
+  }
+}

@@ -1,0 +1,105 @@
+/** A watch that delivers whole transactions, as batches or as single events. */
+import { RheaError } from "@rhea/common";
+import type { CallContext } from "../calls/call-context.js";
+import { BatchReader, type Batch } from "./batch-reader.js";
+import { eventOf, type WatchEvent } from "./events.js";
+import { encodePosition, type Position } from "./position.js";
+import type { Retries } from "./retries.js";
+import { inTransactionOrder } from "./transaction-order.js";
+import type { WatchPlan } from "./watch-options.js";
+import type { Watch } from "./watch.js";
+
+/**
+ * A watch with `atomic: true`. Each transaction's events are adjacent. Iterate either over the watch or over its
+ * batches. The loop can also throw BATCH_TOO_LARGE.
+ */
+export interface AtomicWatch extends Watch {
+  /** The end of the last batch that was delivered completely. Resuming repeats a partly delivered batch. */
+  readonly position: string;
+  /** Each batch has one or more whole transactions, and leads to a state that the keys had at one instant. */
+  batches(): AsyncIterable<WatchEvent[]>;
+}
+
+export class RunningAtomicWatch implements AtomicWatch {
+  readonly #clusterId: number;
+  readonly #retries: Retries;
+  readonly #signal: AbortSignal | undefined;
+  readonly #reader: BatchReader;
+  readonly #events = this.#deliver((events) => events);
+  readonly #batches = this.#deliver((events) => [events]);
+  /** Whichever of the two is being iterated. */
+  #inUse: AsyncGenerator | undefined;
+  #ending: RheaError | "closed" | undefined;
+  readonly #onAbort = (): void => this.#end(false);
+
+  constructor(ctx: CallContext, retries: Retries, plan: WatchPlan, position: Position) {
+    this.#clusterId = ctx.cluster.clusterId;
+    this.#retries = retries;
+    this.#signal = plan.signal;
+    const onProgress = (): void => plan.onProgress?.(this.position);
+    this.#reader = new BatchReader(ctx, retries, { ...plan, onProgress }, position);
+    plan.signal?.addEventListener("abort", this.#onAbort, { once: true });
+  }
+
+  get position(): string {
+    return encodePosition(this.#reader.position, this.#clusterId);
+  }
+
+  get isStale(): boolean {
+    return this.#retries.isStale;
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
+    return this.#iterate(this.#events);
+  }
+
+  batches(): AsyncIterable<WatchEvent[]> {
+    return { [Symbol.asyncIterator]: () => this.#iterate(this.#batches) };
+  }
+
+  close(): void {
+    this.#end(true);
+  }
+
+  #end(isQuiet: boolean): void {
+    const reason = new RheaError("CANCELLED", "watch: cancelled by the caller", { cause: this.#signal?.reason });
+    this.#ending ??= isQuiet ? "closed" : reason;
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+    this.#reader.close(reason);
+  }
+
+  #iterate<T>(items: AsyncGenerator<T, void, undefined>): AsyncIterator<T> {
+    if ((this.#inUse ??= items) !== items)
+      throw new RheaError("INVALID_ARGUMENT", "watch: iterate over its events or over its batches, not both");
+    return {
+      next: () => items.next(),
+      // A generator would first wait for the item that it has been asked for.
+      return: () => {
+        this.close();
+        return items.return();
+      },
+    };
+  }
+
+  async *#deliver<T>(itemsOf: (events: WatchEvent[]) => T[]): AsyncGenerator<T, void, undefined> {
+    try {
+      for (;;) {
+        const batch = await this.#reader.next();
+        const items = itemsOf(this.#eventsOf(batch));
+        for (const [at, item] of items.entries()) {
+          if (this.#ending !== undefined) break;
+          if (at === items.length - 1) this.#reader.commit(batch);
+          yield item;
+        }
+      }
+    } catch (error) {
+      if (this.#ending !== "closed") throw error;
+    } finally {
+      this.close();
+    }
+  }
+
+  #eventsOf({ logs }: Batch): WatchEvent[] {
+    return inTransactionOrder(logs).map((change) => eventOf(change, this.#clusterId));
+  }
+}

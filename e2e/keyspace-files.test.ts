@@ -148,7 +148,11 @@ describe("moving between etcd and a keyspace", function () {
     const doing = (line: string) => () => etcdctl(source, line);
     assert.match(await keyspace(`import b ${from}`, doing("put late 1")), /written to meanwhile.*is removed/);
     assert.match(await keyspace(`import c ${from} --force`, doing("del late")), /^WARNING: [^]* serves 243 keys/);
-    assert.match(await keyspace(`import d ${from}`, doing(`lease revoke ${lease}`)), /^RESULT\nkeyspace d serves/);
+    assert.match(
+      await keyspace(`import d ${from}`, doing(`lease revoke ${lease}`)),
+      /^RESULT\nkeyspace d serves 241 keys and 0 leases/,
+    );
+    assert.match(await leaseAt(await urlOf("d")), /already expired/);
     assert.doesNotMatch(await keyspace("list"), /\nb +(serving|loading)/);
 
     for (const line of ["user add root:secret", "user grant-role root root", "auth enable"])

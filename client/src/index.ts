@@ -66,6 +66,7 @@ export type {
   KeyspaceInfo,
   KeyspaceSettings,
   KeyspaceSettingsInit,
+  ReplacedKeyspace,
 } from "@rhea/proto";
 export type { KeyspaceAuthInit } from "@rhea/proto";
 export { keyspaceAt } from "@rhea/proto";

@@ -106,6 +106,10 @@ export const ERRORS = {
   misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
   absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),
   restoring: new EtcdError(CODE.unavailable, "rhea: the cluster is being restored; retry"),
+  replacing: new EtcdError(
+    CODE.unavailable,
+    "rhea: this keyspace is being restored; retry, or run rheactl restore again if it was interrupted",
+  ),
   loading: new EtcdError(CODE.failedPrecondition, "rhea: this keyspace is still being imported"),
 } as const;
 

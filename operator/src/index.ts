@@ -15,6 +15,7 @@ export { createCa, describeCertificate, issue, type KeyPair } from "./certificat
 export { dataDocuments, readManifests, type DataDocument, type RheaDataStatus } from "./api/index.js";
 export {
   CLI_MANAGER,
+  dataObjectsAt,
   dataOwners,
   declarationOf,
   describePlan,

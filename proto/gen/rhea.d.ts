@@ -307,6 +307,7 @@ export interface KeyspaceInfo {
   isOutOfSpace: boolean;
   isAuthEnabled: boolean;
   owner: string;
+  replaced: ReplacedKeyspace | null;
 }
 export interface KeyspaceInfoInit {
   readonly name?: string | undefined;
@@ -323,8 +324,18 @@ export interface KeyspaceInfoInit {
   readonly isOutOfSpace?: boolean | undefined;
   readonly isAuthEnabled?: boolean | undefined;
   readonly owner?: string | undefined;
+  readonly replaced?: ReplacedKeyspaceInit | null | undefined;
 }
 export declare const KeyspaceInfo: MessageCodec<KeyspaceInfo, KeyspaceInfoInit>;
+export interface ReplacedKeyspace {
+  hasRows: boolean;
+  wasAuthEnabled: boolean;
+}
+export interface ReplacedKeyspaceInit {
+  readonly hasRows?: boolean | undefined;
+  readonly wasAuthEnabled?: boolean | undefined;
+}
+export declare const ReplacedKeyspace: MessageCodec<ReplacedKeyspace, ReplacedKeyspaceInit>;
 export declare const KeyspaceAction: {
   readonly KEYSPACE_DESCRIBE: 0;
   readonly KEYSPACE_CREATE: 1;
@@ -363,6 +374,9 @@ export interface ManageKeyspaceRequest {
   leases: Uint8Array[];
   keys: Uint8Array[];
   revision: number;
+  replacesId: number | null;
+  originId: number | null;
+  endedLeases: Uint8Array[];
 }
 export interface ManageKeyspaceRequestInit {
   readonly clusterId?: number | undefined;
@@ -378,6 +392,9 @@ export interface ManageKeyspaceRequestInit {
   readonly leases?: readonly Uint8Array[] | undefined;
   readonly keys?: readonly Uint8Array[] | undefined;
   readonly revision?: number | undefined;
+  readonly replacesId?: number | null | undefined;
+  readonly originId?: number | null | undefined;
+  readonly endedLeases?: readonly Uint8Array[] | undefined;
 }
 export declare const ManageKeyspaceRequest: MessageCodec<ManageKeyspaceRequest, ManageKeyspaceRequestInit>;
 export interface LocateKeyspaceRequest {
@@ -524,6 +541,8 @@ export interface KeyspaceRecord {
   authRevision: number;
   tokenSecret: Uint8Array;
   sweepsAgain: boolean;
+  replaced: ReplacedKeyspace | null;
+  originId: number | null;
 }
 export interface KeyspaceRecordInit {
   readonly state?: KeyspaceState | undefined;
@@ -537,6 +556,8 @@ export interface KeyspaceRecordInit {
   readonly authRevision?: number | undefined;
   readonly tokenSecret?: Uint8Array | undefined;
   readonly sweepsAgain?: boolean | undefined;
+  readonly replaced?: ReplacedKeyspaceInit | null | undefined;
+  readonly originId?: number | null | undefined;
 }
 export declare const KeyspaceRecord: MessageCodec<KeyspaceRecord, KeyspaceRecordInit>;
 export interface KeyspaceLease {

@@ -565,6 +565,7 @@ function readKeyspaceInfo(r) {
   let $isOutOfSpace = false;
   let $isAuthEnabled = false;
   let $owner = "";
+  let $replaced = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -582,12 +583,13 @@ function readKeyspaceInfo(r) {
       case 96: $isOutOfSpace = r.bool(); break;
       case 104: $isAuthEnabled = r.bool(); break;
       case 114: $owner = r.stringVerify(); break;
+      case 122: { const end = r.enter(); $replaced = readReplacedKeyspace(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner };
+  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced };
 }
-function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner }, w = new Writer()) {
+function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced }, w = new Writer()) {
   if ($name != null && $name !== "") w.uint32(10).string($name);
   if ($state != null && $state !== 0) w.uint32(16).int32($state);
   if ($id != null && $id !== 0) w.uint32(24).uint64($id);
@@ -602,9 +604,30 @@ function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $reg
   if ($isOutOfSpace != null && $isOutOfSpace !== false) w.uint32(96).bool($isOutOfSpace);
   if ($isAuthEnabled != null && $isAuthEnabled !== false) w.uint32(104).bool($isAuthEnabled);
   if ($owner != null && $owner !== "") w.uint32(114).string($owner);
+  if ($replaced != null) writeReplacedKeyspace($replaced, w.uint32(122).fork()).ldelim();
   return w;
 }
 export const KeyspaceInfo = { encode: writeKeyspaceInfo, decode: (bytes) => readKeyspaceInfo(readerOf(bytes)) };
+
+function readReplacedKeyspace(r) {
+  let $hasRows = false;
+  let $wasAuthEnabled = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $hasRows = r.bool(); break;
+      case 16: $wasAuthEnabled = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { hasRows: $hasRows, wasAuthEnabled: $wasAuthEnabled };
+}
+function writeReplacedKeyspace({ hasRows: $hasRows, wasAuthEnabled: $wasAuthEnabled }, w = new Writer()) {
+  if ($hasRows != null && $hasRows !== false) w.uint32(8).bool($hasRows);
+  if ($wasAuthEnabled != null && $wasAuthEnabled !== false) w.uint32(16).bool($wasAuthEnabled);
+  return w;
+}
+export const ReplacedKeyspace = { encode: writeReplacedKeyspace, decode: (bytes) => readReplacedKeyspace(readerOf(bytes)) };
 
 export const KeyspaceAction = {"KEYSPACE_DESCRIBE":0,"KEYSPACE_CREATE":1,"KEYSPACE_CONFIGURE":2,"KEYSPACE_DELETE":3,"KEYSPACE_LOAD_AUTH":10,"KEYSPACE_SET_PASSWORD":11,"KEYSPACE_LOAD":4,"KEYSPACE_OPEN":5};
 
@@ -648,6 +671,9 @@ function readManageKeyspaceRequest(r) {
   let $auth = null;
   let $user = "";
   let $passwordHash = "";
+  let $replacesId = null;
+  let $originId = null;
+  let $endedLeases = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -664,12 +690,15 @@ function readManageKeyspaceRequest(r) {
       case 162: { const end = r.enter(); $auth = readKeyspaceAuth(r); r.leave(end); break; }
       case 170: $user = r.stringVerify(); break;
       case 178: $passwordHash = r.stringVerify(); break;
+      case 184: $replacesId = r.uint64(); break;
+      case 192: $originId = r.uint64(); break;
+      case 202: $endedLeases.push(r.bytes()); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision };
+  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases };
 }
-function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash }, w = new Writer()) {
+function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($name != null && $name !== "") w.uint32(18).string($name);
   if ($action != null && $action !== 0) w.uint32(24).int32($action);
@@ -683,6 +712,9 @@ function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action
   if ($auth != null) writeKeyspaceAuth($auth, w.uint32(162).fork()).ldelim();
   if ($user != null && $user !== "") w.uint32(170).string($user);
   if ($passwordHash != null && $passwordHash !== "") w.uint32(178).string($passwordHash);
+  if ($replacesId != null) w.uint32(184).uint64($replacesId);
+  if ($originId != null) w.uint32(192).uint64($originId);
+  if ($endedLeases != null) for (let i = 0; i < $endedLeases.length; i++) w.uint32(202).bytes($endedLeases[i]);
   return w;
 }
 export const ManageKeyspaceRequest = { encode: writeManageKeyspaceRequest, decode: (bytes) => readManageKeyspaceRequest(readerOf(bytes)) };
@@ -962,6 +994,8 @@ function readKeyspaceRecord(r) {
   let $authRevision = 0;
   let $tokenSecret = NO_BYTES;
   let $sweepsAgain = false;
+  let $replaced = null;
+  let $originId = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -976,12 +1010,14 @@ function readKeyspaceRecord(r) {
       case 72: $authRevision = r.uint64(); break;
       case 82: $tokenSecret = r.bytes(); break;
       case 88: $sweepsAgain = r.bool(); break;
+      case 98: { const end = r.enter(); $replaced = readReplacedKeyspace(r); r.leave(end); break; }
+      case 104: $originId = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain };
+  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId };
 }
-function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain }, w = new Writer()) {
+function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId }, w = new Writer()) {
   if ($state != null && $state !== 0) w.uint32(8).int32($state);
   if ($id != null && $id !== 0) w.uint32(16).uint64($id);
   if ($settings != null) writeKeyspaceSettings($settings, w.uint32(26).fork()).ldelim();
@@ -993,6 +1029,8 @@ function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owne
   if ($authRevision != null && $authRevision !== 0) w.uint32(72).uint64($authRevision);
   if ($tokenSecret != null && $tokenSecret.length > 0) w.uint32(82).bytes($tokenSecret);
   if ($sweepsAgain != null && $sweepsAgain !== false) w.uint32(88).bool($sweepsAgain);
+  if ($replaced != null) writeReplacedKeyspace($replaced, w.uint32(98).fork()).ldelim();
+  if ($originId != null) w.uint32(104).uint64($originId);
   return w;
 }
 export const KeyspaceRecord = { encode: writeKeyspaceRecord, decode: (bytes) => readKeyspaceRecord(readerOf(bytes)) };

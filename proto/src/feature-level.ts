@@ -21,6 +21,8 @@ export const GUESTS_LEVEL = 6;
 export const KEYSPACES_LEVEL = 7;
 /** From this level on a keyspace can be loaded with users and roles, and stores bcrypt hashes. */
 export const KEYSPACE_AUTH_LEVEL = 8;
+/** From this level on a keyspace can replace another in one step, record its origin, and drop leases while it loads. */
+export const KEYSPACE_REPLACE_LEVEL = 9;
 /** From this level on counters can be raised, and a cluster can be closed for a restore. */
 export const RAISE_LEVEL = 8;
 /** From this level on users and keyspaces can have weights. Older members would drop them from replicated records. */

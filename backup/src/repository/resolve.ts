@@ -31,6 +31,16 @@ export async function resolvePoint(repository: Repository, selector: PointSelect
   return { ...summarize(target), ranges: map.pointRanges(target), objects, warnings };
 }
 
+/** As {@link resolvePoint}, without reading the manifests before the point. */
+export async function findPoint(
+  repository: Repository,
+  selector: PointSelector,
+): Promise<PointSummary & Pick<RestorePoint, "warnings">> {
+  const chains = await listChains(repository.store, selector.clusterId);
+  const { target, warnings } = await selectPoint(repository, chains, selector);
+  return { ...summarize(target), warnings };
+}
+
 /** The newest point of each cluster, complete or not, oldest first. */
 export async function newestPoints(repository: Repository): Promise<PointSummary[]> {
   const clusters = groupByCluster(await listChains(repository.store));
@@ -38,9 +48,9 @@ export async function newestPoints(repository: Repository): Promise<PointSummary
 }
 
 /** As {@link parseTime}, with the restorable window in its error. */
-export async function parseAt({ store }: Repository, text: string, nowMs: number): Promise<number> {
+export async function parseAt({ store }: Repository, text: string, nowMs: number, flag?: string): Promise<number> {
   try {
-    return parseTime(text, nowMs);
+    return parseTime(text, nowMs, flag);
   } catch (cause) {
     const { code, message } = RheaError.from(cause);
     throw new RheaError(code, `${message}; ${describeWindows(await listChains(store))}`, { cause });

@@ -112,6 +112,13 @@ function currentCluster(
   return isSameDeployment ? last : undefined;
 }
 
+/** The chains of a cluster, of those that it was restored from, and of its successors. */
+export async function relatedChains(repository: Repository, chains: readonly Chain[], id: number): Promise<Chain[]> {
+  const lineages = await restoreLineages(repository, groupByCluster(chains));
+  const ids = lineages.map((each) => each.map(({ clusterId }) => clusterId)).find((each) => each.includes(id)) ?? [id];
+  return chains.filter(({ clusterId }) => ids.includes(clusterId));
+}
+
 /** Chooses among `usable`, which are some of the clusters in `chains`. Throws INVALID_ARGUMENT if that would be a guess. */
 export async function selectCluster(
   repository: Repository,

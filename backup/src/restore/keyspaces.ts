@@ -1,13 +1,21 @@
-/** Plans the restore of etcd keyspaces: keys and leases from the chosen point, with the users, roles and client CAs of the newest. */
+/**
+ * Plans the restore of etcd keyspaces. Keys and leases come from the chosen point. Users, roles, client CAs and the
+ * revision come from the last point at which the keyspace served.
+ */
 import { RheaError } from "@rhea/common";
-import { readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
-import { KEYSPACE_LOAD_LIMITS, KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
+import type { KeyspaceContents } from "@rhea/etcd/files";
+import { KEYSPACE_LOAD_LIMITS, KEYSPACE_REPLACE_LEVEL, KeyspaceState, keyspaceAt } from "@rhea/proto";
 import type { KeyspaceInfo, KeyspaceSettingsInit } from "@rhea/proto";
+import { incarnationsSince, missingKeyspace, type Incarnation } from "../history/keyspace-history.js";
+import { rfc3339 } from "../repository/names.js";
 import { marginsAfter } from "./counters.js";
-import { NAMESPACE } from "./materialize.js";
-import type { RestoreRequest } from "./request.js";
-import type { OpenPoint, RestoreSource } from "./source.js";
+import { readKeyspace } from "./read-keyspace.js";
+import type { RestoreDependencies, RestoreRequest } from "./request.js";
+import type { RestoreSource } from "./source.js";
 import { isInUse, type RestoreTarget } from "./target.js";
+
+/** A watch resumes one above the last revision that it saw, and fails only if that is below the compacted revision. */
+export const MIN_REVISION_STEP = 2;
 
 export interface KeyspaceStep {
   readonly name: string;
@@ -19,12 +27,15 @@ export interface KeyspaceStep {
     readonly owner: string;
     /** The time of the point that its users and roles come from. */
     readonly authTimeMs: number;
-    /** The first revision that it serves. */
+    /** The first revision that it serves, unless the keyspace that it replaces passes that meanwhile. */
     readonly revision: number;
+    /** The cluster can replace a keyspace in one step. */
+    readonly isAtomic: boolean;
   };
 }
 
 interface PlanContext {
+  readonly dependencies: RestoreDependencies;
   readonly request: RestoreRequest;
   readonly source: RestoreSource;
   readonly target: RestoreTarget;
@@ -32,86 +43,131 @@ interface PlanContext {
   readonly warnings: string[];
 }
 
-function readContents(point: OpenPoint, name: string): Promise<KeyspaceContents | undefined> {
-  const range = keyspaceRange(name);
-  return readKeyspaceRows(async function* () {
-    for await (const batch of point.rows(NAMESPACE.keyspaces, range))
-      for (const { key, value } of batch) yield { key: key.slice(range.start.length), value };
-  });
+interface Candidate {
+  readonly from: string;
+  readonly name: string;
+  readonly archived: KeyspaceContents;
+  readonly live: KeyspaceInfo | undefined;
 }
 
-async function planLoad(
-  context: PlanContext,
-  from: string,
-  name: string,
-  archived: KeyspaceContents,
-): Promise<KeyspaceStep> {
-  const { request, source, target, nowMs, warnings } = context;
+type Incarnations = ReadonlyMap<string, readonly Incarnation[]>;
+
+/** A restored keyspace continues its origin. One that was deleted and created again may be another tenant's. */
+const originOf = ({ id, originId }: Pick<Incarnation, "id" | "originId">): number => originId ?? id;
+/** The keyspace serves clients, or did until an interrupted restore replaced it. */
+const wasInUse = (live: KeyspaceInfo | undefined): boolean =>
+  live !== undefined && (isInUse(live) || live.replaced !== null);
+
+/** What served under each name since the chosen point. The newest point usually says all, which saves a search. */
+async function laterIncarnations(context: PlanContext, candidates: readonly Candidate[]): Promise<Incarnations> {
+  const { dependencies, source, target, warnings } = context;
   const { chosen, newest } = source;
-  const live = target.keyspaces.find((each) => each.name === name);
-  const isUsed = live !== undefined && isInUse(live);
-  const found = newest === chosen ? archived : await readContents(newest, from);
-  const later = found?.state === KeyspaceState.KEYSPACE_SERVING ? found : undefined;
-  // A keyspace that was deleted and created again is another one, and may not have authentication on.
-  const authSource = later?.id === archived.id ? later : undefined;
-  const { auth, settings: authSettings } = authSource ?? archived;
-  if (authSource === undefined && (auth.isEnabled || (authSettings?.clientCas?.certificates ?? []).length > 0))
-    warnings.push(
-      `keyspace ${from} was deleted or replaced after this point: rights revoked since the point come back`,
-    );
-  if (!auth.isEnabled && (live?.isAuthEnabled === true || later?.auth.isEnabled === true)) {
-    const where = live?.isAuthEnabled === true ? "now" : "at the newest point";
-    const problem = `keyspace ${name} has authentication on ${where}, and this restore turns it OFF`;
-    const advice = "choose a point that has it on, or pass --allow-auth-off and then add the users and enable it again";
-    if (request.allowAuthOff !== true) throw new RheaError("OPERATION_REFUSED", `${problem}: ${advice}`);
-    warnings.push(`${problem}: every client that can connect will have full access`);
+  const known = new Map<string, readonly Incarnation[]>();
+  const wanted: string[] = [];
+  for (const { from, name, archived, live } of candidates) {
+    const found = newest === chosen ? archived : await readKeyspace(newest, from);
+    const isSame = found?.state === KeyspaceState.KEYSPACE_SERVING && originOf(found) === originOf(archived);
+    if (isSame && !source.isNewestDamaged) known.set(from, [{ ...found, timeMs: newest.point.timeMs }]);
+    else wanted.push(from);
+    if (name !== from && !wasInUse(live) && target.info.clusterId === newest.point.clusterId) wanted.push(name);
   }
-  const above = (revision: number, timeMs: number): number =>
-    revision + Math.max(1, marginsAfter(request, nowMs - timeMs).revisions);
-  const revision = Math.max(
-    authSource === undefined ? above(archived.revision, chosen.point.timeMs) : 0,
-    later === undefined ? 0 : above(later.revision, newest.point.timeMs),
-    live === undefined ? 0 : above(live.revision, nowMs),
+  if (wanted.length === 0) return known;
+  const onDamage = (problem: string) => warnings.push(`later revocations and revisions may be missed: ${problem}`);
+  return new Map([...known, ...(await incarnationsSince({ ...dependencies, onDamage }, chosen.point, wanted))]);
+}
+
+/** For a restore that leaves authentication off. `latest` has the last incarnation of each name involved. */
+function checkAuthOff(context: PlanContext, { name, live }: Candidate, latest: readonly Incarnation[]): void {
+  const { request, source, warnings } = context;
+  const timeMs = latest.find(({ auth }) => auth.isEnabled)?.timeMs;
+  let finding: string;
+  if (live?.isAuthEnabled === true || live?.replaced?.wasAuthEnabled === true) finding = "has authentication on now";
+  else if (timeMs === undefined) return;
+  else if (timeMs === source.newest.point.timeMs) finding = "has authentication on at the newest point";
+  else finding = `had authentication on when it last served, at ${rfc3339(timeMs)}`;
+  const problem = `keyspace ${name} ${finding}, and this restore turns it OFF`;
+  const advice = "choose a point that has it on, or pass --allow-auth-off and then add the users and enable it again";
+  if (request.allowAuthOff !== true) throw new RheaError("OPERATION_REFUSED", `${problem}: ${advice}`);
+  warnings.push(`${problem}: every client that can connect will have full access`);
+}
+
+/**
+ * The default margin grows with every millisecond, and a keyspace that is replaced atomically adds none. So a restore
+ * also lands above earlier restores that were never archived.
+ */
+function firstRevision(context: PlanContext, { name, live }: Candidate, served: readonly Incarnation[]): number {
+  const { request, nowMs } = context;
+  const base = marginsAfter(request, 1_000).revisions;
+  const perMs = (marginsAfter(request, 2_000).revisions - base) / 1_000;
+  const above = (revision: number, margin: number): number => revision + Math.max(MIN_REVISION_STEP, Math.ceil(margin));
+  const first = Math.max(
+    ...served.map(({ revision, timeMs }) => above(revision, base + perMs * Math.max(0, nowMs - timeMs))),
+    above(live?.revision ?? 0, canReplace(context) ? (request.revisionMargin ?? 0) : base),
   );
-  if (revision > KEYSPACE_LOAD_LIMITS.revision)
-    throw new RheaError(
-      "INVALID_ARGUMENT",
-      `keyspace ${name} would begin at revision ${revision}: lower --revision-margin`,
-    );
-  // A client CA is bound to its keyspace's name. Those that the target trusts now are newer than any in the backup.
-  const liveCas = live?.settings?.clientCas;
-  const keepsCas = isUsed || from !== name || (liveCas?.certificates.length ?? 0) > 0;
-  // These decide together who may connect, so they come from one source.
-  const { clientCas, clientNames, passwordLogin } = (keepsCas ? live?.settings : authSettings) ?? {};
-  const settings = { ...archived.settings, clientCas, clientNames, passwordLogin };
+  if (first <= KEYSPACE_LOAD_LIMITS.revision) return first;
+  throw new RheaError("INVALID_ARGUMENT", `keyspace ${name} would begin at revision ${first}: lower --revision-margin`);
+}
+
+const canReplace = ({ target }: PlanContext): boolean => target.info.featureLevel >= KEYSPACE_REPLACE_LEVEL;
+
+function planLoad(context: PlanContext, candidate: Candidate, incarnations: Incarnations): KeyspaceStep {
+  const { request, source, warnings } = context;
   const { scope } = request;
+  const { from, name, archived, live } = candidate;
+  const [ofSource, ofTarget] = [incarnations.get(from) ?? [], incarnations.get(name) ?? []];
+  const atChosen = { ...archived, timeMs: source.chosen.point.timeMs };
+  const last = ofSource.findLast((each) => originOf(each) === originOf(archived)) ?? atChosen;
+  const { auth, timeMs: authTimeMs } = last;
+  const hasRights = auth.isEnabled || (last.settings?.clientCas?.certificates.length ?? 0) > 0;
+  if (hasRights && authTimeMs < source.newest.point.timeMs)
+    warnings.push(
+      `keyspace ${from} was deleted or replaced after ${rfc3339(authTimeMs)}: rights revoked since then come back`,
+    );
+  if (!auth.isEnabled) checkAuthOff(context, candidate, [...ofSource.slice(-1), ...ofTarget.slice(-1)]);
+  if (!auth.isEnabled && archived.auth.isEnabled)
+    warnings.push(`keyspace ${from} had authentication turned off after this point, and it stays off`);
+  const revision = firstRevision(context, candidate, [last, ...ofSource, ...ofTarget]);
+  // A client CA is bound to its keyspace's name. Those that the target trusts now are newer than any in the backup.
+  const keepsCas = wasInUse(live) || from !== name || (live?.settings?.clientCas?.certificates.length ?? 0) > 0;
+  // These decide together who may connect, so they come from one source.
+  const { clientCas, clientNames, passwordLogin } = (keepsCas ? live : last)?.settings ?? {};
+  const settings = { ...archived.settings, clientCas, clientNames, passwordLogin };
   const owner = scope.kind === "keyspace" ? (scope.owner ?? live?.owner ?? "") : archived.owner;
-  const authTimeMs = (authSource === undefined ? chosen : newest).point.timeMs;
-  const load = { contents: { ...archived, auth }, settings, owner, authTimeMs, revision };
+  const isAtomic = canReplace(context);
+  if (scope.kind === "keyspace" && live !== undefined && !isAtomic)
+    warnings.push(
+      `keyspace ${name} is deleted first, because the cluster is below feature level ${KEYSPACE_REPLACE_LEVEL}: stop its clients and health checks`,
+    );
+  if (scope.kind === "keyspace" && archived.keyCount === 0)
+    warnings.push(`keyspace ${from} has no keys at this point: see rheactl backup history --keyspace ${from}`);
+  const load = { contents: { ...archived, auth }, settings, owner, authTimeMs, revision, isAtomic };
   return { name, action: live === undefined ? "create" : "replace", live, load };
 }
 
-/** Changes nothing, but adds to `context.warnings`. Throws NOT_FOUND for a keyspace that the point lacks, and OPERATION_REFUSED for one that would lose its authentication. */
+/**
+ * Changes nothing, but adds to `context.warnings`. Throws NOT_FOUND for a keyspace that the point lacks, and
+ * OPERATION_REFUSED for one that would lose its authentication.
+ */
 export async function planKeyspaces(context: PlanContext): Promise<KeyspaceStep[]> {
-  const { request, source, target, warnings } = context;
+  const { dependencies, request, source, target, warnings } = context;
   const { scope } = request;
   if (scope.kind === "prefix") return [];
-  const names = source.chosen.point.ranges.flatMap(({ start, end }) => keyspaceAt(start, end) ?? []);
-  const steps: KeyspaceStep[] = [];
+  const { point } = source.chosen;
+  const names = point.ranges.flatMap(({ start, end }) => keyspaceAt(start, end) ?? []);
+  const candidates: Candidate[] = [];
   for (const from of scope.kind === "keyspace" ? [scope.from] : names) {
-    const archived = await readContents(source.chosen, from);
+    const archived = await readKeyspace(source.chosen, from);
+    const name = scope.kind === "keyspace" ? scope.to : from;
     if (archived?.state === KeyspaceState.KEYSPACE_SERVING)
-      steps.push(await planLoad(context, from, scope.kind === "keyspace" ? scope.to : from, archived));
-    else if (scope.kind === "keyspace") {
-      const others = names
-        .filter((name) => name !== from)
-        .slice(0, 20)
-        .join(", ");
-      const advice = `if it was deleted, choose an earlier point with --at${others === "" ? "" : `; this one has ${others}`}`;
-      throw new RheaError("NOT_FOUND", `restore point ${source.chosen.point.id} has no keyspace ${from}: ${advice}`);
-    } else if (archived?.state === KeyspaceState.KEYSPACE_LOADING)
-      warnings.push(`keyspace ${from} is skipped, because it was still loading at this point`);
+      candidates.push({ from, name, archived, live: target.keyspaces.find((each) => each.name === name) });
+    else if (scope.kind === "keyspace") throw await missingKeyspace(dependencies, point, from);
+    else if (archived?.state === KeyspaceState.KEYSPACE_LOADING)
+      warnings.push(
+        `keyspace ${from} is skipped, because it was still loading at this point: see rheactl backup history --keyspace ${from}`,
+      );
   }
+  const incarnations = await laterIncarnations(context, candidates);
+  const steps = candidates.map((candidate) => planLoad(context, candidate, incarnations));
   if (request.onConflict !== "replace") return steps;
   const surplus = target.keyspaces.filter((live) => !steps.some(({ name }) => name === live.name));
   return [...surplus.map((live): KeyspaceStep => ({ name: live.name, action: "delete", live })), ...steps];

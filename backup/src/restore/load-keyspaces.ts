@@ -1,74 +1,93 @@
 /** Loads the etcd keyspaces of a restore plan into the target cluster. */
 import { RheaError } from "@rhea/common";
-import { loadKeyspace } from "@rhea/etcd/files";
-import { KEYSPACE_SETTINGS, type KeyspaceInfo } from "@rhea/proto";
-import type { KeyspaceStep } from "./keyspaces.js";
+import { fillKeyspace } from "@rhea/etcd/files";
+import { DEFAULT_KEYSPACE, KEYSPACE_SETTINGS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
+import { MIN_REVISION_STEP, type KeyspaceStep } from "./keyspaces.js";
 import type { RestoreDependencies } from "./request.js";
 import { hasData } from "./target.js";
 
 const POLL_MS = 100;
 const DELETION_TIMEOUT_MS = 30 * 60_000;
+const CREATE_ATTEMPTS = 5;
 
-/** Deletes what has the step's name now. Throws if the plan did not allow for that. */
-async function deleteExisting(dependencies: RestoreDependencies, step: KeyspaceStep): Promise<void> {
-  const { keyspaces } = dependencies.client.admin;
-  const live = await keyspaces.describe(step.name);
-  if (live === undefined) return;
-  const planned = step.live?.id === live.id ? step.live : undefined;
-  if (hasData(live) && (planned === undefined || !hasData(planned) || (live.isAuthEnabled && !planned.isAuthEnabled)))
-    throw new RheaError("ALREADY_EXISTS", `keyspace ${live.name} has been written to meanwhile: stop its clients`);
-  const report = dependencies.startPhase(`deleting keyspace ${live.name}`, "bytes");
-  let current: KeyspaceInfo | undefined;
-  await keyspaces.delete(live);
-  for (let waitedMs = 0; (current = await keyspaces.describe(live.name))?.id === live.id; waitedMs += POLL_MS) {
-    if (waitedMs > DELETION_TIMEOUT_MS)
-      throw new RheaError("DEADLINE_EXCEEDED", `keyspace ${live.name} is still being deleted`);
-    report(Math.max(0, live.bytes - (current?.bytes ?? 0)), live.bytes);
-    await dependencies.sleep(POLL_MS);
-  }
-}
+type Load = NonNullable<KeyspaceStep["load"]>;
 
-/** Opens the keyspaces last, because leases run from then on, and clients cannot renew them while the cluster is closed. */
+/** Opens the keyspaces last, because leases run from then on, and nobody can renew them while the cluster is closed. */
 export async function restoreKeyspaces(
   dependencies: RestoreDependencies,
   steps: readonly KeyspaceStep[],
 ): Promise<void> {
   const loaded: { info: KeyspaceInfo; revision: number }[] = [];
   for (const step of steps) {
-    await deleteExisting(dependencies, step);
-    const { name, load } = step;
-    if (load !== undefined)
-      loaded.push({ info: await loadWithoutServing(dependencies, name, load), revision: load.revision });
+    const { load } = step;
+    if (load === undefined) {
+      await deleteAndWait(dependencies, await describeExisting(dependencies, step));
+      continue;
+    }
+    const info = await createForLoading(dependencies, step, load);
+    await fill(dependencies, info, load).catch(async (error: unknown) => {
+      // Any other must stay closed: it holds its predecessor's revision, or a client would create it again, empty.
+      const isRemovable = step.live === undefined && info.replaced === null && info.name !== DEFAULT_KEYSPACE;
+      if (isRemovable) await Promise.allSettled([dependencies.client.admin.keyspaces.delete(info)]);
+      throw error;
+    });
+    loaded.push({ info, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) });
   }
   for (const { info, revision } of loaded) await dependencies.client.admin.keyspaces.open(info, revision);
 }
 
-async function loadWithoutServing(
-  dependencies: RestoreDependencies,
-  name: string,
-  load: NonNullable<KeyspaceStep["load"]>,
-): Promise<KeyspaceInfo> {
-  const { keyspaces } = dependencies.client.admin;
-  const { contents, settings, owner, revision } = load;
-  const report = dependencies.startPhase(`restoring keyspace ${name}`, "count");
+/** What has the step's name now. Throws if the plan did not allow for losing that. */
+async function describeExisting({ client }: RestoreDependencies, step: KeyspaceStep) {
+  const live = await client.admin.keyspaces.describe(step.name);
+  if (live === undefined) return undefined;
+  const planned = step.live?.id === live.id ? step.live : undefined;
+  if (hasData(live) && (planned === undefined || !hasData(planned) || (live.isAuthEnabled && !planned.isAuthEnabled)))
+    throw new RheaError("ALREADY_EXISTS", `keyspace ${live.name} has been written to meanwhile: stop its clients`);
+  return live;
+}
+
+async function deleteAndWait(dependencies: RestoreDependencies, live: KeyspaceInfo | undefined): Promise<void> {
+  if (live === undefined) return;
+  await dependencies.client.admin.keyspaces.delete(live);
+  await waitUntilCleared(dependencies, live);
+}
+
+/** Waits until the rows of a deleted keyspace, or of the one that it replaces, are gone. */
+async function waitUntilCleared(dependencies: RestoreDependencies, { name, id, bytes }: KeyspaceInfo): Promise<void> {
+  const report = dependencies.startPhase(`deleting keyspace ${name}`, "bytes");
+  for (let waitedMs = 0; waitedMs <= DELETION_TIMEOUT_MS; waitedMs += POLL_MS) {
+    const current = await dependencies.client.admin.keyspaces.describe(name);
+    if (current?.id !== id) return;
+    if (current.state !== KeyspaceState.KEYSPACE_DELETING && current.replaced?.hasRows !== true) return;
+    report(Math.max(0, bytes - current.bytes), bytes);
+    await dependencies.sleep(POLL_MS);
+  }
+  throw new RheaError("DEADLINE_EXCEEDED", `keyspace ${name} is still being deleted`);
+}
+
+async function createForLoading(dependencies: RestoreDependencies, step: KeyspaceStep, load: Load) {
+  const { contents, owner, isAtomic } = load;
   // A keyspace may have been over its quota, so the quota applies only once it is loaded.
-  const finish = async (): Promise<number> => {
-    const loading = await keyspaces.describe(name);
-    const quotaBytes = settings.quotaBytes ?? KEYSPACE_SETTINGS.quotaBytes.default;
-    if (loading !== undefined) await keyspaces.configure(loading, { quotaBytes });
-    return contents.revision;
-  };
-  const { info } = await loadKeyspace(
-    keyspaces,
-    name,
-    { ...contents, finish },
-    {
-      settings: { ...settings, quotaBytes: KEYSPACE_SETTINGS.quotaBytes.max },
-      owner,
-      staysClosed: true,
-      bumpRevision: revision - contents.revision,
-      onProgress: ({ keys }) => report(keys, contents.keyCount),
-    },
-  );
-  return info;
+  const settings = { ...load.settings, quotaBytes: KEYSPACE_SETTINGS.quotaBytes.max };
+  const originId = isAtomic ? (contents.originId ?? contents.id) : undefined;
+  for (let attempt = 1; ; attempt++) {
+    const live = await describeExisting(dependencies, step);
+    const replacesId = isAtomic && live?.state !== KeyspaceState.KEYSPACE_DELETING ? live?.id : undefined;
+    if (replacesId === undefined) await deleteAndWait(dependencies, live);
+    try {
+      const keyspace = { forLoading: true, settings, owner, originId, replacesId };
+      return await dependencies.client.admin.keyspaces.create(step.name, keyspace);
+    } catch (thrown) {
+      // Any client's call creates an absent `default`.
+      if (RheaError.from(thrown).code !== "ALREADY_EXISTS" || attempt === CREATE_ATTEMPTS) throw thrown;
+    }
+  }
+}
+
+async function fill(dependencies: RestoreDependencies, info: KeyspaceInfo, { contents, settings }: Load) {
+  const { keyspaces } = dependencies.client.admin;
+  if (info.replaced?.hasRows === true) await waitUntilCleared(dependencies, info);
+  const report = dependencies.startPhase(`restoring keyspace ${info.name}`, "count");
+  await fillKeyspace(keyspaces, info, contents, { onProgress: ({ keys }) => report(keys, contents.keyCount) });
+  await keyspaces.configure(info, { quotaBytes: settings.quotaBytes ?? KEYSPACE_SETTINGS.quotaBytes.default });
 }

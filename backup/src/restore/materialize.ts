@@ -15,7 +15,8 @@ import { memoryScratch, type Scratch } from "./scratch.js";
 /** The first character of an engine key. */
 export const NAMESPACE = { values: "d", keyspaces: "e", sequences: "s" } as const;
 /** These rows are not restored as such: committed intents are resolved into values. */
-const [INTENTS, TXN_RECORDS] = ["t", "x"];
+export const INTENTS = "t";
+const TXN_RECORDS = "x";
 export const ALL_KEYS: KeyRange = { start: "", end: "" };
 
 export interface MaterializedRow {

@@ -46,7 +46,7 @@ export async function planRestore(
   const request: RestoreRequest = target.unfinished === undefined ? requested : { ...requested, onConflict: "replace" };
   const source = await openSource(dependencies, request, point);
   try {
-    return await planFrom(request, source, target, dependencies.nowMs());
+    return await planFrom(dependencies, request, source, target);
   } catch (error) {
     await source.close();
     throw error;
@@ -54,11 +54,12 @@ export async function planRestore(
 }
 
 async function planFrom(
+  dependencies: RestoreDependencies,
   request: RestoreRequest,
   source: RestoreSource,
   target: RestoreTarget,
-  nowMs: number,
 ): Promise<RestorePlan> {
+  const nowMs = dependencies.nowMs();
   const { scope, revisionMargin, sequenceMargin } = request;
   const [point, newest] = [source.chosen.point, source.newest.point];
   const isSameCluster = target.info.clusterId === newest.clusterId;
@@ -72,11 +73,11 @@ async function planFrom(
     warnings.push(`the unfinished restore was of another point: to continue that one, use --id ${unfinished}`);
   if (scope.kind === "prefix" && !(await checkPrefixKeys(request, source))) {
     const problem = `restore point ${point.id} has no keys with prefix ${JSON.stringify(fromLatin1(scope.from).toString())}`;
-    const message = `${problem}: if they were deleted, choose an earlier point with --at`;
+    const message = `${problem}: if they were deleted, choose an earlier point with --at (rheactl backup history KEY finds one)`;
     if (sequenceCount === 0) throw new RheaError("NOT_FOUND", message);
     warnings.push(message);
   }
-  const keyspaces = await planKeyspaces({ request, source, target, nowMs, warnings });
+  const keyspaces = await planKeyspaces({ dependencies, request, source, target, nowMs, warnings });
   const plan = { ...counters, target, sequenceCount, keyspaces, warnings };
   if (scope.kind !== "cluster") return { ...plan, config: {} };
   const users =

@@ -15,6 +15,8 @@ export interface RestoreSource {
   readonly chosen: OpenPoint;
   /** The same as `chosen` if there is no later point. Otherwise it has no values. */
   readonly newest: OpenPoint;
+  /** There are later points than `newest`, but the last is unreadable. */
+  readonly isNewestDamaged: boolean;
   /** The newest point of each cluster in the repository. */
   readonly heads: readonly PointSummary[];
   readonly warnings: readonly string[];
@@ -76,6 +78,7 @@ export async function openSource(
       `this point is ${Math.round(gapMs / 60_000)} min before --at, because the backup has none in between`,
     );
   let newest = chosen;
+  let isNewestDamaged = false;
   let heads: readonly PointSummary[] | undefined;
   try {
     heads = await readHeads(repository, warnings);
@@ -91,11 +94,12 @@ export async function openSource(
       await chosen.close();
       throw thrown;
     }
-    warnings.push(`rights revoked after this point come back, because the newest point is unreadable: ${message}`);
+    isNewestDamaged = true;
+    warnings.push(`rights revoked after this point may come back, because the newest point is unreadable: ${message}`);
   }
   const close = async (): Promise<void> => {
     await chosen.close();
     await newest.close();
   };
-  return { chosen, newest, heads: heads ?? [], warnings, close };
+  return { chosen, newest, isNewestDamaged, heads: heads ?? [], warnings, close };
 }

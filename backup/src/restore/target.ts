@@ -66,6 +66,21 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
       "OPERATION_REFUSED",
       "the cluster is closed for a restore of the whole cluster: finish that first, or use --abort",
     );
+  return inspectData(client, scope, info).catch((cause: unknown) => {
+    throw withQuorumAdvice(cause);
+  });
+}
+
+/** Adds the ways out to an error that a lost quorum would cause. */
+function withQuorumAdvice(cause: unknown): RheaError {
+  const error = RheaError.from(cause);
+  if (!error.retryable && error.code !== "DEADLINE_EXCEEDED") return error;
+  const advice = "if its stores are lost for good, restore into a new, empty cluster, or run rheactl recover first";
+  return new RheaError(error.code, `${error.message}; a restore needs a quorum in the target: ${advice}`, { cause });
+}
+
+async function inspectData(client: RheaClient, scope: RestoreScope, info: ClusterInfoResponse): Promise<RestoreTarget> {
+  const { admin } = client;
   const names = scope.kind === "cluster" ? await admin.keyspaces.names() : scope.kind === "keyspace" ? [scope.to] : [];
   const keyspaces: KeyspaceInfo[] = [];
   for (const name of names) {

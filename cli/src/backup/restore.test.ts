@@ -6,13 +6,19 @@ import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
 // Compiling the command on demand would count against the first test's timeout.
-await import("./restore.js");
+await Promise.all([import("./restore.js"), import("@rhea/operator")]);
 
 const FIXTURE = new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url).href;
 
 /** Restores the prefix "a" into a cluster whose only key was written after the backup, and after its first `emptyScans` scans. */
-async function restore(flags: string, input: string, isTerminal: boolean, emptyScans = 0) {
-  const values = new Map([["a-later", Buffer.from("1")]]);
+async function restore(
+  flags: string,
+  input: string,
+  isTerminal: boolean,
+  emptyScans = 0,
+  more: (readonly [string, Buffer])[] = [],
+) {
+  const values = new Map<string, Buffer>([["a-later", Buffer.from("1")], ...more]);
   const client = {
     ...fakeClient(values),
     scan: async () => (emptyScans-- > 0 ? [] : [...values]).map(([key, value]) => ({ key: Buffer.from(key), value })),
@@ -55,6 +61,17 @@ describe("rheactl restore", () => {
     const { err, keys } = await restore("--yes", "", false, 1);
     assert.match(err, /Point:.*ALREADY_EXISTS: prefix "a" has data/s);
     assert.deepEqual(keys, ["a-later"]);
+  });
+
+  it("warns of the RheaData objects whose prefix it overlaps", async () => {
+    const inventory = (manager: string) =>
+      Buffer.from(
+        JSON.stringify({ sequence: 1, generation: 1, manager, salt: "", digest: "", keys: [], secretKeys: [] }),
+      );
+    const managers = { "@outer": "rheactl", "a/b/@inner": "rheactl", "a/@deleted": "", "b/@other": "rheactl" };
+    const records = Object.entries(managers).map(([key, manager]) => [`.rheadata/${key}`, inventory(manager)] as const);
+    const { err } = await restore("--dry-run", "", false, 0, records);
+    assert.deepEqual(err.match(/RheaData \w+/g), ["RheaData outer", "RheaData inner"]);
   });
 
   it("aborts a restore only when confirmed, and with no other flag", async () => {

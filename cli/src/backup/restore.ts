@@ -14,7 +14,7 @@ import {
 } from "@rhea/backup";
 import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
-import { RheaError } from "@rhea/common";
+import { RheaError, fromLatin1 } from "@rhea/common";
 import { STARTED_EMPTY } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
 import { promptUser, printText, type CommandContext } from "../commands/context.js";
@@ -79,11 +79,23 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
       );
       if (start === "empty") return await openEmpty({ context, flags, progress, dependencies });
     }
-    const plan = await planRestore(dependencies, { ...request, selector, onConflict }, target);
+    const managed = await managedKeysWarnings(dependencies, scope);
+    const planned = await planRestore(dependencies, { ...request, selector, onConflict }, target);
+    const plan = { ...planned, warnings: [...planned.warnings, ...managed] };
     await showAndApply({ context, flags, progress, dependencies }, plan).finally(() => plan.source.close());
   } finally {
     progress.clear();
   }
+}
+
+/** A RheaData's ownership records lie outside its prefix, so only a restore of all keys takes them back too. */
+async function managedKeysWarnings({ client }: RestoreDependencies, scope: RestoreScope): Promise<string[]> {
+  if (scope.kind !== "prefix" || scope.from + scope.to === "") return [];
+  const { dataObjectsAt } = await import("@rhea/operator");
+  return (await dataObjectsAt(client, fromLatin1(scope.to).toString())).map(
+    (name) =>
+      `RheaData ${name} manages keys in this prefix: it may overwrite restored values, and keys that it has pruned come back without an owner; to roll its keys back, revert its document instead`,
+  );
 }
 
 async function confirm({ cli }: CommandContext, action: string): Promise<void> {
@@ -164,6 +176,6 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
 
 /** Names the point, because a running agent has archived the incomplete state as the newest. */
 function rerunAdvice({ request, source }: RestorePlan): string {
-  const isPartlyFilled = request.scope.kind === "prefix" && request.onConflict === "refuse";
-  return `run it again with --id ${source.chosen.point.id}${isPartlyFilled ? " --if-absent" : ""}`;
+  const flag = { cluster: "", prefix: " --if-absent", keyspace: " --replace" }[request.scope.kind];
+  return `run it again with --id ${source.chosen.point.id}${request.onConflict === "refuse" ? flag : ""}`;
 }

@@ -49,12 +49,11 @@ async function openSource(etcd: EtcdClient, progress: Progress, options: ImportO
   const accounts = await readAuth();
   progress.show("reading the leases");
   // After the revision is fixed: a key's lease is then in the list, or gone.
-  const listed = await etcd.call("Lease/LeaseLeases", Empty.encode({}), LeaseLeasesResponse);
-  const ids = listed.leases.map(({ id }) => id);
+  const leases = await unexpiredLeases(etcd, await leaseIds(etcd));
   return {
     keyCount: count,
     auth: { isEnabled, revision: 1, ...accounts },
-    leases: await unexpiredLeases(etcd, ids),
+    leases,
     keys: () => keysAt(etcd, revision),
     async finish() {
       const newest = (await range(etcd, { key: ZERO, countOnly: true })).header.revision;
@@ -67,7 +66,15 @@ async function openSource(etcd: EtcdClient, progress: Progress, options: ImportO
       progress.warn(`WARNING: ${what}; the keyspace lacks those writes`, { revision, newest });
       return Math.max(revision, newest);
     },
+    async endedLeases() {
+      const remaining = new Set(await leaseIds(etcd));
+      return leases.map(({ id }) => id).filter((id) => !remaining.has(id));
+    },
   };
+}
+
+async function leaseIds(etcd: EtcdClient): Promise<bigint[]> {
+  return (await etcd.call("Lease/LeaseLeases", Empty.encode({}), LeaseLeasesResponse)).leases.map(({ id }) => id);
 }
 
 async function unexpiredLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<LoadSource["leases"]> {
@@ -105,7 +112,7 @@ async function* keysAt(etcd: EtcdClient, revision: number): AsyncGenerator<KeyVa
   }
 }
 
-/** Undefined if only leases have ended, which they do without any writer, and will in the keyspace too. Else what happened, in words. */
+/** Undefined if only leases have ended, which they do without any writer. Else what happened, in words. */
 async function writesBetween(etcd: EtcdClient, revision: number, newest: number): Promise<string | undefined> {
   // 0 stands for a put, and for the deletion of a key that had no lease.
   const ended = new Set<bigint>();

@@ -13,6 +13,7 @@ import {
   type KeyspaceInfo,
   type KeyspaceSettingsInit,
   KEYSPACE_CLIENTS_LEVEL,
+  KEYSPACE_REPLACE_LEVEL,
   needsClientsLevel,
   type ManageKeyspaceRequestInit,
 } from "@rhea/proto";
@@ -33,6 +34,13 @@ export interface NewKeyspace {
   readonly owner?: string | undefined;
   /** It rejects clients until {@link KeyspaceAdmin.open}. */
   readonly forLoading?: boolean | undefined;
+  /**
+   * Takes the place of the keyspace with this id in one step, and **deletes its data**. Loading can begin once
+   * `describe` no longer reports `replaced.hasRows`. Needs `forLoading` and feature level 9.
+   */
+  readonly replacesId?: number | undefined;
+  /** The id of the keyspace that this one restores, for later restores. Needs `forLoading` and feature level 9. */
+  readonly originId?: number | undefined;
 }
 
 /** What is left out stays as it is. */
@@ -56,10 +64,15 @@ export interface KeyspaceAdmin {
   /**
    * Adds encoded etcd `LeaseGrantRequest`s and `KeyValue`s, under 2 MiB and 1,024 together, to one that is loading. A key's lease must be there before it or
    * come with it. Rejects with NOT_FOUND, OPERATION_REFUSED (not loading, or over its quota).
+   * `endedLeases` are encoded `LeaseRevokeRequest`s, which delete loaded leases with their keys (feature level 9).
    */
   load(
     keyspace: KeyspaceRef,
-    rows: { readonly leases?: readonly Uint8Array[]; readonly keys?: readonly Uint8Array[] },
+    rows: {
+      readonly leases?: readonly Uint8Array[];
+      readonly keys?: readonly Uint8Array[];
+      readonly endedLeases?: readonly Uint8Array[];
+    },
     options?: CallOptions,
   ): Promise<KeyspaceInfo>;
   /** Gives a loading keyspace all its users and roles and its auth switch, once. Needs feature level 8. Rejects with NOT_FOUND, OPERATION_REFUSED. */
@@ -120,6 +133,14 @@ async function listNames(pd: PdClient, options: ReturnType<WithTimeout>): Promis
   return names.sort();
 }
 
+function levelNeededBy(request: ManageKeyspaceRequestInit): { level: number; what: string } | undefined {
+  if (typeof (request.replacesId ?? request.originId) === "number")
+    return { level: KEYSPACE_REPLACE_LEVEL, what: "replacesId and originId" };
+  if ((request.endedLeases?.length ?? 0) > 0)
+    return { level: KEYSPACE_REPLACE_LEVEL, what: "leases that end during the copy" };
+  return needsClientsLevel(request.settings) ? { level: KEYSPACE_CLIENTS_LEVEL, what: "these settings" } : undefined;
+}
+
 /** Starts with the store that responded last: a restore makes hundreds of calls, and must not wait for a hung store each time. */
 async function callAnyStore(
   pd: PdClient,
@@ -131,13 +152,14 @@ async function callAnyStore(
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
   const endMs = clock.monotonicMs() + options.timeoutMs;
   await checkWeights(pd, [[`keyspace ${request.name ?? ""}`, request.settings]], options);
-  if (needsClientsLevel(request.settings)) {
-    // An older store would drop these settings and report success.
+  const needed = levelNeededBy(request);
+  if (needed !== undefined) {
+    // An older store would drop these fields and report success.
     const { featureLevel } = await pd.call(PdMethods.ClusterInfo, { header: pd.header }, options);
-    if (featureLevel < KEYSPACE_CLIENTS_LEVEL)
+    if (featureLevel < needed.level)
       throw new RheaError(
         "VERSION_UNSUPPORTED",
-        `keyspace ${request.name ?? ""}: these settings need feature level ${KEYSPACE_CLIENTS_LEVEL}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
+        `keyspace ${request.name ?? ""}: ${needed.what} need feature level ${needed.level}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
       );
   }
   const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);

@@ -153,18 +153,30 @@ const SETTINGS = {
   clientNames: shape({ names: arrayOf(string) }),
   clientCas: [shape({ certificates: arrayOf(bytes) }), "clientCa"],
 } as const satisfies Record<keyof KeyspaceSettings, Field>;
-const NEW_KEYSPACE = shape({ settings: [shape(SETTINGS), "setting"], owner: string, forLoading: [flag, "loading"] }, [
-  ...MISPLACED,
+const NEW_KEYSPACE = shape(
   {
-    names: `quota history ${Object.keys(SETTINGS).join(" ")}`,
-    advice: `use settings: { ${Object.keys(SETTINGS).join(", ")} }`,
+    settings: [shape(SETTINGS), "setting"],
+    owner: string,
+    forLoading: [flag, "loading"],
+    replacesId: unsigned,
+    originId: unsigned,
   },
-]);
+  [
+    ...MISPLACED,
+    {
+      names: `quota history ${Object.keys(SETTINGS).join(" ")}`,
+      advice: `use settings: { ${Object.keys(SETTINGS).join(", ")} }`,
+    },
+  ],
+);
 const KEYSPACE_CHANGE = shape({ ...SETTINGS, owner: string }, [
   ...MISPLACED,
   { names: "settings", advice: "give the settings directly, such as { quotaBytes }" },
 ]);
-const ROWS = shape({ leases: arrayOf(bytes), keys: [arrayOf(bytes), "kvs entries"] }, MISPLACED);
+const ROWS = shape(
+  { leases: arrayOf(bytes), keys: [arrayOf(bytes), "kvs entries"], endedLeases: arrayOf(bytes) },
+  MISPLACED,
+);
 const AUTH = shape({ isEnabled: flag, revision: unsigned, users: arrayOf(bytes), roles: arrayOf(bytes) }, MISPLACED);
 const keyspace = shape({ name: string, id: unsigned }, [], ["name", "id"]);
 

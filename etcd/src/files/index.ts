@@ -7,7 +7,15 @@ export type { FileBytes } from "./bolt-reader.js";
 export { readSnapshot, type Snapshot } from "./read-snapshot.js";
 export type { Image, ImageAuth, ImageLease, ImageVersion } from "../image.js";
 export { snapshotFile } from "./write-snapshot.js";
-export { loadKeyspace, type LoadOptions, type LoadResult, type LoadSource, type LoadTarget } from "./load-keyspace.js";
+export {
+  fillKeyspace,
+  loadKeyspace,
+  type LoadOptions,
+  type LoadResult,
+  type LoadSource,
+  type LoadTarget,
+} from "./load-keyspace.js";
 export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
+export { ROW } from "../state/rows.js";
 export { fitsBcrypt, newBcryptHash } from "../password-hash.js";
 export { classifyCa } from "../state/client-access.js";

@@ -8,7 +8,7 @@ import {
   type KeyspaceInfo,
   type KeyspaceSettingsInit,
 } from "@rhea/proto";
-import { KeyValue, LeaseGrantRequest, StoredRole, StoredUser } from "@rhea/proto/etcd";
+import { KeyValue, LeaseGrantRequest, LeaseRequest, StoredRole, StoredUser } from "@rhea/proto/etcd";
 import type { ImageAuth, ImageLease } from "../image.js";
 import { BatchSender } from "./batch-sender.js";
 
@@ -21,13 +21,18 @@ export interface LoadSource {
   keys(): Iterable<KeyValue> | AsyncIterable<KeyValue>;
   /** Called when all is loaded. Gives the newest revision that the source has had; throws if what was read must not serve. */
   finish(): Promise<number>;
+  /** For a source that keeps running, called after `finish`: those of `leases` that have ended since they were read. */
+  endedLeases?(): Promise<readonly bigint[]>;
 }
 
 /** The calls of the client's `KeyspaceAdmin` that loading needs. */
 export interface LoadTarget {
   create(name: string, keyspace: Pick<LoadOptions, "settings" | "owner"> & { forLoading: true }): Promise<KeyspaceInfo>;
   loadAuth(keyspace: KeyspaceInfo, auth: KeyspaceAuthInit): Promise<unknown>;
-  load(keyspace: KeyspaceInfo, rows: { leases?: Uint8Array[]; keys?: Uint8Array[] }): Promise<KeyspaceInfo>;
+  load(
+    keyspace: KeyspaceInfo,
+    rows: { leases?: Uint8Array[]; keys?: Uint8Array[]; endedLeases?: Uint8Array[] },
+  ): Promise<KeyspaceInfo>;
   open(keyspace: KeyspaceInfo, revision: number): Promise<KeyspaceInfo>;
   delete(keyspace: KeyspaceInfo): Promise<void>;
 }
@@ -37,8 +42,6 @@ export interface LoadOptions {
   readonly owner?: string | undefined;
   /** The keyspace begins this far above the source's revision; at least 1. */
   readonly bumpRevision: number;
-  /** The caller opens the keyspace later. */
-  readonly staysClosed?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Gets the totals that the keyspace has acknowledged. */
   readonly onProgress?: ((loaded: { readonly keys: number; readonly bytes: number }) => void) | undefined;
@@ -72,16 +75,17 @@ export async function loadKeyspace(
   const created = await keyspaces.create(name, { settings, owner, forLoading: true });
   let isOpening = false;
   try {
-    const accounts = await loadAuth(keyspaces, created, source.auth);
-    const counts = await fill(keyspaces, created, source, options);
+    const counts = await fillKeyspace(keyspaces, created, source, options);
     const sourceRevision = await source.finish();
-    const revision = sourceRevision + bumpRevision;
+    const pruned = await dropLeases(keyspaces, created, (await source.endedLeases?.()) ?? []);
+    const { keys, leases } = pruned ?? counts;
+    const revision = Math.max(sourceRevision, pruned?.revision ?? 0) + bumpRevision;
     if (revision > MAX_REVISION)
       throw new RheaError("INVALID_ARGUMENT", `it would begin at revision ${revision}, over ${MAX_REVISION}`);
     stopIfInterrupted(signal);
     isOpening = true;
-    const info = options.staysClosed === true ? created : await keyspaces.open(created, revision);
-    return { info, sourceRevision, ...counts, ...accounts };
+    const info = await keyspaces.open(created, revision);
+    return { info, sourceRevision, ...counts, keys, leases, leftOut: source.keyCount - keys };
   } catch (cause) {
     const { code, message } = RheaError.from(cause);
     // An open call whose response was lost may have succeeded, and clients may have written since.
@@ -93,6 +97,27 @@ export async function loadKeyspace(
         );
     throw new RheaError(code, `${message}; ${left}`, { cause });
   }
+}
+
+/** Sends all of `source` to a keyspace that is loading. The caller opens it, or cleans up after a failure. */
+export async function fillKeyspace(
+  keyspaces: LoadTarget,
+  created: KeyspaceInfo,
+  source: LoadSource,
+  options: Pick<LoadOptions, "signal" | "onProgress">,
+): Promise<Omit<LoadResult, "info" | "sourceRevision">> {
+  const accounts = await loadAuth(keyspaces, created, source.auth);
+  return { ...(await loadKeys(keyspaces, created, source, options)), ...accounts };
+}
+
+/** Resolves to the keyspace without these leases and their keys, or to undefined if there are none. */
+async function dropLeases(keyspaces: LoadTarget, created: KeyspaceInfo, ids: readonly bigint[]) {
+  let info: KeyspaceInfo | undefined;
+  for (let at = 0; at < ids.length; at += KEYSPACE_LOAD_LIMITS.rows) {
+    const endedLeases = ids.slice(at, at + KEYSPACE_LOAD_LIMITS.rows).map((id) => toBytes(LeaseRequest, { id }));
+    info = await keyspaces.load(created, { endedLeases });
+  }
+  return info;
 }
 
 function stopIfInterrupted(signal: AbortSignal | undefined): void {
@@ -113,11 +138,11 @@ async function loadAuth(keyspaces: LoadTarget, created: KeyspaceInfo, auth: Imag
   return { users: users.length, roles: roles.length };
 }
 
-async function fill(
+async function loadKeys(
   keyspaces: LoadTarget,
   created: KeyspaceInfo,
   source: LoadSource,
-  { signal, onProgress }: LoadOptions,
+  { signal, onProgress }: Pick<LoadOptions, "signal" | "onProgress">,
 ) {
   const counts = { keys: 0, leases: source.leases.length, leftOut: 0 };
   const loaded = { keys: 0, bytes: 0 };

@@ -11,7 +11,7 @@ import type { LoadSource } from "./load-keyspace.js";
 
 /** Complete only if `state` is serving. It is both a source for `loadKeyspace` and an image for `snapshotFile`. */
 export interface KeyspaceContents
-  extends LoadSource, Image, Pick<KeyspaceRecord, "state" | "id" | "owner" | "settings"> {
+  extends LoadSource, Image, Pick<KeyspaceRecord, "state" | "id" | "originId" | "owner" | "settings"> {
   readonly auth: ImageAuth;
   readonly leases: readonly ImageLease[];
 }
@@ -51,11 +51,12 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
   }
   if (lastKey === "") return undefined;
   if (record === undefined) throw corrupt("its record is missing");
-  const { state, id, owner, settings, compactedRevision } = record;
+  const { state, id, originId, owner, settings, compactedRevision } = record;
   const [revision, current] = [Math.max(newest, compactedRevision), live.finish()];
   return {
     state,
     id,
+    originId,
     owner,
     settings,
     revision,

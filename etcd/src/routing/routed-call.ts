@@ -26,6 +26,8 @@ const BACKOFF_MS = { first: 2, max: 100, maxForWatch: 500, maxWithoutTenant: 1_0
 const REJECTION_DELAY_MS = 50;
 /** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
 const RELAY_MS = 5 / 2 ** 20;
+/** Clients retry these UNAVAILABLE errors. A retry here would only replace the message with a timeout's. */
+const SAME_ON_ALL_REPLICAS = new Set([UNTRUSTED_CA.message, ERRORS.replacing.message]);
 
 /** What routing needs from the store. */
 export interface RoutingContext {
@@ -190,7 +192,7 @@ export class RoutedCall implements CallListener {
       if (this.method.needsLeader || code === 0) this.#routing.replicaOf(keyspace)?.health.onServedElsewhere();
     }
     const mayRetry =
-      isMisdirected || (code === CODE.unavailable && this.method.isIdempotent && message !== UNTRUSTED_CA.message);
+      isMisdirected || (code === CODE.unavailable && this.method.isIdempotent && !SAME_ON_ALL_REPLICAS.has(message));
     if (this.#request === undefined || !(mayRetry || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();

@@ -28,15 +28,19 @@ export function compact({ state, request, caller }: ApplyContext): void {
   state.update({ compactedRevision: revision, sweepFrom, sweepsAgain: sweepFrom.length > 0 });
 }
 
-/** Whether rows wait to be deleted. */
-export function needsSweep({ record }: KeyspaceState): boolean {
-  return record.sweepFrom !== null || record.state === Phase.KEYSPACE_DELETING;
+function isClearing({ record }: KeyspaceState): boolean {
+  return record.state === Phase.KEYSPACE_DELETING || record.replaced?.hasRows === true;
 }
 
-/** Deletes some rows: obsolete ones, or any of a keyspace that is being deleted. */
+/** Whether rows wait to be deleted. */
+export function needsSweep(state: KeyspaceState): boolean {
+  return state.record.sweepFrom !== null || isClearing(state);
+}
+
+/** Deletes some rows: obsolete ones, or any of a keyspace that was deleted or replaced. */
 export function* sweep({ state }: ApplyContext): Work<void> {
   const { sweepFrom, compactedRevision } = state.record;
-  if (state.record.state === Phase.KEYSPACE_DELETING) {
+  if (isClearing(state)) {
     if ((yield* sweepVersions(state, "", ({ versions }) => versions.length)) === undefined)
       yield* sweepLeasesAndAuth(state);
   } else if (sweepFrom !== null) {
@@ -84,7 +88,9 @@ function* sweepLeasesAndAuth(state: KeyspaceState): Work<void> {
   if (state.leases.size > 0) return;
   for (const name of [...state.authStore.users.keys()]) state.authStore.saveUser(name, undefined);
   for (const name of [...state.authStore.roles.keys()]) state.authStore.saveRole(name, undefined);
-  state.erase();
+  const { state: phase, replaced } = state.record;
+  if (phase === Phase.KEYSPACE_DELETING || replaced === null) state.erase();
+  else state.update({ replaced: { ...replaced, hasRows: false } });
 }
 
 /** A checksum of all that can be read up to a revision; the same on all replicas, however far each has swept. Throws `compactedDuringRead`. */

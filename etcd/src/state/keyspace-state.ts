@@ -168,6 +168,11 @@ export class KeyspaceState {
     this.#cacheRecord(KeyspaceRecord.decode(Buffer.from(bytes)));
   }
 
+  /** Like {@link KeyspaceState.update}, but the other fields get their defaults. */
+  reset(record: Partial<KeyspaceRecord>): void {
+    this.update({ ...NO_RECORD, ...record });
+  }
+
   /** Deletes the last row: the keyspace is as if it had never been. */
   erase(): void {
     this.#rows.put(ROW.record, undefined);

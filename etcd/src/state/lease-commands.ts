@@ -49,18 +49,18 @@ export function* revokeLease({ state, request, caller }: ApplyContext): Work<voi
   yield* requireLease(state, new Authorizer(state, caller), id);
   const lease = state.leases.get(id);
   if (lease === undefined) throw ERRORS.leaseNotFound;
-  yield* end(state, lease);
+  yield* endLease(state, lease);
 }
 
 /** Proposed by the leader for an overdue lease. It does nothing if a renewal was applied first. */
 export function* expireLease({ state, request, timestamp }: ApplyContext): Work<void> {
   new Authorizer(state, null).requireRoot();
   const lease = state.leases.get(decode(LeaseRequest, request).id);
-  if (lease !== undefined && lease.endsAt <= timestamp) yield* end(state, lease);
+  if (lease !== undefined && lease.endsAt <= timestamp) yield* endLease(state, lease);
 }
 
 /** Deletes a lease and its keys. The keys are sorted, because the set's order differs between replicas. */
-function* end(state: KeyspaceState, lease: Lease): Work<void> {
+export function* endLease(state: KeyspaceState, lease: Lease): Work<void> {
   const histories = yield* sortInSteps(
     [...lease.keys],
     (a, b) => compareKeys(a.key, b.key),

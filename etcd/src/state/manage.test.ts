@@ -7,7 +7,7 @@ import {
   toBytes,
   type ManageKeyspaceRequestInit,
 } from "@rhea/proto";
-import { KeyValue, LeaseGrantRequest, type KeyValueInit } from "@rhea/proto/etcd";
+import { KeyValue, LeaseGrantRequest, LeaseRequest, type KeyValueInit } from "@rhea/proto/etcd";
 import { rejection } from "@rhea/testkit";
 import { encodeRequest } from "../testing/api.js";
 import { eventsOf } from "../testing/caller.js";
@@ -186,6 +186,53 @@ describe("a keyspace that is loaded", () => {
     await rig.time.advance(2_000);
     assert.deepEqual(eventsOf(watch), [{ type: 1, kv: { key: "b", modRevision: 101 }, prevKv: kvs[1] }]);
     assert.equal((await rejection(rig.manage({ action: LOAD, keys: [key("e")] }))).code, "OPERATION_REFUSED");
+  });
+
+  it("drops an ended lease with its keys, also when asked twice", async () => {
+    const rig = await loading();
+    await rig.manage({ action: LOAD, leases, keys: [key("a"), key("b", { lease: 3n })] });
+    const endedLeases = [toBytes(LeaseRequest, { id: 3n })];
+    for (let times = 0; times < 2; times++) await rig.manage({ action: LOAD, endedLeases });
+    await rig.manage({ action: OPEN, revision: 11 });
+    await rig.rest();
+    rig.rebuild(2);
+    assert.equal((await rig.at(2).must("Range", ALL)).count, 1);
+    assert.equal((await rig.at(2).must("LeaseLeases", {})).leases, undefined);
+  });
+
+  it("replaces another without being absent, and keeps its revision through a second replacement @slow", async () => {
+    const rig = await Rig.start();
+    const caller = rig.at(2);
+    await caller.fill(keysUpTo(1_200));
+    await caller.must("LeaseGrant", { id: 3n, ttl: 600 });
+    const watch = await caller.watch(ALL);
+    const replace = (id: number, replacesId: number) =>
+      rig.manage({ action: CREATE, forLoading: true, id, replacesId });
+    await assert.rejects(replace(2, 7), { code: "ALREADY_EXISTS" });
+    await replace(2, 1);
+    assert.match((await caller.ask("Range", ALL)).error ?? "", /^14 .* is being restored/);
+    assert.equal(watch.status?.code, 14);
+    rig.rebuild(2);
+    for (let times = 0; times < 2; times++) await replace(3, 2);
+    await assert.rejects(replace(2, 1), { code: "ALREADY_EXISTS" });
+    await assert.rejects(rig.manage({ action: LOAD, id: 2, keys: [key("stale")] }), { code: "NOT_FOUND" });
+    await rig.time.until("it is cleared", () => rig.peer(1).replica.state.record.replaced?.hasRows === false);
+    await rig.manage({ action: LOAD, id: 3, keys: [key("a")] });
+    await assert.rejects(rig.manage({ action: OPEN, id: 3, revision: 13 }), /cannot begin at revision 13/);
+    await rig.manage({ action: OPEN, id: 3, revision: 15 });
+    const resumed = await caller.watch({ ...ALL, startRevision: 14 });
+    await rig.rest();
+    assert.equal(resumed.responses.at(-1)?.compactRevision, 15);
+    assert.equal(rig.peer(1).published.size, 2);
+    assert.deepEqual(rig.peer(2).published, rig.peer(1).published);
+  });
+
+  it("replaces none without forLoading, or below feature level 9", async () => {
+    const rig = await Rig.start();
+    const request = { action: CREATE, id: 2, replacesId: 1 };
+    await assert.rejects(rig.manage(request), /need forLoading/);
+    rig.peer(1).featureLevel = 8;
+    await assert.rejects(rig.manage({ ...request, forLoading: true }), { code: "VERSION_UNSUPPORTED" });
   });
 
   it("takes nothing of a batch with a bad row, or one over the quota", async () => {

@@ -3,6 +3,7 @@ import { toLatin1 } from "@rhea/common";
 import {
   KEYSPACE_CLIENTS_LEVEL,
   KEYSPACE_LOAD_LIMITS,
+  KEYSPACE_REPLACE_LEVEL,
   KEYSPACE_SETTINGS,
   KeyspaceAction,
   KeyspaceState as Phase,
@@ -14,13 +15,13 @@ import {
   type KeyspaceInfoInit,
   type KeyspaceSettings,
 } from "@rhea/proto";
-import { KeyValue, LeaseGrantRequest } from "@rhea/proto/etcd";
+import { KeyValue, LeaseGrantRequest, LeaseRequest } from "@rhea/proto/etcd";
 import { CODE, EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
 import { classifyCa } from "./client-access.js";
 import type { ApplyContext } from "./command.js";
 import type { KeyspaceState } from "./keyspace-state.js";
-import { LEASE_TTL, startLease } from "./lease-commands.js";
+import { LEASE_TTL, endLease, startLease } from "./lease-commands.js";
 import { loadAuth, setPassword } from "./manage-auth.js";
 import { ROW_OVERHEAD } from "./rows.js";
 
@@ -48,7 +49,8 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
     throw invalid(request, `${id} is no id`);
   if ((owner ?? "").length > LIMITS.ownerLength)
     throw invalid(request, `its owner may have ${LIMITS.ownerLength} characters`);
-  if (keys.length + leases.length > LIMITS.rows) throw invalid(request, `load ${LIMITS.rows} rows at a time`);
+  if (keys.length + leases.length + request.endedLeases.length > LIMITS.rows)
+    throw invalid(request, `load ${LIMITS.rows} rows at a time`);
   if (revision > LIMITS.revision) throw invalid(request, `revision ${revision} is above ${LIMITS.revision}`);
   for (const setting of NUMBERS) {
     const [value, { min, max }] = [settings?.[setting] ?? null, KEYSPACE_SETTINGS[setting]];
@@ -59,6 +61,20 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
   if (problem?.code === "INVALID_ARGUMENT") throw invalid(request, problem.message);
   if (problem !== undefined) throw new EtcdError(CODE.unimplemented, `keyspace ${name}: ${problem.message}`);
   checkClientSettings(request, featureLevel);
+  checkReplacement(request, featureLevel);
+}
+
+function checkReplacement(request: ManageKeyspaceRequest, featureLevel: number): void {
+  const { name, replacesId, originId, forLoading, endedLeases } = request;
+  const ids = [replacesId, originId].filter((id) => id !== null);
+  for (const id of ids) if (id < 1 || !Number.isSafeInteger(id)) throw invalid(request, `${id} is no id`);
+  if (ids.length > 0 && !forLoading) throw invalid(request, "replacesId and originId need forLoading");
+  if (featureLevel >= KEYSPACE_REPLACE_LEVEL || ids.length + endedLeases.length === 0) return;
+  const what = ids.length > 0 ? "replacing a keyspace" : "dropping leases that ended during the copy";
+  throw new EtcdError(
+    CODE.unimplemented,
+    `keyspace ${name}: ${what} needs feature level ${KEYSPACE_REPLACE_LEVEL}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
+  );
 }
 
 function checkClientSettings(request: ManageKeyspaceRequest, featureLevel: number): void {
@@ -96,17 +112,25 @@ export function* manage({ state, request: bytes, timestamp, secret }: ApplyConte
   if (request.action === KeyspaceAction.KEYSPACE_CONFIGURE) {
     state.update({ settings: merged(record.settings, request.settings), owner: request.owner ?? record.owner });
     if (record.isOutOfSpace && !state.isNearQuota) state.update({ isOutOfSpace: false });
-  } else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, timestamp);
+  } else if (record.replaced?.hasRows === true)
+    throw refused(request, "the rows of the keyspace that it replaces are still being deleted: retry soon");
+  else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, timestamp);
   else if (request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH) yield* loadAuth(state, request, secret);
   else if (request.action === KeyspaceAction.KEYSPACE_SET_PASSWORD) setPassword(state, request);
   else yield* open(state, request, timestamp);
 }
 
-function create(state: KeyspaceState, { name, id, owner, settings, forLoading }: ManageKeyspaceRequest): void {
+function create(state: KeyspaceState, request: ManageKeyspaceRequest): void {
+  const { name, id, owner, settings, forLoading, replacesId, originId } = request;
   const { record } = state;
-  if (record.state === Phase.KEYSPACE_ABSENT) {
-    const phase = forLoading ? Phase.KEYSPACE_LOADING : Phase.KEYSPACE_SERVING;
-    state.update({ state: phase, id, owner: owner ?? "", settings: merged(null, settings), authRevision: 1 });
+  const phase = forLoading ? Phase.KEYSPACE_LOADING : Phase.KEYSPACE_SERVING;
+  const created = { state: phase, id, originId, owner: owner ?? "", settings: merged(null, settings), authRevision: 1 };
+  if (record.state === Phase.KEYSPACE_ABSENT) state.reset(created);
+  else if (record.id === replacesId && record.id !== id && record.state !== Phase.KEYSPACE_DELETING) {
+    // The name is never absent, so nothing can create an empty keyspace in between. The compacted revision keeps the
+    // old revision once its rows are gone. During a deletion, replicas that have restarted no longer agree on it.
+    const wasAuthEnabled = record.replaced?.wasAuthEnabled ?? record.isAuthEnabled;
+    state.reset({ ...created, compactedRevision: state.revision, replaced: { hasRows: true, wasAuthEnabled } });
   } else if (record.id !== id || record.state === Phase.KEYSPACE_DELETING) {
     const how = record.state === Phase.KEYSPACE_DELETING ? "is still being deleted: retry soon" : "exists already";
     throw new EtcdError(CODE.alreadyExists, `keyspace ${name} ${how}`);
@@ -137,6 +161,7 @@ function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null
 function* load(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: number): Work<void> {
   if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(request, "it is not being loaded");
   const leases = request.leases.map((bytes) => decode(LeaseGrantRequest, bytes));
+  const endedLeases = request.endedLeases.map((bytes) => decode(LeaseRequest, bytes));
   const isNew = ({ key }: KeyValue): boolean => state.index.get(toLatin1(key)) === undefined;
   const keys = request.keys.map((bytes) => decode(KeyValue, bytes)).filter(isNew);
   const loadedLeaseIds = new Set(leases.map(({ id }) => id));
@@ -157,6 +182,11 @@ function* load(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: 
     if (isNew(kv)) state.import(kv);
     yield;
   }
+  for (const { id } of endedLeases) {
+    const lease = state.leases.get(id);
+    if (lease !== undefined) yield* endLease(state, lease);
+    yield;
+  }
 }
 
 /** Opens a loaded keyspace. Leases restart, because nobody could renew them before. */
@@ -168,17 +198,17 @@ function* open(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: 
     startLease(state, id, ttlSeconds, timestamp);
     yield;
   }
-  state.update({ state: Phase.KEYSPACE_SERVING, compactedRevision: request.revision });
+  state.update({ state: Phase.KEYSPACE_SERVING, compactedRevision: request.revision, replaced: null });
 }
 
 /** All of a KeyspaceInfo that the state knows. */
 export function describe(state: KeyspaceState): KeyspaceInfoInit {
-  const { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled } = state.record;
+  const { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, replaced } = state.record;
   const stats = {
     revision: state.revision,
     keys: state.index.liveKeys,
     leases: state.leases.size,
     bytes: state.bytes,
   };
-  return { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, ...stats };
+  return { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, replaced, ...stats };
 }

@@ -5,7 +5,7 @@
 export { declarationOf } from "./declaration.js";
 export { DataConnections, type StoreAddress } from "./connections.js";
 export { nativeStore } from "./native-store.js";
-export { dataOwners } from "./owners.js";
+export { dataObjectsAt, dataOwners } from "./owners.js";
 export { describePlan, type Change, type DataPlan, type DesiredData } from "./plan.js";
 export { CLI_MANAGER, type DataRef } from "./records.js";
 export type { Refusal } from "./refusal.js";

@@ -1,6 +1,6 @@
 import type { RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { claimPath, decodeClaims, type Claim } from "./records.js";
+import { RECORD_PREFIX, claimPath, decodeClaims, decodeInventory, type Claim } from "./records.js";
 
 /** The caller has no grant for the record, its key would be too long, or something else was written there. */
 const NO_RECORD: readonly string[] = ["PERMISSION_DENIED", "KEY_TOO_LARGE", "OPERATION_REFUSED"];
@@ -23,4 +23,19 @@ export async function dataOwners(
   );
   const claims = new Map(await Promise.all(reads));
   return paths.map(({ record, leaf }) => claims.get(record)?.find((claim) => claim.keys.includes(leaf))?.name);
+}
+
+/** The names of the RheaData objects that may have, or have pruned, keys with this prefix. */
+export async function dataObjectsAt(client: Pick<RheaClient, "iterator">, prefix: string): Promise<string[]> {
+  const names = new Set<string>();
+  for await (const { key, value } of client.iterator({ prefix: RECORD_PREFIX })) {
+    const [, own, name = ""] = /^(.*)@([^@/]+)$/s.exec(String(key).slice(RECORD_PREFIX.length)) ?? [];
+    if (own === undefined || !(own.startsWith(prefix) || prefix.startsWith(own))) continue;
+    try {
+      if (decodeInventory(String(key), value)?.manager !== "") names.add(name);
+    } catch (error) {
+      if (!NO_RECORD.includes(RheaError.from(error).code)) throw error;
+    }
+  }
+  return [...names];
 }

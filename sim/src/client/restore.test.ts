@@ -280,6 +280,46 @@ describe("a restore", function () {
     });
   });
 
+  it("remembers the authentication and revision of a keyspace that is deleted or half replaced @slow", async () => {
+    const { kv, restorer, run, backup, restore, deleteKeyspace } = await start(newRepository());
+    await run(async () => {
+      await createKeyspace(kv, "a");
+      const request = { ...REPLACE_A, selector: { id: (await backup()).id } };
+      await deleteKeyspace("a");
+      await createKeyspace(kv, "a", { hasAuth: true });
+      await kv.raiseCounters({ revision: 1e13, keyspaceMargin: 1e13 });
+      const last = await backup();
+      await assert.rejects(restore({ ...request, allowAuthOff: true }, dyingAt(restorer, "load")), /killed/);
+      await assert.rejects(restore(request), /has authentication on now/);
+      await deleteKeyspace("a");
+      await backup();
+      await assert.rejects(restore(REPLACE_A), new RegExp(`last existed at ${last.time} .--id ${last.id}`));
+      await assert.rejects(restore(request), /had authentication on when it last served/);
+      await restore({ ...request, allowAuthOff: true });
+      assert.ok((await kv.admin.keyspaces.describe("a"))!.revision > 1e13);
+    });
+  });
+
+  it("deletes a keyspace first below feature level 9, and says so @slow", async () => {
+    const { kv, restorer, run, backup, restore } = await start(newRepository());
+    const clusterInfo = async () => ({ ...(await kv.admin.clusterInfo()), featureLevel: 8 });
+    await run(async () => {
+      await createKeyspace(kv, "a");
+      await backup();
+      const { plan } = await restore(REPLACE_A, { ...restorer, admin: { ...restorer.admin, clusterInfo } });
+      assert.match(plan.warnings.join(), /deleted first/);
+      const { keys, revision } = (await kv.admin.keyspaces.describe("a"))!;
+      assert.deepEqual([keys, revision], [1, plan.keyspaces[0]?.load?.revision]);
+    });
+  });
+
+  it("names the ways out of a lost quorum @slow", async () => {
+    const { cluster, run, restore } = await start(newRepository());
+    for (const store of cluster.stores().slice(1)) store.kill();
+    for (const request of [{}, REPLACE_A])
+      await run(() => assert.rejects(restore(request), /needs a quorum.*empty cluster.*rheactl recover/));
+  });
+
   it("warns of rights that may be outdated, and of what it leaves out @slow", async () => {
     const repository = newRepository();
     const { kv, run, backup, restore, deleteKeyspace } = await start(repository);
@@ -294,7 +334,7 @@ describe("a restore", function () {
       await deleteKeyspace("a");
       await kv.admin.setClusterConfig({ learners: 1 });
       await backup();
-      assert.match(await warningsOf({}), /a was deleted or replaced.*\n.*half is skipped.*\nlearners stays 1/);
+      assert.match(await warningsOf({}), /half is skipped.*\n.*a was deleted or replaced.*\nlearners stays 1/);
       assert.match(await warningsOf({ scope: { kind: "prefix", from: "p/", to: "p/" } }), /no keys with prefix "p\/"/);
       const newest = await backup(200_000);
       assert.match(await warningsOf({ selector: { atMs: Date.parse(newest.time) - 10_000 } }), /3 min before --at/);

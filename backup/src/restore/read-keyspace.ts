@@ -1,0 +1,12 @@
+import { readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
+import { keyspaceRange } from "@rhea/proto";
+import { NAMESPACE, type MaterializedPoint } from "./materialize.js";
+
+/** A keyspace at a restore point, in any state. Undefined if the point has none of its rows. */
+export function readKeyspace(point: MaterializedPoint, name: string): Promise<KeyspaceContents | undefined> {
+  const range = keyspaceRange(name);
+  return readKeyspaceRows(async function* () {
+    for await (const batch of point.rows(NAMESPACE.keyspaces, range))
+      for (const { key, value } of batch) yield { key: key.slice(range.start.length), value };
+  });
+}

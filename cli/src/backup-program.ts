@@ -37,5 +37,35 @@ export function addBackupCommands(program: Command, run: Runner): void {
     .option("--id <id>", "a point from backup list")
     .option("--source-cluster <id>", "whose backup, if several clusters share the location")
     .action(run(lazy(async () => (await import("./backup/verify.js")).verifyBackup)));
+  addReadCommands(backup, run);
   for (const command of backup.commands) withRepositoryFlags(command);
+}
+
+function addReadCommands(backup: Command, run: Runner): void {
+  const reading = (usage: string, description: string): Command =>
+    backup
+      .command(usage)
+      .description(`${description}; needs no cluster`)
+      .requiredOption("--from <location>", LOCATION)
+      .option("--keyspace <name>", "read this etcd keyspace instead of the native keys")
+      .option("--at <time>", 'the last point up to this time, in RFC 3339 or as "10m ago"; default: the newest')
+      .option("--id <id>", "a point from backup list or backup history")
+      .option("--source-cluster <id>", "whose backup, if several clusters share the location");
+  reading("get <key>", "print a key's value at a restore point")
+    .option("--base64", "print the value in base64")
+    .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR")
+    .action(run(lazy(async () => (await import("./backup/read.js")).getArchived)));
+  reading("scan", "print the keys and values of a restore point")
+    .option("--prefix <prefix>", "keys with this prefix")
+    .option("--start <key>", "from here (inclusive)")
+    .option("--end <key>", "up to here (exclusive)")
+    .option("--limit <n>", "maximum number of entries")
+    .option("--keys-only", "print keys only")
+    .option("--base64", "print keys and values in base64")
+    .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR")
+    .action(run(lazy(async () => (await import("./backup/read.js")).scanArchived)));
+  reading("history [key]", "show when a key had which value, or when a --keyspace existed")
+    .option("--since <time>", "skip earlier points, which is faster; default: the oldest")
+    .option("--base64", "print values in base64")
+    .action(run(lazy(async () => (await import("./backup/history.js")).showHistory)));
 }

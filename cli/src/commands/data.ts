@@ -120,6 +120,15 @@ export async function get(
   const client = await context.client();
   const value = await client.get(key, { readOnlySafe: options.stale !== true });
   if (value === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)} does not exist`);
+  await printValue(context, key, value, options);
+}
+
+export async function printValue(
+  context: CommandContext,
+  key: string,
+  value: Buffer,
+  options: BytesOptions,
+): Promise<void> {
   const isBase64 = options.base64 === true;
   const text = isBase64 ? `${value.toString("base64")}\n` : Buffer.concat([value, Buffer.from("\n")]);
   await printText(context, { key, ...jsonBytes("value", value, isBase64) }, text);
@@ -185,19 +194,29 @@ export interface ScanCommandOptions extends RangeOptions, BytesOptions {
 export async function scan(context: CommandContext, options: ScanCommandOptions): Promise<void> {
   const { start, end } = rangeOf(options);
   const limit = optionalNumber(options.limit, "--limit");
-  const isBase64 = options.base64 === true;
-  const isKeysOnly = options.keysOnly === true;
   const client = await context.client();
   const entries = scanEntries(context, client, {
     start,
     end,
     limit,
     reverse: options.reverse === true,
-    returnValue: !isKeysOnly,
+    returnValue: options.keysOnly !== true,
     consistent: options.consistent,
   });
+  await printEntries(context, entries, options);
+}
+
+type PrintedEntry = Pick<Entry, "key" | "value"> & { readonly ttlMs?: number | undefined };
+
+export async function printEntries(
+  context: CommandContext,
+  entries: AsyncIterable<PrintedEntry>,
+  options: ScanCommandOptions,
+): Promise<void> {
+  const isBase64 = options.base64 === true;
+  const isKeysOnly = options.keysOnly === true;
   const show = (bytes: Buffer): string => (isBase64 ? bytes.toString("base64") : keyText(bytes));
-  const render = ({ key, value, ttlMs }: Entry): string => {
+  const render = ({ key, value, ttlMs }: PrintedEntry): string => {
     if (context.output === "table") return isKeysOnly ? show(key) : `${show(key)}\t${show(value)}`;
     const shown = jsonBytes("key", key, isBase64);
     return renderRecord(

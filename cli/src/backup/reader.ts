@@ -1,0 +1,59 @@
+/** What `backup get`, `scan` and `history` share: their flags, and the point that those select. */
+import { parseAt, type HistoryDependencies, type KeyRange, type PointSelector } from "@rhea/backup";
+import { RheaError, toLatin1 } from "@rhea/common";
+import { keyspaceNameProblem, keyspaceRange } from "@rhea/proto";
+import { optionalNumber, type CommandContext } from "../commands/context.js";
+import { progressBar, startProgress, type Progress } from "../diagnostics.js";
+import { bytesText } from "../output.js";
+import { clusterNameOf, openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
+
+export interface ReadFlags extends RepositoryFlags {
+  readonly from: string;
+  readonly keyspace?: string;
+  readonly at?: string;
+  readonly id?: string;
+  readonly sourceCluster?: string;
+  readonly base64?: boolean;
+}
+
+export interface Reader extends HistoryDependencies {
+  readonly selector: PointSelector;
+  readonly progress: Progress;
+  startPhase(label: string, unit: "bytes" | "count"): (done: number, total: number) => void;
+}
+
+/** The range, in Latin-1, that holds only this key. */
+export function rangeOfKey(key: string): KeyRange {
+  if (key === "") throw new RheaError("INVALID_ARGUMENT", "the key must not be empty");
+  const start = toLatin1(Buffer.from(key));
+  return { start, end: `${start}\0` };
+}
+
+/** `range` has the keys to read, so that a point with gaps elsewhere will do. */
+export async function withReader<T>(
+  context: CommandContext,
+  flags: ReadFlags,
+  range: KeyRange,
+  read: (reader: Reader) => Promise<T>,
+): Promise<T> {
+  const { keyspace, at, id } = flags;
+  const problem = keyspace === undefined ? undefined : keyspaceNameProblem(keyspace);
+  if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
+  const clusterId = optionalNumber(flags.sourceCluster, "--source-cluster");
+  const repository = await openRepositoryStorage(context.cli, flags.from, flags);
+  const atMs = at === undefined ? undefined : await parseAt(repository, at, Date.now());
+  const progress = startProgress(context);
+  return read({
+    repository,
+    progress,
+    selector: {
+      atMs,
+      id,
+      clusterId,
+      clusterName: clusterNameOf(context.cli),
+      covering: [keyspace === undefined ? range : keyspaceRange(keyspace)],
+    },
+    startPhase: (label, unit) => progressBar(context, progress, label, unit === "bytes" ? bytesText : String),
+    onDamage: (damage) => progress.warn(`some points are left out: ${damage}`),
+  }).finally(() => progress.clear());
+}

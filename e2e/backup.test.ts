@@ -142,6 +142,17 @@ describe("backup and restore", function () {
     assert.deepEqual(await contentOf(kv, "u/"), ["u/a=1", "u/b=1", "u/c=1"]);
   });
 
+  it("restores an archive that release 36656d43 wrote", async () => {
+    const archive = new URL("../backup/src/repository/fixtures/release-36656d43", import.meta.url).href;
+    const { kv, ...target } = await startCluster(folder, "upgraded", ["--await-restore"]);
+    cleanups.push(target.close);
+    await target.run(`restore --from ${archive} --yes`);
+    assert.deepEqual(await contentOf(kv), ["old/a=2", "old/ttl=1"]);
+    assert.ok(((await kv.ttl("old/ttl")) ?? 0) > HOUR_MS / 2);
+    const shop = await kv.admin.keyspaces.describe("shop");
+    assert.deepEqual([shop?.keys, shop?.leases, shop?.isAuthEnabled], [1, 1, true]);
+  });
+
   it("names a truncated object, and changes nothing", async () => {
     const directory = join(folder, "damaged");
     await source.run(`backup run --once --to ${directory}`);

@@ -360,6 +360,14 @@ spec:
                         description: S3Location is a bucket of Amazon S3 or a compatible
                           server.
                         properties:
+                          addressingStyle:
+                            description: Path sends requests to HOST/BUCKET, and Virtual
+                              to BUCKET.HOST. If unset, Path with an endpoint, and
+                              otherwise Virtual where the bucket's name allows it.
+                            enum:
+                            - Path
+                            - Virtual
+                            type: string
                           caSecret:
                             description: Secret whose ca.crt verifies the endpoint,
                               in addition to the public CAs.
@@ -378,11 +386,42 @@ spec:
                             maxLength: 512
                             pattern: ^https?://[^@ ]+$
                             type: string
+                          proxy:
+                            description: URL of an HTTP proxy for S3 and STS. For
+                              one that needs a password, set HTTPS_PROXY through podTemplate
+                              instead.
+                            maxLength: 512
+                            pattern: ^https?://[^@ ]+$
+                            type: string
                           region:
                             description: Region of the bucket.
                             maxLength: 63
                             pattern: ^[-A-Za-z0-9_]+$
                             type: string
+                          serverSideEncryption:
+                            description: ServerSideEncryption is requested with each
+                              upload. Reading does not need it. If unset, the bucket's
+                              default applies.
+                            properties:
+                              algorithm:
+                                description: The value of the header x-amz-server-side-encryption.
+                                enum:
+                                - AES256
+                                - aws:kms
+                                - aws:kms:dsse
+                                type: string
+                              kmsKeyId:
+                                description: ID, alias or ARN of the KMS key. If unset,
+                                  the server chooses the key.
+                                maxLength: 2048
+                                pattern: ^[!-~]+$
+                                type: string
+                            required:
+                            - algorithm
+                            type: object
+                            x-kubernetes-validations:
+                            - message: kmsKeyId needs the algorithm aws:kms or aws:kms:dsse
+                              rule: '!has(self.kmsKeyId) || self.algorithm != ''AES256'''
                           serviceAccountName:
                             description: ServiceAccount for workload identity, instead
                               of credentialsSecret.
@@ -401,6 +440,16 @@ spec:
                     x-kubernetes-validations:
                     - message: a backup location needs exactly one of s3 and directory
                       rule: has(self.s3) != has(self.directory)
+                  fullBases:
+                    description: Copies unchanged regions into each base too, for
+                      a bucket that locks objects for a limited time. If unset, a
+                      base refers to older objects.
+                    type: boolean
+                  fullVerifyInterval:
+                    description: How often all that the newest point needs is read
+                      back, in hours or days. If unset, every 7d.
+                    pattern: ^[1-9][0-9]{0,3}[hd]$
+                    type: string
                   podTemplate:
                     description: PodTemplate is merged over the backup pods, whose
                       container is named backup.
@@ -536,6 +585,11 @@ spec:
                     format: int64
                     minimum: 1
                     type: integer
+                  verifyInterval:
+                    description: How often new objects are read back, from 1m to 99m
+                      or from 1h to 12h. If unset, every 6h.
+                    pattern: ^([1-9][0-9]?m|([1-9]|1[0-2])h)$
+                    type: string
                 required:
                 - destination
                 type: object
@@ -1560,6 +1614,14 @@ spec:
                         description: S3Location is a bucket of Amazon S3 or a compatible
                           server.
                         properties:
+                          addressingStyle:
+                            description: Path sends requests to HOST/BUCKET, and Virtual
+                              to BUCKET.HOST. If unset, Path with an endpoint, and
+                              otherwise Virtual where the bucket's name allows it.
+                            enum:
+                            - Path
+                            - Virtual
+                            type: string
                           caSecret:
                             description: Secret whose ca.crt verifies the endpoint,
                               in addition to the public CAs.
@@ -1578,11 +1640,42 @@ spec:
                             maxLength: 512
                             pattern: ^https?://[^@ ]+$
                             type: string
+                          proxy:
+                            description: URL of an HTTP proxy for S3 and STS. For
+                              one that needs a password, set HTTPS_PROXY through podTemplate
+                              instead.
+                            maxLength: 512
+                            pattern: ^https?://[^@ ]+$
+                            type: string
                           region:
                             description: Region of the bucket.
                             maxLength: 63
                             pattern: ^[-A-Za-z0-9_]+$
                             type: string
+                          serverSideEncryption:
+                            description: ServerSideEncryption is requested with each
+                              upload. Reading does not need it. If unset, the bucket's
+                              default applies.
+                            properties:
+                              algorithm:
+                                description: The value of the header x-amz-server-side-encryption.
+                                enum:
+                                - AES256
+                                - aws:kms
+                                - aws:kms:dsse
+                                type: string
+                              kmsKeyId:
+                                description: ID, alias or ARN of the KMS key. If unset,
+                                  the server chooses the key.
+                                maxLength: 2048
+                                pattern: ^[!-~]+$
+                                type: string
+                            required:
+                            - algorithm
+                            type: object
+                            x-kubernetes-validations:
+                            - message: kmsKeyId needs the algorithm aws:kms or aws:kms:dsse
+                              rule: '!has(self.kmsKeyId) || self.algorithm != ''AES256'''
                           serviceAccountName:
                             description: ServiceAccount for workload identity, instead
                               of credentialsSecret.
@@ -3832,4 +3925,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: e4adf568e5f44651ade0202711644e380a7e37df2134f61c4df771edceab1336
+# checksum: 87d5d5fdc3633bdf8670484a7b85f88088ff50a3bd6c794935b35cb7bd5e2652

@@ -173,9 +173,15 @@ spec:
         credentialsSecret: bucket
         serviceAccountName: backup # for workload identity, instead of credentialsSecret
         caSecret: bucket-ca
+        addressingStyle: Virtual
+        proxy: http://proxy.example.com:3128
+        serverSideEncryption: { algorithm: "aws:kms", kmsKeyId: alias/backups }
       encryptionKeySecret: backup-key
     schedule: "0 2 * * *"
     retention: 30d
+    fullBases: true
+    verifyInterval: 1h
+    fullVerifyInterval: 30d
     supersedeClusterId: 987654321 # only to start empty where this cluster has left backups
     allowedRestores:
       - { name: orders-before, keyspace: orders }
@@ -199,6 +205,9 @@ spec:
         credentialsSecret: bucket
         serviceAccountName: backup # for workload identity, instead of credentialsSecret
         caSecret: bucket-ca
+        addressingStyle: Virtual
+        proxy: http://proxy.example.com:3128
+        serverSideEncryption: { algorithm: "aws:kms", kmsKeyId: alias/backups }
       encryptionKeySecret: backup-key
     time: "2026-05-01T12:00:00Z" # or id
     sourceClusterId: 123456789

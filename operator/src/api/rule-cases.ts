@@ -75,6 +75,9 @@ function everywhere(metadata: object): object {
 }
 
 const BUCKET = { s3: { url: "s3://backups/demo" } };
+const withKmsKey = (algorithm: string) => ({
+  s3: { ...BUCKET.s3, serverSideEncryption: { algorithm, kmsKeyId: "k" } },
+});
 const TWO_POINTS = { time: "2026-05-01T12:00:00Z", id: "a" };
 
 const SPECS: Rows = [
@@ -87,6 +90,20 @@ const SPECS: Rows = [
   ],
   ["a retention in minutes or months", undefined, { backup: { destination: BUCKET, retention: "3m" } }, "schema"],
   ["a retention without a unit", undefined, { backup: { destination: BUCKET, retention: "7" } }, "schema"],
+  [
+    "a KMS key",
+    undefined,
+    { backup: { destination: withKmsKey("aws:kms") }, restoreFrom: { source: withKmsKey("aws:kms") } },
+    ACCEPTED,
+  ],
+  ["a KMS key with AES256", undefined, { backup: { destination: withKmsKey("AES256") } }, "kmsKeyId needs"],
+  ["a source's KMS key with AES256", undefined, { restoreFrom: { source: withKmsKey("AES256") } }, "kmsKeyId needs"],
+  [
+    "verifying too seldom for the alert",
+    undefined,
+    { backup: { destination: BUCKET, verifyInterval: "24h" } },
+    "schema",
+  ],
   ["an empty source", undefined, { restoreFrom: { source: {} } }, "exactly one of"],
   ["a restore from nowhere", undefined, { restoreFrom: {} }, "restoreFrom needs a source"],
   ["a restore of two points", undefined, { restoreFrom: { source: BUCKET, ...TWO_POINTS } }, "mutually exclusive"],

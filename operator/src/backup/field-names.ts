@@ -10,6 +10,7 @@ const COMMON: Readonly<Record<string, string>> = {
   "encryption-key-file": "encryptionKeySecret",
   "s3-endpoint": "s3.endpoint",
   "s3-region": "s3.region",
+  "s3-proxy": "s3.proxy",
 };
 const RESTORE = {
   ...COMMON,

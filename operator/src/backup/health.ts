@@ -13,6 +13,7 @@ const TIMES = ["earliestRestorableTime", "latestRestorableTime", "lastBaseTime",
 /** The agent's `/status`. */
 export type AgentReport = Omit<ClusterBackupStatus, "destination"> & {
   readonly error?: string;
+  readonly warning?: string;
   readonly completedRounds?: number;
 };
 
@@ -28,11 +29,12 @@ export function parseAgentReport(body: unknown): AgentReport {
       typeof value === "string" && /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(value) && !Number.isNaN(Date.parse(value));
     return isTime ? [[key, new Date(value).toISOString()] as const] : [];
   });
-  const { error, completedRounds } = fields;
+  const { error, warning, completedRounds } = fields;
   return {
     ...Object.fromEntries(times),
     ...(typeof completedRounds === "number" ? { completedRounds } : {}),
     ...(typeof error === "string" ? { error: error.slice(0, MAX_ERROR_LENGTH) } : {}),
+    ...(typeof warning === "string" ? { warning: warning.slice(0, MAX_ERROR_LENGTH) } : {}),
   };
 }
 
@@ -55,7 +57,7 @@ export function backupHealth(input: BackupHealthInput): { status: ClusterBackupS
   const destination = (s3 === undefined ? [directory?.path, directory?.claimName] : [s3.url, s3.endpoint])
     .filter(Boolean)
     .join(" on ");
-  const { error: _error, completedRounds: _rounds, ...times } = input.report ?? {};
+  const { error: _error, warning: _warning, completedRounds: _rounds, ...times } = input.report ?? {};
   const status = { ...(input.before?.destination === destination ? input.before : {}), destination, ...times };
   const [conditionStatus, reason, message] = classifyHealth(input, status);
   return {
@@ -87,5 +89,6 @@ function classifyHealth(
   if (latest === undefined) return ["Unknown", "Starting", "waiting for the first base backup"];
   if (verified !== undefined && wallMs - Date.parse(verified) > MAX_VERIFICATION_AGE_MS)
     return ["False", "VerificationStale", `the last verification was at ${verified}`];
-  return ["True", "Archiving", "changes are archived continuously"];
+  const warning = report.warning === undefined ? "" : `; ${report.warning}`;
+  return ["True", "Archiving", `changes are archived continuously${warning}`];
 }

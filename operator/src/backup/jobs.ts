@@ -15,7 +15,7 @@ import { defined } from "../defined.js";
 export interface Job extends Pick<BackupSpec, "resources" | "podTemplate"> {
   readonly kind: "agent" | "once" | "restore";
   readonly location: BackupLocation;
-  readonly flags: Readonly<Record<string, string | number | undefined>>;
+  readonly flags: Readonly<Record<string, string | number | true | undefined>>;
 }
 
 const DEFAULT_RETENTION = "7d";
@@ -26,11 +26,20 @@ const COMMANDS = {
 } as const;
 
 /** Archives continuously. */
-export function agentJob({ destination, schedule, retention, resources, podTemplate }: BackupSpec): Job {
+export function agentJob(backup: BackupSpec): Job {
+  const { destination, schedule, retention, resources, podTemplate } = backup;
   return {
     kind: "agent",
     location: destination,
-    flags: { schedule, retention: retention ?? DEFAULT_RETENTION },
+    flags: {
+      schedule,
+      retention: retention ?? DEFAULT_RETENTION,
+      ...defined({
+        "full-bases": backup.fullBases === true || undefined,
+        "verify-interval": backup.verifyInterval,
+        "full-verify-interval": backup.fullVerifyInterval,
+      }),
+    },
     ...defined({ resources, podTemplate }),
   };
 }
@@ -110,17 +119,24 @@ interface JobPaths {
 /** Every value is joined to its flag, so none can be taken for another flag. */
 export function argumentsOf({ kind, location, flags }: Job, paths: JobPaths): readonly string[] {
   const { s3, directory, encryptionKeySecret } = location;
+  const encryption = kind === "agent" || kind === "once" ? s3?.serverSideEncryption : undefined;
   const all: Job["flags"] = {
     [kind === "restore" ? "from" : "to"]: s3?.url ?? paths.directory(directory?.path ?? ""),
     "s3-endpoint": s3?.endpoint,
     "s3-region": s3?.region,
+    "s3-addressing-style": s3?.addressingStyle?.toLowerCase(),
+    "s3-proxy": s3?.proxy,
+    "s3-sse": encryption?.algorithm,
+    "s3-sse-kms-key-id": encryption?.kmsKeyId,
     "encryption-key-file": encryptionKeySecret === undefined ? undefined : paths.keyFile,
     ...flags,
     ...(kind === "agent" ? { "status-listen": paths.statusAddress } : { "result-file": paths.resultFile }),
   };
   return [
     ...COMMANDS[kind],
-    ...Object.entries(all).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`])),
+    ...Object.entries(all).flatMap(([flag, value]) =>
+      value === undefined ? [] : [value === true ? `--${flag}` : `--${flag}=${value}`],
+    ),
   ];
 }
 

@@ -1232,6 +1232,32 @@ spec:
                               type: string
                               maxLength: 253
                               pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                            addressingStyle:
+                              description: Path sends requests to HOST/BUCKET, and Virtual to BUCKET.HOST. If unset, Path with an endpoint, and otherwise Virtual where the bucket's name allows it.
+                              type: string
+                              enum: [Path, Virtual]
+                            proxy:
+                              description: URL of an HTTP proxy for S3 and STS. For one that needs a password, set HTTPS_PROXY through podTemplate instead.
+                              type: string
+                              maxLength: 512
+                              pattern: "^https?://[^@ ]+$"
+                            serverSideEncryption:
+                              description: ServerSideEncryption is requested with each upload. Reading does not need it. If unset, the bucket's default applies.
+                              type: object
+                              required: [algorithm]
+                              x-kubernetes-validations:
+                                - rule: "!has(self.kmsKeyId) || self.algorithm != 'AES256'"
+                                  message: "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
+                              properties:
+                                algorithm:
+                                  description: The value of the header x-amz-server-side-encryption.
+                                  type: string
+                                  enum: [AES256, "aws:kms", "aws:kms:dsse"]
+                                kmsKeyId:
+                                  description: ID, alias or ARN of the KMS key. If unset, the server chooses the key.
+                                  type: string
+                                  maxLength: 2048
+                                  pattern: "^[!-~]+$"
                         directory:
                           description: DirectoryLocation is a directory on a volume, or on the machine of a local cluster.
                           type: object
@@ -1266,6 +1292,17 @@ spec:
                       type: integer
                       format: int64
                       minimum: 1
+                    fullBases:
+                      description: Copies unchanged regions into each base too, for a bucket that locks objects for a limited time. If unset, a base refers to older objects.
+                      type: boolean
+                    verifyInterval:
+                      description: How often new objects are read back, from 1m to 99m or from 1h to 12h. If unset, every 6h.
+                      type: string
+                      pattern: "^([1-9][0-9]?m|([1-9]|1[0-2])h)$"
+                    fullVerifyInterval:
+                      description: How often all that the newest point needs is read back, in hours or days. If unset, every 7d.
+                      type: string
+                      pattern: "^[1-9][0-9]{0,3}[hd]$"
                     allowedRestores:
                       description: The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart.
                       type: array
@@ -1425,6 +1462,32 @@ spec:
                               type: string
                               maxLength: 253
                               pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                            addressingStyle:
+                              description: Path sends requests to HOST/BUCKET, and Virtual to BUCKET.HOST. If unset, Path with an endpoint, and otherwise Virtual where the bucket's name allows it.
+                              type: string
+                              enum: [Path, Virtual]
+                            proxy:
+                              description: URL of an HTTP proxy for S3 and STS. For one that needs a password, set HTTPS_PROXY through podTemplate instead.
+                              type: string
+                              maxLength: 512
+                              pattern: "^https?://[^@ ]+$"
+                            serverSideEncryption:
+                              description: ServerSideEncryption is requested with each upload. Reading does not need it. If unset, the bucket's default applies.
+                              type: object
+                              required: [algorithm]
+                              x-kubernetes-validations:
+                                - rule: "!has(self.kmsKeyId) || self.algorithm != 'AES256'"
+                                  message: "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
+                              properties:
+                                algorithm:
+                                  description: The value of the header x-amz-server-side-encryption.
+                                  type: string
+                                  enum: [AES256, "aws:kms", "aws:kms:dsse"]
+                                kmsKeyId:
+                                  description: ID, alias or ARN of the KMS key. If unset, the server chooses the key.
+                                  type: string
+                                  maxLength: 2048
+                                  pattern: "^[!-~]+$"
                         directory:
                           description: DirectoryLocation is a directory on a volume, or on the machine of a local cluster.
                           type: object

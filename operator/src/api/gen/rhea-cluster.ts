@@ -399,6 +399,14 @@ export interface NetworkPolicySpec {
   readonly clientNamespaceSelector?: NamespaceSelector;
 }
 
+/** ServerSideEncryption is requested with each upload. Reading does not need it. If unset, the bucket's default applies. */
+export interface ServerSideEncryption {
+  /** The value of the header x-amz-server-side-encryption. */
+  readonly algorithm: "AES256" | "aws:kms" | "aws:kms:dsse";
+  /** ID, alias or ARN of the KMS key. If unset, the server chooses the key. */
+  readonly kmsKeyId?: string;
+}
+
 /** S3Location is a bucket of Amazon S3 or a compatible server. */
 export interface S3Location {
   /** Bucket and optional prefix, as s3://BUCKET/PREFIX. */
@@ -413,6 +421,12 @@ export interface S3Location {
   readonly serviceAccountName?: string;
   /** Secret whose ca.crt verifies the endpoint, in addition to the public CAs. */
   readonly caSecret?: string;
+  /** Path sends requests to HOST/BUCKET, and Virtual to BUCKET.HOST. If unset, Path with an endpoint, and otherwise Virtual where the bucket's name allows it. */
+  readonly addressingStyle?: "Path" | "Virtual";
+  /** URL of an HTTP proxy for S3 and STS. For one that needs a password, set HTTPS_PROXY through podTemplate instead. */
+  readonly proxy?: string;
+  /** ServerSideEncryption is requested with each upload. Reading does not need it. If unset, the bucket's default applies. */
+  readonly serverSideEncryption?: ServerSideEncryption;
 }
 
 /** DirectoryLocation is a directory on a volume, or on the machine of a local cluster. */
@@ -453,6 +467,12 @@ export interface BackupSpec {
   readonly retention?: string;
   /** Lets a new cluster start empty although the destination has backups of the former cluster with this ID, which the Restored condition names. They are kept. It has no effect once a later cluster has archived there, or if restoreFrom requires a backup. */
   readonly supersedeClusterId?: number;
+  /** Copies unchanged regions into each base too, for a bucket that locks objects for a limited time. If unset, a base refers to older objects. */
+  readonly fullBases?: boolean;
+  /** How often new objects are read back, from 1m to 99m or from 1h to 12h. If unset, every 6h. */
+  readonly verifyInterval?: string;
+  /** How often all that the newest point needs is read back, in hours or days. If unset, every 7d. */
+  readonly fullVerifyInterval?: string;
   /** The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart. */
   readonly allowedRestores?: readonly AllowedRestore[];
   /** ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits. */
@@ -1052,6 +1072,11 @@ export const CEL_RULES: readonly CelRule[] = [
     "message": "a backup location needs exactly one of s3 and directory"
   },
   {
+    "path": "spec.backup.destination.s3.serverSideEncryption",
+    "rule": "!has(self.kmsKeyId) || self.algorithm != 'AES256'",
+    "message": "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
+  },
+  {
     "path": "spec.backup.podTemplate.metadata.labels",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
     "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
@@ -1070,6 +1095,11 @@ export const CEL_RULES: readonly CelRule[] = [
     "path": "spec.restoreFrom.source",
     "rule": "has(self.s3) != has(self.directory)",
     "message": "a backup location needs exactly one of s3 and directory"
+  },
+  {
+    "path": "spec.restoreFrom.source.s3.serverSideEncryption",
+    "rule": "!has(self.kmsKeyId) || self.algorithm != 'AES256'",
+    "message": "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
   },
   {
     "path": "spec.restoreFrom.podTemplate.metadata.labels",
@@ -2811,6 +2841,50 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "type": "string",
                       "maxLength": 253,
                       "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    },
+                    "addressingStyle": {
+                      "description": "Path sends requests to HOST/BUCKET, and Virtual to BUCKET.HOST. If unset, Path with an endpoint, and otherwise Virtual where the bucket's name allows it.",
+                      "type": "string",
+                      "enum": [
+                        "Path",
+                        "Virtual"
+                      ]
+                    },
+                    "proxy": {
+                      "description": "URL of an HTTP proxy for S3 and STS. For one that needs a password, set HTTPS_PROXY through podTemplate instead.",
+                      "type": "string",
+                      "maxLength": 512,
+                      "pattern": "^https?://[^@ ]+$"
+                    },
+                    "serverSideEncryption": {
+                      "description": "ServerSideEncryption is requested with each upload. Reading does not need it. If unset, the bucket's default applies.",
+                      "type": "object",
+                      "required": [
+                        "algorithm"
+                      ],
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "!has(self.kmsKeyId) || self.algorithm != 'AES256'",
+                          "message": "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
+                        }
+                      ],
+                      "properties": {
+                        "algorithm": {
+                          "description": "The value of the header x-amz-server-side-encryption.",
+                          "type": "string",
+                          "enum": [
+                            "AES256",
+                            "aws:kms",
+                            "aws:kms:dsse"
+                          ]
+                        },
+                        "kmsKeyId": {
+                          "description": "ID, alias or ARN of the KMS key. If unset, the server chooses the key.",
+                          "type": "string",
+                          "maxLength": 2048,
+                          "pattern": "^[!-~]+$"
+                        }
+                      }
                     }
                   }
                 },
@@ -2859,6 +2933,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "integer",
               "format": "int64",
               "minimum": 1
+            },
+            "fullBases": {
+              "description": "Copies unchanged regions into each base too, for a bucket that locks objects for a limited time. If unset, a base refers to older objects.",
+              "type": "boolean"
+            },
+            "verifyInterval": {
+              "description": "How often new objects are read back, from 1m to 99m or from 1h to 12h. If unset, every 6h.",
+              "type": "string",
+              "pattern": "^([1-9][0-9]?m|([1-9]|1[0-2])h)$"
+            },
+            "fullVerifyInterval": {
+              "description": "How often all that the newest point needs is read back, in hours or days. If unset, every 7d.",
+              "type": "string",
+              "pattern": "^[1-9][0-9]{0,3}[hd]$"
             },
             "allowedRestores": {
               "description": "The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart.",
@@ -3112,6 +3200,50 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "type": "string",
                       "maxLength": 253,
                       "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    },
+                    "addressingStyle": {
+                      "description": "Path sends requests to HOST/BUCKET, and Virtual to BUCKET.HOST. If unset, Path with an endpoint, and otherwise Virtual where the bucket's name allows it.",
+                      "type": "string",
+                      "enum": [
+                        "Path",
+                        "Virtual"
+                      ]
+                    },
+                    "proxy": {
+                      "description": "URL of an HTTP proxy for S3 and STS. For one that needs a password, set HTTPS_PROXY through podTemplate instead.",
+                      "type": "string",
+                      "maxLength": 512,
+                      "pattern": "^https?://[^@ ]+$"
+                    },
+                    "serverSideEncryption": {
+                      "description": "ServerSideEncryption is requested with each upload. Reading does not need it. If unset, the bucket's default applies.",
+                      "type": "object",
+                      "required": [
+                        "algorithm"
+                      ],
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "!has(self.kmsKeyId) || self.algorithm != 'AES256'",
+                          "message": "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
+                        }
+                      ],
+                      "properties": {
+                        "algorithm": {
+                          "description": "The value of the header x-amz-server-side-encryption.",
+                          "type": "string",
+                          "enum": [
+                            "AES256",
+                            "aws:kms",
+                            "aws:kms:dsse"
+                          ]
+                        },
+                        "kmsKeyId": {
+                          "description": "ID, alias or ARN of the KMS key. If unset, the server chooses the key.",
+                          "type": "string",
+                          "maxLength": 2048,
+                          "pattern": "^[!-~]+$"
+                        }
+                      }
                     }
                   }
                 },

@@ -86,6 +86,27 @@ describe("spec.backup", () => {
     assert.deepEqual(api.writes, []);
   });
 
+  it("passes the bucket's settings on, and stays healthy with the agent's warning", async () => {
+    const serverSideEncryption = { algorithm: "aws:kms", kmsKeyId: "k" } as const;
+    const s3 = {
+      ...backup.destination.s3,
+      addressingStyle: "Virtual",
+      proxy: "http://p",
+      serverSideEncryption,
+    } as const;
+    const { api, environment, reconcile } = setUp({
+      backup: { destination: { s3 }, fullBases: true, verifyInterval: "1h", fullVerifyInterval: "30d" },
+    });
+    await reconcile();
+    const args = api.get(RESOURCES.pods, "demo-backup")?.spec?.containers[0]?.args?.join(" ") ?? "";
+    assert.match(args, /--s3-addressing-style=virtual --s3-proxy=http:..p --s3-sse=aws:kms --s3-sse-kms-key-id=k /);
+    assert.match(args, /--full-bases --verify-interval=1h --full-verify-interval=30d /);
+    api.edit(RESOURCES.pods, "demo-backup", jobPodStatus());
+    environment.report = { latestRestorableTime: TIME, warning: "expired backups remain" };
+    environment.nowMs += 60_000;
+    assert.match(await reconcile(), /BackupHealthy=True Archiving: .*; expired backups remain/);
+  });
+
   for (const [what, resource, name, patch] of [
     ["a changed Secret", RESOURCES.secrets, "bucket", { data: secretData({ AWS_ACCESS_KEY_ID: "new" }) }],
     ["a new image", CLUSTERS, "demo", { status: { image: "rhea:2" } }],

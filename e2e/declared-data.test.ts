@@ -145,6 +145,24 @@ describe("declared data", function () {
     );
   });
 
+  it("rheactl writes on the condition of a version or a lock", async () => {
+    await kv.put("if/a", "1");
+    const { version } = (await kv.getEntry("if/a"))!;
+    assert.equal(await rheactl("get if/a --with-version"), `0 ${version}\n1\n`);
+    assert.match(await rheactl(`put if/a 2 --version ${version}`), /^2 .*--if-version/);
+    assert.match(await rheactl(`del --prefix if/ --if-version ${version}`), /^2 .*exactly one key/);
+    assert.equal(await rheactl(`put if/a 2 --if-version ${version}`), "0 ");
+    for (const line of ["put if/a 3", "del if/a"])
+      assert.match(await rheactl(`${line} --if-version ${version}`), /^1 .*CONDITION_FAILED/);
+    const lock = kv.lock("if/lock", { leaseMs: 60_000 });
+    await lock.lock();
+    const locked = `txn locked if/lock ${lock.fencingToken}`;
+    assert.match(await rheactl(`${locked} version if/a ${version} del if/a`), /^1 .*check 2, of "if\/a"/);
+    assert.equal(await rheactl(`${locked} put if/b 1`), "0 ");
+    assert.deepEqual(await stored("if/"), ["if/a=2", "if/b=1"]);
+    await lock.unlock();
+  });
+
   it("rheactl txn writes only if every check passes", async () => {
     await kv.put("txn/a", "1");
     const line = "txn check txn/a 1 absent txn/b get txn/a get txn/b del txn/a put txn/b";

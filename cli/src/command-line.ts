@@ -57,6 +57,14 @@ export function fail(
   return exitCode;
 }
 
+/** `put KEY VALUE --version V` would print the program's version and exit with 0, as if it had written. */
+function refuseVersionAsCondition(args: readonly string[]): void {
+  const words = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+  const at = words.slice(0, -1).indexOf("--version");
+  if (at > 0 && words.slice(0, at).some((word) => ["put", "del", "append", "txn"].includes(word)))
+    throw new RheaError("INVALID_ARGUMENT", "--version is not a condition: use put or del with --if-version");
+}
+
 /** Runs one command line (without the program's own name) and returns the exit code. Never throws. */
 export async function runProgram(program: Command, args: readonly string[], cli: CliEnvironment): Promise<number> {
   if (args[0] === COMPLETE) {
@@ -73,6 +81,7 @@ export async function runProgram(program: Command, args: readonly string[], cli:
     });
   }
   try {
+    refuseVersionAsCondition(args);
     await program.parseAsync(args, { from: "user" });
     return 0;
   } catch (thrown) {

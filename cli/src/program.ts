@@ -131,6 +131,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--file <path>", "read the value from a file; - is standard input")
     .option("--base64", "the value or file is in base64; the key is not")
     .option("--if-absent", "fail with ALREADY_EXISTS if the key has a value")
+    .option("--if-version <version>", "fail with CONDITION_FAILED unless the key has this version")
     .option("--ttl <time>", "expire after this time, such as 30s, 1h30m or 7d; default: never")
     .action(run(put));
   program
@@ -146,6 +147,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .description("print a value and a newline; exit code 1 if the key is absent")
     .option("--base64", "print the value in base64")
     .option("--stale", "allow a stale read from any replica, even without a quorum")
+    .option("--with-version", "print the version on a line before the value")
     .action(run(get));
   program
     .command("del [keys...]")
@@ -153,6 +155,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--prefix <prefix>", "all keys with this prefix")
     .option("--start <key>", "all keys from here (inclusive)")
     .option("--end <key>", "all keys up to here (exclusive)")
+    .option("--if-version <version>", "for one key: fail with CONDITION_FAILED unless it has this version")
     .action(run(del));
   program
     .command("scan")

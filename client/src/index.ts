@@ -21,7 +21,7 @@ export type { Entry, IteratorOptions, ScanOptions } from "./calls/scan-options.j
 export type { Snapshot, SnapshotCalls, SnapshotOptions, SnapshotScanOptions } from "./snapshots/snapshot.js";
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
 export type { RaiseCalls, RaiseOptions } from "./calls/raise.js";
-export type { AtomicCalls, FailedCheck, Transaction, TransactionResult } from "./calls/atomic.js";
+export type { AtomicCalls, FailedCheck, LockGrant, Transaction, TransactionResult } from "./calls/atomic.js";
 export { TRANSACTION_LIMITS } from "@rhea/proto";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
 export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";

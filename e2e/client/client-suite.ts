@@ -237,6 +237,19 @@ export function describeClient(name: string, open: (borders: readonly string[]) 
       }
     });
 
+    test("writes on the condition of a version or a lock", async ({ kv, other }) => {
+      await kv.put("a", "1", { version: null });
+      const { version } = (await other.getEntry("a"))!;
+      const lock = kv.lock("guard", { leaseMs: 60_000 });
+      await lock.lock();
+      const guarded = kv.atomic().check("a", { version }).checkLock(lock).put("z", "1");
+      assert.equal((await guarded.commit()).ok, true);
+      await lock.unlock();
+      assert.equal((await guarded.commit()).failedCheck?.index, 1);
+      await kv.put("a", "1", { version });
+      await assert.rejects(other.delete("a", { version }), { code: "CONDITION_FAILED" });
+    });
+
     test("refuses a transaction beyond its limits, wherever its keys lie", async ({ kv }) => {
       const many = kv.atomic();
       for (let i = 0; i < 1_024; i++)

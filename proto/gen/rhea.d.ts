@@ -657,6 +657,7 @@ export declare const TxnOp: {
   readonly TXN_PUT: 4;
   readonly TXN_DELETE: 8;
   readonly TXN_CHECK_REVISION: 16;
+  readonly TXN_CHECK_LOCK: 32;
 };
 export type TxnOp = (typeof TxnOp)[keyof typeof TxnOp];
 export interface TxnValue {
@@ -696,6 +697,7 @@ export interface TxnStep {
   id: string;
   primaryKey: Uint8Array;
   tokens: number[];
+  sharesReads: boolean;
   values: TxnValue[];
   startKey: Uint8Array;
   term: number;
@@ -707,6 +709,7 @@ export interface TxnStepInit {
   readonly id?: string | undefined;
   readonly primaryKey?: Uint8Array | undefined;
   readonly tokens?: readonly number[] | undefined;
+  readonly sharesReads?: boolean | undefined;
   readonly values?: readonly TxnValueInit[] | undefined;
   readonly startKey?: Uint8Array | undefined;
   readonly term?: number | undefined;
@@ -719,14 +722,29 @@ export interface TxnIntent {
   primaryKey: Uint8Array;
   token: number;
   write: KeyValue | null;
+  shares: TxnShare[];
 }
 export interface TxnIntentInit {
   readonly id?: string | undefined;
   readonly primaryKey?: Uint8Array | undefined;
   readonly token?: number | undefined;
   readonly write?: KeyValueInit | null | undefined;
+  readonly shares?: readonly TxnShareInit[] | undefined;
 }
 export declare const TxnIntent: MessageCodec<TxnIntent, TxnIntentInit>;
+export interface TxnShare {
+  id: string;
+  primaryKey: Uint8Array;
+  kind: TxnShareKind;
+}
+export interface TxnShareInit {
+  readonly id?: string | undefined;
+  readonly primaryKey?: Uint8Array | undefined;
+  readonly kind?: TxnShareKind | undefined;
+}
+export declare const TxnShare: MessageCodec<TxnShare, TxnShareInit>;
+export declare const TxnShareKind: { readonly SHARE_VALUE: 0; readonly SHARE_ABSENCE: 1; readonly SHARE_LOCK: 2 };
+export type TxnShareKind = (typeof TxnShareKind)[keyof typeof TxnShareKind];
 export interface TxnRecord {
   id: string;
   entries: KeyValue[];

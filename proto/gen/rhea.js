@@ -1141,7 +1141,7 @@ function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $rem
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
 
-export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16};
+export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16,"TXN_CHECK_LOCK":32};
 
 function readTxnValue(r) {
   let $value = null;
@@ -1198,6 +1198,7 @@ function readTxnStep(r) {
   let $term = 0;
   let $failure = 0;
   let $failedEntry = null;
+  let $sharesReads = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1211,12 +1212,13 @@ function readTxnStep(r) {
       case 56: $term = r.uint64(); break;
       case 64: $failure = r.int32(); break;
       case 96: $failedEntry = r.uint32(); break;
+      case 104: $sharesReads = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry };
+  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry };
 }
-function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry }, w = new Writer()) {
+function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(26).bytes($primaryKey);
@@ -1226,6 +1228,7 @@ function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $
   if ($term != null && $term !== 0) w.uint32(56).uint64($term);
   if ($failure != null && $failure !== 0) w.uint32(64).int32($failure);
   if ($failedEntry != null) w.uint32(96).uint32($failedEntry);
+  if ($sharesReads != null && $sharesReads !== false) w.uint32(104).bool($sharesReads);
   return w;
 }
 export const TxnStep = { encode: writeTxnStep, decode: (bytes) => readTxnStep(readerOf(bytes)) };
@@ -1235,6 +1238,7 @@ function readTxnIntent(r) {
   let $primaryKey = NO_BYTES;
   let $token = 0;
   let $write = null;
+  let $shares = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1242,19 +1246,46 @@ function readTxnIntent(r) {
       case 18: $primaryKey = r.bytes(); break;
       case 24: $token = r.uint64(); break;
       case 34: { const end = r.enter(); $write = readKeyValue(r); r.leave(end); break; }
+      case 82: { const end = r.enter(); $shares.push(readTxnShare(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { id: $id, primaryKey: $primaryKey, token: $token, write: $write };
+  return { id: $id, primaryKey: $primaryKey, token: $token, write: $write, shares: $shares };
 }
-function writeTxnIntent({ id: $id, primaryKey: $primaryKey, token: $token, write: $write }, w = new Writer()) {
+function writeTxnIntent({ id: $id, primaryKey: $primaryKey, token: $token, write: $write, shares: $shares }, w = new Writer()) {
   if ($id != null && $id !== "") w.uint32(10).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(18).bytes($primaryKey);
   if ($token != null && $token !== 0) w.uint32(24).uint64($token);
   if ($write != null) writeKeyValue($write, w.uint32(34).fork()).ldelim();
+  if ($shares != null) for (let i = 0; i < $shares.length; i++) writeTxnShare($shares[i], w.uint32(82).fork()).ldelim();
   return w;
 }
 export const TxnIntent = { encode: writeTxnIntent, decode: (bytes) => readTxnIntent(readerOf(bytes)) };
+
+function readTxnShare(r) {
+  let $id = "";
+  let $primaryKey = NO_BYTES;
+  let $kind = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $id = r.stringVerify(); break;
+      case 18: $primaryKey = r.bytes(); break;
+      case 24: $kind = r.int32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { id: $id, primaryKey: $primaryKey, kind: $kind };
+}
+function writeTxnShare({ id: $id, primaryKey: $primaryKey, kind: $kind }, w = new Writer()) {
+  if ($id != null && $id !== "") w.uint32(10).string($id);
+  if ($primaryKey != null && $primaryKey.length > 0) w.uint32(18).bytes($primaryKey);
+  if ($kind != null && $kind !== 0) w.uint32(24).int32($kind);
+  return w;
+}
+export const TxnShare = { encode: writeTxnShare, decode: (bytes) => readTxnShare(readerOf(bytes)) };
+
+export const TxnShareKind = {"SHARE_VALUE":0,"SHARE_ABSENCE":1,"SHARE_LOCK":2};
 
 function readTxnRecord(r) {
   let $id = "";

@@ -24,7 +24,12 @@ export async function committedWrites(
   recordsIn: (range: KeyRange) => Rows,
 ): Promise<CommittedWrite[]> {
   const intents = new Map<string, TxnIntent>();
-  for await (const batch of intentRows) for (const { key, value } of batch) intents.set(key, TxnIntent.decode(value));
+  for await (const batch of intentRows)
+    for (const { key, value } of batch) {
+      const intent = TxnIntent.decode(value);
+      // Shared intents write nothing, so their outcome does not matter.
+      if (intent.id !== "") intents.set(key, intent);
+    }
   const primaryKeys = [...intents].map(([key, intent]) => coveredPrimaryKey(point, key, intent)).sort();
   const [first, last] = [primaryKeys[0], primaryKeys.at(-1)];
   if (first === undefined || last === undefined) return [];

@@ -126,12 +126,13 @@ describe("folding a point with transactions in flight", () => {
   const write = { ops: TxnOp.TXN_PUT, value: Buffer.from("new"), ttlMs: 7 };
   const intent = (at: string, fields: TxnIntentInit = {}) =>
     row(`t${at}`, toBytes(TxnIntent, { id: "t", primaryKey: Buffer.from("z"), token: 1, write, ...fields }));
+  const shares = [{ id: "reader", primaryKey: Buffer.from("z") }];
   const intents = [
     intent("a-aborted", { id: "other" }),
     intent("a-computed", { write: null }),
     intent("a-deleted", { write: { ops: TxnOp.TXN_DELETE } }),
     intent("a-late", { token: 2 }),
-    intent("a-put"),
+    intent("a-put", { shares }),
     intent("a-read", { write: null }),
   ];
   const keys = intents.map((each) => each.key.slice(1));
@@ -148,6 +149,16 @@ describe("folding a point with transactions in flight", () => {
         found.push(...batch.map((each) => `${each.key} ${each.value.toString()} ${each.ttlMs ?? "-"}`));
       assert.deepEqual(found, ["a-aborted old -", "a-computed new 7", "a-late old -", "a-put new 7", "a-read old -"]);
     });
+
+  it("does not need the outcome of a shared intent", async () => {
+    const right = [[row("dc", Buffer.from("old")), row("tc", toBytes(TxnIntent, { shares }))]];
+    const { repository, point } = await archive({ copy, shared: [], left: [intents], right });
+    const partial = { ...point, ranges: point.ranges.slice(1), gaps: [{ start: "", end: "b", reason: "no leader" }] };
+    const found: string[] = [];
+    for await (const batch of (await materializePoint(repository, partial, { range: prefixRange("c") })).rows("d"))
+      found.push(...batch.map((each) => `${each.key} ${each.value.toString()}`));
+    assert.deepEqual(found, ["c old"]);
+  });
 
   it("refuses a point that lacks the primary key's region", async () => {
     const { repository, point } = await inFlight();

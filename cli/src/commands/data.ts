@@ -18,6 +18,13 @@ interface WriteOptions extends BytesOptions {
   readonly ttl?: string;
 }
 
+interface VersionOptions {
+  readonly ifVersion?: string;
+}
+
+const conditionOf = ({ ifVersion }: VersionOptions): { version?: string } =>
+  ifVersion === undefined ? {} : { version: ifVersion };
+
 /** A unit is required: other databases read a bare TTL as seconds, and other rheactl flags as ms. */
 function ttlMsOf({ ttl }: WriteOptions): number | undefined {
   return ttl === undefined ? undefined : durationMs(ttl, "--ttl");
@@ -56,8 +63,10 @@ export async function put(
   context: CommandContext,
   key: string,
   value: string | undefined,
-  options: WriteOptions & { readonly ifAbsent?: boolean },
+  options: WriteOptions & VersionOptions & { readonly ifAbsent?: boolean },
 ): Promise<void> {
+  if (options.ifAbsent === true && options.ifVersion !== undefined)
+    throw new RheaError("INVALID_ARGUMENT", "put: --if-absent and --if-version are mutually exclusive");
   const ttlMs = ttlMsOf(options);
   const bytes = await valueOf(context, "put", value, options);
   const client = await context.client();
@@ -67,7 +76,7 @@ export async function put(
       throw new RheaError("ALREADY_EXISTS", `key ${JSON.stringify(key)}: it has a value of ${previous.length} bytes`);
     }
   } else {
-    await client.put(key, bytes, { ttlMs });
+    await client.put(key, bytes, { ttlMs, ...conditionOf(options) });
   }
   await printText(context, { key, bytes: bytes.length }, "");
 }
@@ -115,10 +124,12 @@ export async function execute(
 export async function get(
   context: CommandContext,
   key: string,
-  options: BytesOptions & { readonly stale?: boolean },
+  options: BytesOptions & { readonly stale?: boolean; readonly withVersion?: boolean },
 ): Promise<void> {
   const client = await context.client();
-  const value = await client.get(key, { readOnlySafe: options.stale !== true });
+  const mode = { readOnlySafe: options.stale !== true };
+  const entry = options.withVersion === true ? await client.getEntry(key, mode) : undefined;
+  const value = options.withVersion === true ? entry?.value : await client.get(key, mode);
   if (value === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)} does not exist`);
   await printValue(context, key, value, options);
 }
@@ -131,7 +142,12 @@ export async function printValue(
 ): Promise<void> {
   const isBase64 = options.base64 === true;
   const text = isBase64 ? `${value.toString("base64")}\n` : Buffer.concat([value, Buffer.from("\n")]);
-  await printText(context, { key, ...jsonBytes("value", value, isBase64) }, text);
+  const record = { key, ...jsonBytes("value", value, isBase64), ...(entry && { version: entry.version }) };
+  await printText(
+    context,
+    record,
+    entry ? Buffer.concat([Buffer.from(`${entry.version}\n`), Buffer.from(text)]) : text,
+  );
 }
 
 export interface RangeOptions {
@@ -165,12 +181,18 @@ export function rangeOf(options: RangeOptions): {
 }
 
 /** `del KEY...`, or all keys of a range. */
-export async function del(context: CommandContext, keys: readonly string[], options: RangeOptions): Promise<void> {
+export async function del(
+  context: CommandContext,
+  keys: readonly string[],
+  options: RangeOptions & VersionOptions,
+): Promise<void> {
   const { start, end } = rangeOf(options);
   const isRange = start !== undefined || end !== undefined;
   if (isRange === keys.length > 0) {
     throw new RheaError("INVALID_ARGUMENT", "del: specify either keys or a range (--prefix, or --start and --end)");
   }
+  if (options.ifVersion !== undefined && keys.length !== 1)
+    throw new RheaError("INVALID_ARGUMENT", "del: --if-version needs exactly one key; for several, use txn");
   // An empty bound usually comes from an unset shell variable, and would make the range unbounded.
   if (start?.length === 0 || options.end === "") {
     const all = "to delete all keys: del --end m, then del --start m";
@@ -178,7 +200,7 @@ export async function del(context: CommandContext, keys: readonly string[], opti
   }
   const client = await context.client();
   if (isRange) await client.deleteRange(start, end);
-  else if (keys.length === 1) await client.delete(keys[0] ?? "");
+  else if (keys.length === 1) await client.delete(keys[0] ?? "", conditionOf(options));
   else await client.deleteAll(keys);
   await printText(context, isRange ? { range: options } : { keys }, "");
 }

@@ -5,10 +5,13 @@ import { decodeBase64, printText, type CommandContext } from "./context.js";
 import type { BytesOptions } from "./data.js";
 import { durationMs } from "./duration.js";
 
-export const TXN_OPERATIONS = "check KEY VALUE, absent KEY, get KEY, put KEY VALUE, del KEY";
+export const TXN_OPERATIONS =
+  "check KEY VALUE, absent KEY, version KEY VERSION, locked NAME TOKEN, get KEY, put KEY VALUE, del KEY";
 
 type Operation =
   | { readonly verb: "check" | "put"; readonly key: string; readonly value: Buffer }
+  | { readonly verb: "version"; readonly key: string; readonly version: string }
+  | { readonly verb: "locked"; readonly key: string; readonly fencingToken: number }
   | { readonly verb: "absent" | "get" | "del"; readonly key: string };
 
 function parseOperations(words: readonly string[], isBase64: boolean): Operation[] {
@@ -28,7 +31,12 @@ function parseOperations(words: readonly string[], isBase64: boolean): Operation
         key,
         value: isBase64 ? decodeBase64(text, `txn: the value of ${key}`) : Buffer.from(text),
       });
-    } else if (verb === "absent" || verb === "get" || verb === "del") operations.push({ verb, key: take("key") });
+    } else if (verb === "locked") {
+      const [key, token] = [take("name"), take("token")];
+      if (!/^\d+$/.test(token)) throw invalid(`${JSON.stringify(token)} is not a fencing token`);
+      operations.push({ verb, key, fencingToken: Number(token) });
+    } else if (verb === "version") operations.push({ verb, key: take("key"), version: take("version") });
+    else if (verb === "absent" || verb === "get" || verb === "del") operations.push({ verb, key: take("key") });
     else throw invalid(`${JSON.stringify(verb)} is not an operation`);
   }
   return operations;
@@ -51,10 +59,16 @@ export async function txn(
     if (verb === "put") transaction.put(key, operation.value, { ttlMs });
     else if (verb === "del") transaction.delete(key);
     else if (verb === "get") transaction.get(key);
+    else if (verb === "version") transaction.check(key, { version: operation.version });
+    else if (verb === "locked") transaction.checkLock(operation);
     else transaction.check(key, verb === "check" ? operation.value : undefined);
   }
   const result = await transaction.commit();
-  if (!result.ok) throw new RheaError("OPERATION_REFUSED", "txn: a check failed, so nothing was written");
+  if (!result.ok) {
+    const { failedCheck } = result;
+    const which = failedCheck ? `: check ${failedCheck.index + 1}, of ${JSON.stringify(String(failedCheck.key))}` : "";
+    throw new RheaError("OPERATION_REFUSED", `txn: a check failed, so nothing was written${which}`);
+  }
   const read = operations
     .filter(({ verb }) => verb === "get")
     .map(({ key }, index) => ({ key, value: result.values[index] }));

@@ -10,6 +10,7 @@ import {
   number,
   optional,
   unchecked,
+  unsigned,
   type Check,
 } from "./checks.js";
 import { ENTRY_CONDITIONS, STATE_CONDITIONS, exceptIfAbsent } from "./conditions.js";
@@ -48,6 +49,8 @@ const PROCEDURE_CALL = shape(
     { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the second argument" },
   ],
 );
+
+const LOCK_GRANT = shape({ key: [bytes, "name"], fencingToken: [unsigned, "token"] }, [], ["key", "fencingToken"]);
 
 const PER_BATCH: UnsupportedOption = {
   names: "timeoutMs signal readFrom maxStalenessMs",
@@ -106,6 +109,7 @@ const read = asyncCall({ key, options: options.READ });
 
 export const TRANSACTION_CALLS = {
   check: syncCall({ key, value }),
+  checkLock: syncCall({ lock: LOCK_GRANT }),
   get: syncCall({ key }),
   put: syncCall({ key, value, options: options.TRANSACTION_PUT }),
   delete: syncCall({ key }),

@@ -17,6 +17,12 @@ import {
   type TransactionEntry,
 } from "./transaction-command.js";
 
+/** One grant of a lock: a `Lock`, a `Leadership`, or their two fields, passed to another process. */
+export interface LockGrant {
+  readonly key: Key;
+  readonly fencingToken: number;
+}
+
 /** The check that refused a commit. */
 export interface FailedCheck {
   /** Its position among the transaction's checks, in call order, from 0. */
@@ -41,6 +47,11 @@ export interface TransactionResult {
 export interface Transaction {
   /** Requires the key to have this value or `{ version }`, or with undefined, to be absent. Needs only a read grant. */
   check(key: Key, value: Value | VersionCondition | undefined): Transaction;
+  /**
+   * Requires the lock to be held still with the fencing token that it has at this call. Nobody can acquire it between
+   * the check and the commit. Needs feature level 9, and a read grant.
+   */
+  checkLock(lock: LockGrant): Transaction;
   /** Adds the key's value to the result. Needs only a read grant. */
   get(key: Key): Transaction;
   /** Without `ttlMs` the key never expires. */
@@ -100,6 +111,8 @@ function begin(ctx: CallContext): Transaction {
   const transaction = withChecks<Transaction>(
     {
       check: (key, value) => add(checkOf(encodeKey(key), value)),
+      checkLock: ({ key, fencingToken }) =>
+        add({ ops: TxnOp.TXN_CHECK_LOCK, key: encodeKey(key), revision: fencingToken }),
       get: (key) => add({ ops: TxnOp.TXN_GET, key: encodeKey(key) }),
       put: (key, value, options) => add(putOf(key, value, options)),
       delete: (key) => add(deleteOf(key)),

@@ -9,6 +9,8 @@ import { InvalidLockAcquirerError, type Lock } from "./lock.js";
 
 /** One term as leader. */
 export interface Leadership {
+  /** The name of the election. */
+  readonly key: Buffer;
   /** Higher than that of every earlier leader. */
   readonly fencingToken: number;
   /** Aborted when the term ends: with LOCK_LOST, or with CANCELLED by `resign`. */
@@ -38,6 +40,7 @@ export function createElection(newLock: () => Lock): Election {
       const lock = newLock();
       await lock.lock({ ...checkOptions(ACQUIRE, options, "campaign"), context: candidate });
       return {
+        key: lock.key,
         fencingToken: lock.fencingToken,
         get signal() {
           return lock.signal;

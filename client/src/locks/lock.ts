@@ -57,6 +57,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   readonly #requests: LockRequests;
   readonly #lease: Lease;
   readonly #acquirer: Buffer;
+  readonly #key: Buffer;
   readonly #name: () => string;
   /** The sequence number of the newest lock command (`claim` on the wire). Invariant: while the lock is held, that of the grant. */
   #claim = 0;
@@ -73,7 +74,13 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     this.#requests = new LockRequests(shared.ctx, key);
     this.#lease = lease;
     this.#acquirer = shared.rng.bytes(LOCK_LIMITS.acquirerBytes);
+    this.#key = key;
     this.#name = () => quoteKey(key);
+  }
+
+  /** The name of the lock. */
+  get key(): Buffer {
+    return Buffer.from(this.#key);
   }
 
   /** Whether this acquirer holds the lock at this moment, by its own clock. No request is sent. */

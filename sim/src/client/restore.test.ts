@@ -175,6 +175,35 @@ describe("a restore", function () {
     assert.ok(regionsOf(target.cluster).some((region) => region.start === "m"));
   });
 
+  it("never repeats a version, even in a new cluster with the same id @slow", async () => {
+    const repository = newRepository();
+    const issued = new Set<string>();
+    const requireNewVersions = async (kv: RheaClient): Promise<void> => {
+      for (const version of issued) await assert.rejects(kv.delete("a", { version }), { code: "CONDITION_FAILED" });
+      for (let writes = 0; writes < 5; writes++) {
+        if (writes > 0) await kv.put("a", "later");
+        const { version } = (await kv.getEntry("a"))!;
+        assert.ok(!issued.has(version), version);
+        issued.add(version);
+      }
+    };
+    const prefix = { kind: "prefix", from: "a", to: "a" } as const;
+    for (const [at, first] of [prefix, WHOLE.scope, WHOLE.scope].entries()) {
+      const { kv, run, backup, restore } = await start(repository, at * 600_000);
+      await run(async () => {
+        if (at === 0)
+          await kv
+            .put("a", "1")
+            .then(() => backup())
+            .then(() => requireNewVersions(kv));
+        for (const scope of [first, WHOLE.scope, prefix]) {
+          await restore({ scope, onConflict: "replace" });
+          await requireNewVersions(kv);
+        }
+      });
+    }
+  });
+
   it("puts counters above the newest point's, and above those of an earlier restore @slow", async () => {
     const repository = newRepository();
     const { kv, run, backup } = await start(repository);

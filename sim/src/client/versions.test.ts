@@ -55,6 +55,18 @@ describe("a version as a condition", () => {
     assert.deepEqual(await stores.data(), { a: "2" });
   });
 
+  it("is refused where apply would have to read too much @slow", async function () {
+    this.timeout(120_000);
+    const { kv, run, write } = await start(["m"]);
+    const transaction = kv.atomic();
+    for (const key of "abcdef") transaction.check(key, { version: await write(key, Buffer.alloc(6 << 20)) });
+    for (const key of ["g", "z"])
+      await assert.rejects(run(transaction.put(key, "1").commit()), {
+        code: "BATCH_TOO_LARGE",
+        message: /whose versions/,
+      });
+  });
+
   it("is refused below feature level 9, where a failed check has no name", async () => {
     const { kv, run } = await start(["m"], { timeoutMs: 1_000 }, 3, { featureLevel: 8 });
     await assert.rejects(run(kv.put("a", "1", { version: "v1-1" })), { code: "VERSION_UNSUPPORTED" });
@@ -65,6 +77,30 @@ describe("a version as a condition", () => {
 for (const splitKeys of [[], ["g", "p"]])
   describe(`checks in ${splitKeys.length + 1} regions`, function () {
     this.timeout(60_000);
+
+    it("pass for a lock only while that grant lasts", async () => {
+      const { kv, run, time, stores } = await start(splitKeys);
+      for (const name of ["a", "z"]) {
+        const lock = kv.lock(name, { leaseMs: 1_000, watchdog: false });
+        const guarded = (value: string) => kv.atomic().checkLock(lock).put(name, value).put("i", value);
+        const isRefused = async (transaction = guarded("lost")) =>
+          assert.deepEqual((await run(transaction.commit())).failedCheck, { index: 0, key: Buffer.from(name) });
+        await isRefused();
+        await run(lock.lock());
+        assert.equal((await run(guarded("1").commit())).ok, true);
+        const ofFirstGrant = guarded("lost");
+        await run(lock.unlock());
+        await isRefused();
+        await run(lock.lock());
+        await isRefused(ofFirstGrant);
+        assert.equal((await run(guarded("2").commit())).ok, true);
+        await time.advance(1_100);
+        await isRefused();
+      }
+      assert.deepEqual(await stores.data(), { a: "2", i: "2", z: "2" });
+      const leadership = await run(kv.elect("e").campaign("me"));
+      assert.equal((await run(kv.atomic().checkLock(leadership).get("z").commit())).ok, true);
+    });
 
     it("name the one that failed", async () => {
       const { kv, run, write } = await start(splitKeys);

@@ -12,9 +12,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "resolveIgnoresOwner",
-    file: "store/src/region/transactions/rules.ts",
-    find: "if (intent?.id !== id) continue;",
-    replace: "if (intent === undefined) continue;",
+    file: "store/src/region/transactions/intent-row.ts",
+    find: "if (row.id === id) return { shares };",
+    replace: "if (row.id) return { shares };",
     breaks: "a resolve drops another transaction's intent",
     caughtWithin: 100,
   },

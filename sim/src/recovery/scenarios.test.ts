@@ -70,6 +70,21 @@ async function rollBack(
 }
 
 describe("a forced recovery", () => {
+  it("does not give the version of a lost write to a later one @slow", async () => {
+    const { cluster, client, recover } = await start();
+    const rewrite = () => cluster.finish(client.put("a", "2").then(() => client.getEntry("a")));
+    const [survivor, ...others] = cluster.stores;
+    await cluster.advance(1_000);
+    survivor!.crash();
+    const { version } = (await rewrite())!;
+    cluster.lose(others);
+    survivor!.start();
+    await cluster.advance(15_000);
+    await recover();
+    assert.equal(String(await cluster.finish(client.get("a"))), "1");
+    for (let i = 0; i < 3; i++) assert.notEqual((await rewrite())!.version, version);
+  });
+
   it("recovers the child of an unapplied split (cockroachdb/cockroach#74630) @slow", async () => {
     const sim = await start();
     loseQuorumAt(sim.cluster, CommandKind.CMD_SPLIT);

@@ -89,7 +89,7 @@ export class CutParticipant {
     return new Promise((resolve) => {
       const fail = (): void => resolve(undefined);
       const onRead: ReplySink["read"] = (_id, { stamps: [stamp] = [] }) => {
-        const isUnchanged = lock.revision === region.revision && !isBlocked(region.intents, lock.access);
+        const isUnchanged = lock.revision === region.revision && !isBlocked(region, lock.access);
         if (!isUnchanged) this.#pins.release(stamp?.pinId ?? 0, user);
         resolve(isUnchanged ? stamp : undefined);
       };

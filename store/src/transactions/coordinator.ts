@@ -3,7 +3,7 @@
  * prepares the other regions in key order, so attempts cannot deadlock, and then commits in its own. It stores nothing before the commit.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, toLatin1 } from "@rhea/common";
-import { Command, TRANSACTION_LIMITS, TxnFailure, TxnResult, TxnStepKind, toBytes } from "@rhea/proto";
+import { Command, TRANSACTION_LIMITS, TxnFailure, TxnResult, TxnStepKind, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
 import type { KeyValue, TxnRecord, TxnStepInit, TxnValue } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { RangeIndex } from "../base/range-index.js";
@@ -12,7 +12,7 @@ import { keyOutOfRange } from "../region/commands/command-range.js";
 import type { Region } from "../region/region.js";
 import { responseToDuplicate } from "../region/duplicates.js";
 import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
-import { primaryKeyOf, remoteOperations } from "../region/transactions/operations.js";
+import { listsItsWrites, primaryKeyOf, recordKeyOf, remoteOperations } from "../region/transactions/operations.js";
 import { IntentResolver, readRecord, type Attempt } from "./resolver.js";
 import { StepRouter } from "./step-router.js";
 
@@ -48,18 +48,20 @@ export class TransactionCoordinator {
     const response = region.proposals.refusal(pending, epoch, range) ?? earlierResult(region, pending);
     if (response instanceof RheaError) sink.error(id, response);
     else if (response !== undefined) sink.command(id, response);
-    else this.#run(region, pending, primaryKey).catch(this.resolver.onFailure);
+    else this.#run(region, pending).catch(this.resolver.onFailure);
   }
 
-  async #run(region: Region, pending: PendingCommand, primaryKey: Uint8Array): Promise<void> {
+  async #run(region: Region, pending: PendingCommand): Promise<void> {
     // The commit is valid only in this term and epoch. Afterwards another leader may report the attempt as aborted.
-    const [term, { epoch, start }] = [region.node?.term ?? 0, region.descriptor];
-    const attempt = { id: `${this.#idPrefix}.${term}.${++this.#started}`, primaryKey };
+    const [term, { epoch, start, end }] = [region.node?.term ?? 0, region.descriptor];
+    const id = `${this.#idPrefix}.${term}.${++this.#started}`;
+    const attempt = { id, primaryKey: recordKeyOf(pending.command, id, end) };
+    const sharesReads = listsItsWrites(pending.command) && region.context.featureLevel >= VERSIONS_LEVEL;
     const startKey = fromLatin1(start);
     const remote = remoteOperations(pending.command, startKey);
     let outcome: Outcome = "no record";
     this.#undecided.add(attempt.id);
-    const prepared = await this.#prepare(attempt, remote).catch(prepareFailure);
+    const prepared = await this.#prepare({ ...attempt, sharesReads }, remote).catch(prepareFailure);
     if (prepared instanceof RheaError) pending.sink.error(pending.id, prepared);
     else outcome = await proposeCommit(region, pending, { ...prepared, ...attempt, startKey, term }, epoch);
     this.#undecided.delete(attempt.id);
@@ -71,7 +73,7 @@ export class TransactionCoordinator {
   }
 
   /** Returns the commit step's input. A failed check is committed too: the session table must give all retries one result. */
-  async #prepare(attempt: Attempt, operations: readonly KeyValue[]): Promise<TxnStepInit> {
+  async #prepare(attempt: Attempt & TxnStepInit, operations: readonly KeyValue[]): Promise<TxnStepInit> {
     const tokens: number[] = [];
     const values: TxnValue[] = [];
     let bytes = 0;

@@ -88,6 +88,7 @@ export class IntentResolver {
   #check(region: Region, previous: ReadonlyMap<string, number>): void {
     const nowMs = this.#env.clock.monotonicMs();
     this.backlog.intents += region.intents.holders.size;
+    for (const shares of region.intents.shares.values()) this.backlog.intents += shares.length;
     this.backlog.records += region.intents.records.size;
     let started = 0;
     for (const [name, run] of this.#tasksOf(region)) {
@@ -104,12 +105,16 @@ export class IntentResolver {
 
   *#tasksOf(region: Region): Generator<[name: string, run: () => Promise<void>]> {
     const keysById = new Map<string, Set<string>>();
-    for (const [key, id] of region.intents.holders) keysById.set(id, (keysById.get(id) ?? new Set<string>()).add(key));
+    const add = (id: string, key: string): unknown =>
+      keysById.set(id, (keysById.get(id) ?? new Set<string>()).add(key));
+    for (const [key, id] of region.intents.holders) add(id, key);
+    for (const [key, shares] of region.intents.shares) for (const { id } of shares) add(id, key);
     for (const [id, keys] of keysById) {
       const [first = ""] = keys;
       const row = readRow(region, INTENTS + first);
       if (row === undefined) continue;
-      const { primaryKey } = TxnIntent.decode(row);
+      const intent = TxnIntent.decode(row);
+      const { primaryKey } = intent.shares.find((share) => share.id === id) ?? intent;
       yield [`intents ${id} ${region.regionId}`, () => this.recover({ id, primaryKey }, keys)];
     }
     for (const key of region.intents.records) {

@@ -151,6 +151,36 @@ describe("cross-region transactions", function () {
     await allResolved();
   });
 
+  it("keeps a value's revision through splits and merges, and never uses it again @slow", async () => {
+    const seen: number[] = [];
+    const rewrite = async (regionId: number): Promise<void> => {
+      const guard = seen.slice(-1).map((revision) => ({ ...get("a"), ops: TxnOp.TXN_CHECK_REVISION, revision }));
+      const { applied, revision } = await stores.execute(regionId, { kind, entries: [...guard, put("a", "1")] });
+      assert.ok(applied && revision > Math.max(0, ...seen));
+      seen.push(revision);
+    };
+    for (let i = 0; i < 5; i++) await rewrite(1);
+    await stores.split(1, "0", 4);
+    await rewrite(4);
+    await stores.merge(2, 4);
+    await rewrite(2);
+  });
+
+  it("runs transactions at once that only check or get a common lowest and highest key @slow", async () => {
+    await run([put("a", "1"), put("z", "1")]);
+    const timeOf = async (count: number): Promise<number> => {
+      await allResolved();
+      const startMs = stores.time.clock.monotonicMs();
+      const common = [check("a", "1"), get("b"), check("z", "1")];
+      const all = Array.from({ length: count }, (_, at) => start([...common, put(`i${at}`, "1")]));
+      for (const result of await stores.time.finish(Promise.all(all))) assert.ok("applied" in result && result.applied);
+      return stores.time.clock.monotonicMs() - startMs;
+    };
+    const [oneMs, manyMs] = [await timeOf(1), await timeOf(32)];
+    assert.ok(manyMs < 2 * oneMs, `${manyMs} ms for 32, ${oneMs} ms for one`);
+    await allResolved();
+  });
+
   it("does not write again through the intent of a late prepare", async () => {
     const tokens = await prepare();
     assert.deepEqual(await prepare(), tokens);

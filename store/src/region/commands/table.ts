@@ -270,6 +270,7 @@ export function needsSpace(command: Command): boolean {
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
   if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(usesRevision)) return VERSIONS_LEVEL;
+  if (command.txn?.sharesReads === true) return VERSIONS_LEVEL;
   if (command.crossRegion) return TRANSACTIONS_LEVEL;
   if (command.split !== null && command.split.furtherChildren.length > 0) return SEVERAL_CHILDREN_LEVEL;
   return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);

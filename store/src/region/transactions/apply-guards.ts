@@ -5,7 +5,7 @@ import type { CommittedEntry } from "@rhea/raft";
 import { DATA } from "../../format/keys.js";
 import type { Region } from "../region.js";
 import type { PendingCommand } from "../reply-sink.js";
-import { commandAccess, isBlocked } from "./conflicts.js";
+import { commandAccess, isBlocked, isOnValue } from "./conflicts.js";
 
 /**
  * Returns true if the command must have no effect in this entry. A commit from another term is rejected. A command that an intent blocks
@@ -26,12 +26,14 @@ export function deferOrReject(
     pending?.sink.error(pending.id, new RheaError("PROPOSAL_DROPPED", message, { details: { regionId } }));
     return true;
   }
-  if (region.intents.isEmpty || !isBlocked(region.intents, commandAccess(command))) return false;
+  if (region.intents.isEmpty || !isBlocked(region, commandAccess(command))) return false;
   if (pending !== undefined) region.proposals.waitsForIntents(pending);
   return true;
 }
 
 /** The engine keys that the TTL sweep may delete. An intent postpones the expiry of the value that its transaction has read. */
 export function unlockedRows({ intents }: Region, keys: readonly string[]): string[] {
-  return keys.filter((key) => !key.startsWith(DATA) || !intents.holders.has(key.slice(DATA.length)));
+  const isLocked = (key: string): boolean =>
+    intents.holders.has(key) || intents.shares.get(key)?.some(isOnValue) === true;
+  return keys.filter((key) => !key.startsWith(DATA) || !isLocked(key.slice(DATA.length)));
 }

@@ -1,11 +1,16 @@
 /** Which requests an intent blocks. Pure: every replica decides the same for a command at apply. */
 import { isInRange, toLatin1 } from "@rhea/common";
-import { CommandKind, ReadKind, TxnFailure, TxnStepKind, type Command, type Read } from "@rhea/proto";
+import { CommandKind, ReadKind, TxnFailure, TxnShareKind, TxnStepKind } from "@rhea/proto";
+import type { Command, Read, TxnShare } from "@rhea/proto";
 import { overlaps, type KeyRange } from "../../format/descriptor.js";
+import { DATA } from "../../format/keys.js";
+import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
+import type { KvEngine } from "../../kv/engine.js";
 import { LOCK_RULES } from "../commands/locks.js";
 import { ruleOf } from "../commands/table.js";
 import type { IntentIndex } from "./intent-index.js";
-import { localEntries } from "./operations.js";
+import { MAX_SHARES } from "./intent-row.js";
+import { isLockCheck, isWrite, listsItsWrites, localEntries } from "./operations.js";
 
 /** The user keys (Latin-1) whose values a request reads or writes. */
 export interface Access {
@@ -17,21 +22,46 @@ export interface Access {
   readonly preparing?: string;
   /** For a commit: its primary key, which can hold only one record at a time. */
   readonly recordKey?: string;
+  /** For a transaction: those of `keys` that it only checks or gets. */
+  readonly sharedKeys?: ReadonlySet<string>;
+  /** For a transaction: the distributed locks that it checks. */
+  readonly checkedLocks?: ReadonlySet<string>;
+  /** The distributed lock that it acquires or releases. A renewal never waits. */
+  readonly changedLock?: string;
+}
+
+/** The replicated state of a region that decides whether a request is blocked. */
+export interface IntentState {
+  readonly intents: IntentIndex;
+  readonly time: { readonly timestamp: number };
+  readonly context: { readonly overlay: Pick<KvEngine, "get"> };
 }
 
 const ofKeys = (keys: readonly Uint8Array[]): Access => ({ keys: new Set(keys.map((key) => toLatin1(key))) });
-const ofEntries = (command: Command): Access => ofKeys(localEntries(command).map(({ key }) => key));
 const NOTHING = ofKeys([]);
 const ofRange = ({ key, endKey }: Command | Read): Access => ({
   ...NOTHING,
   range: { start: toLatin1(key), end: toLatin1(endKey) },
 });
 
+function ofEntries(command: Command): Access {
+  const entries = localEntries(command);
+  if (!listsItsWrites(command)) return ofKeys(entries.map(({ key }) => key));
+  const [keys, checkedLocks] = [new Set<string>(), new Set<string>()];
+  for (const entry of entries) (isLockCheck(entry) ? checkedLocks : keys).add(toLatin1(entry.key));
+  if (command.txn?.kind === TxnStepKind.TXN_PREPARE && !command.txn.sharesReads) return { keys, checkedLocks };
+  const sharedKeys = new Set(keys);
+  for (const entry of entries) if (isWrite(entry)) sharedKeys.delete(toLatin1(entry.key));
+  return { keys, sharedKeys, checkedLocks };
+}
+
 export function commandAccess(command: Command): Access {
   const { kind, txn } = command;
   if (txn?.kind === TxnStepKind.TXN_PREPARE) return { ...ofEntries(command), preparing: txn.id };
   if (txn?.kind === TxnStepKind.TXN_COMMIT && txn.failure === TxnFailure.TXN_NO_FAILURE)
     return { ...ofEntries(command), recordKey: toLatin1(txn.primaryKey) };
+  if (kind === CommandKind.CMD_LOCK || kind === CommandKind.CMD_UNLOCK)
+    return { ...NOTHING, changedLock: toLatin1(command.key) };
   const { from, keys } = ruleOf(command);
   const isOnSequence = kind === CommandKind.CMD_GET_SEQUENCE || kind === CommandKind.CMD_RESET_SEQUENCE;
   if (from !== "client" || keys === "none" || isOnSequence || kind in LOCK_RULES) return NOTHING;
@@ -61,18 +91,60 @@ function keysOfRead(read: Read): Access {
   }
 }
 
-export function touchesAny({ keys, range }: Access, others: Iterable<string>): boolean {
-  for (const key of others) if (range ? isInRange(key, range.start, range.end) : keys.has(key)) return true;
+const touches = ({ keys, range }: Access, key: string): boolean =>
+  range ? isInRange(key, range.start, range.end) : keys.has(key);
+
+export function touchesAny(access: Access, others: Iterable<string>): boolean {
+  for (const key of others) if (touches(access, key)) return true;
   return false;
 }
 
-export function haveCommonKey(a: Access, b: Access): boolean {
-  if (a.range && b.range) return overlaps(a.range, b.range);
-  return b.range ? touchesAny(b, a.keys) : touchesAny(a, b.keys);
+const onlyReads = ({ isRead, sharedKeys }: Access, key: string): boolean => isRead ?? sharedKeys?.has(key) ?? false;
+const changesLockOf = ({ changedLock }: Access, { checkedLocks }: Access): boolean =>
+  changedLock !== undefined && checkedLocks?.has(changedLock) === true;
+
+/** Whether one of two requests writes something that the other reads or writes. */
+export function areInConflict(a: Access, b: Access): boolean {
+  if (a.isRead && b.isRead) return false;
+  if (b.range) return a.range ? overlaps(a.range, b.range) : areInConflict(b, a);
+  for (const key of b.keys) if (touches(a, key) && !(onlyReads(a, key) && onlyReads(b, key))) return true;
+  return changesLockOf(a, b) || changesLockOf(b, a);
 }
 
-export function isBlocked({ holders, records }: IntentIndex, access: Access): boolean {
+export function isBlocked(state: IntentState, access: Access): boolean {
+  const { holders, shares, records } = state.intents;
+  if (shares.size > 0 && isBlockedByShares(state, access)) return true;
   if (access.range !== undefined) return touchesAny(access, holders.keys());
   for (const key of access.keys) if (holders.has(key) && holders.get(key) !== access.preparing) return true;
   return access.recordKey !== undefined && records.has(access.recordKey);
+}
+
+const isOnLock = ({ kind }: TxnShare): boolean => kind === TxnShareKind.SHARE_LOCK;
+export const isOnValue = ({ kind }: TxnShare): boolean => kind === TxnShareKind.SHARE_VALUE;
+
+function isBlockedByShares(state: IntentState, access: Access): boolean {
+  const { shares } = state.intents;
+  const { range, keys, preparing, changedLock, sharedKeys = [], checkedLocks = [] } = access;
+  const othersOn = (key: string): TxnShare[] => shares.get(key)?.filter(({ id }) => id !== preparing) ?? [];
+  if (changedLock !== undefined) return othersOn(changedLock).some(isOnLock);
+  for (const key of range ? shares.keys() : keys) {
+    if (!shares.has(key) || !touches(access, key)) continue;
+    const others = othersOn(key);
+    // An expiry is a write, so nobody may see it before the attempts that saw the value have ended.
+    if (onlyReads(access, key) ? others.some(isOnValue) && hasExpired(state, key) : !others.every(isOnLock))
+      return true;
+  }
+  return preparing !== undefined && [...sharedKeys, ...checkedLocks].some((key) => othersOn(key).length >= MAX_SHARES);
+}
+
+function hasExpired({ time, context }: IntentState, key: string): boolean {
+  try {
+    const envelope = context.overlay.get(DATA + key);
+    if (envelope === undefined || expiryOf(envelope) > time.timestamp) return false;
+    decodeEnvelope(DATA + key, envelope);
+    return true;
+  } catch {
+    // The request goes on to read the row, and reports the damage.
+    return false;
+  }
 }

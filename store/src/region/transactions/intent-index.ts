@@ -1,6 +1,6 @@
 /** An in-memory index of a region's intents and transaction records, so that other requests need no engine read to find a conflict. */
 import { isInRange } from "@rhea/common";
-import { TxnIntent } from "@rhea/proto";
+import { TxnIntent, type TxnShare } from "@rhea/proto";
 import type { KeyRange } from "../../format/descriptor.js";
 import { INTENTS, TXN_RECORDS, namespaceRange } from "../../format/keys.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
@@ -9,31 +9,44 @@ import { inSlices, type KvEngine } from "../../kv/engine.js";
 const INTENT_PREFIX = INTENTS.charCodeAt(0);
 const RECORD_PREFIX = TXN_RECORDS.charCodeAt(0);
 
+type Intents = Pick<TxnIntent, "id" | "shares">;
+const NO_INTENTS: Intents = { id: "", shares: [] };
+
 /** Invariant: it lists exactly the rows in the region's range. Apply depends on it. Keys are user keys in Latin-1. */
 export class IntentIndex {
-  /** The id of the attempt that holds each key. */
+  /** The id of the attempt that holds each key exclusively. */
   readonly holders = new Map<string, string>();
+  /** The shared intents on each key that has any. */
+  readonly shares = new Map<string, readonly TxnShare[]>();
   /** The primary keys that have a transaction record. */
   readonly records = new Set<string>();
 
   get isEmpty(): boolean {
-    return this.holders.size === 0 && this.records.size === 0;
+    return this.holders.size === 0 && this.shares.size === 0 && this.records.size === 0;
   }
 
-  /** Follows a write of any engine key. Returns whether it removed an intent or a record. */
+  /** Follows a write of any engine key. Returns whether it may have removed an intent or a record. */
   onWrite(engineKey: string, envelope: Buffer | undefined): boolean {
     const prefix = engineKey.charCodeAt(0);
     if (prefix !== INTENT_PREFIX && prefix !== RECORD_PREFIX) return false;
     const key = engineKey.slice(1);
-    if (envelope === undefined) (prefix === INTENT_PREFIX ? this.holders : this.records).delete(key);
-    else if (prefix === INTENT_PREFIX) this.holders.set(key, holderOf(engineKey, envelope));
+    if (prefix === INTENT_PREFIX) this.#setIntents(key, envelope ? intentsIn(engineKey, envelope) : NO_INTENTS);
+    else if (envelope === undefined) this.records.delete(key);
     else this.records.add(key);
-    return envelope === undefined;
+    return envelope === undefined || prefix === INTENT_PREFIX;
+  }
+
+  #setIntents(key: string, { id, shares }: Intents): void {
+    if (id === "") this.holders.delete(key);
+    else this.holders.set(key, id);
+    if (shares.length === 0) this.shares.delete(key);
+    else this.shares.set(key, shares);
   }
 
   /** Adds the part of another index that lies in a range. */
   include(other: IntentIndex, { start, end }: KeyRange): this {
     for (const [key, id] of other.holders) if (isInRange(key, start, end)) this.holders.set(key, id);
+    for (const [key, shares] of other.shares) if (isInRange(key, start, end)) this.shares.set(key, shares);
     for (const key of other.records) if (isInRange(key, start, end)) this.records.add(key);
     return this;
   }
@@ -44,12 +57,12 @@ export class IntentIndex {
   }
 }
 
-function holderOf(engineKey: string, envelope: Buffer): string {
+function intentsIn(engineKey: string, envelope: Buffer): Intents {
   try {
-    return TxnIntent.decode(decodeEnvelope(engineKey, envelope)).id;
+    return TxnIntent.decode(decodeEnvelope(engineKey, envelope));
   } catch {
     // The key stays locked. Resolving it reads the row again, and fails that replica rather than the whole store.
-    return "";
+    return { id: "unreadable", shares: [] };
   }
 }
 

@@ -1,8 +1,9 @@
 /** The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure. */
-import { RheaError, prefixedLatin1, toLatin1 } from "@rhea/common";
-import { CommandKind, TRANSACTION_LIMITS, TxnOp, TxnResult, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
+import { RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1 } from "@rhea/common";
+import { CommandKind, LIMITS, TRANSACTION_LIMITS, TxnOp, TxnResult, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
-import { DATA } from "../../format/keys.js";
+import { DATA, LOCKS } from "../../format/keys.js";
+import { decodeLock } from "../../format/lock-record.js";
 import { checkKey, checkKeyCount, checkTtl, checkValue } from "../commands/checks.js";
 import {
   NOT_APPLIED,
@@ -14,19 +15,21 @@ import {
   type View,
 } from "../commands/decision.js";
 
-const CHECKS = TxnOp.TXN_CHECK | TxnOp.TXN_CHECK_REVISION;
+const CHECKS = TxnOp.TXN_CHECK | TxnOp.TXN_CHECK_REVISION | TxnOp.TXN_CHECK_LOCK;
 const READS = CHECKS | TxnOp.TXN_GET;
 const WRITES = TxnOp.TXN_PUT | TxnOp.TXN_DELETE;
 
 const hasSeveralBits = (bits: number): boolean => (bits & (bits - 1)) !== 0;
 const isCheck = ({ ops }: KeyValue): boolean => (ops & CHECKS) !== 0;
 export const isRevisionCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_REVISION) !== 0;
-export const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry);
+export const isLockCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_LOCK) !== 0;
+export const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry) || isLockCheck(entry);
 const isValueCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK) !== 0;
 export const isGet = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_GET) !== 0;
 export const isPut = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_PUT) !== 0;
 export const isWrite = ({ ops }: KeyValue): boolean => (ops & WRITES) !== 0;
 export const dataKey = ({ key }: KeyValue): string => prefixedLatin1(DATA, key);
+const readKey = (entry: KeyValue): string => prefixedLatin1(isLockCheck(entry) ? LOCKS : DATA, entry.key);
 
 /** The kinds of command that may span regions. */
 export const CROSS_REGION_KINDS: ReadonlySet<CommandKind> = new Set([
@@ -77,6 +80,8 @@ export function checkTransaction(command: Command): void {
         "INVALID_ARGUMENT",
         `atomic: ops ${ops} is not a set of TxnOp with at most one check and one write`,
       );
+    if (isLockCheck(entry) && ops !== TxnOp.TXN_CHECK_LOCK)
+      throw new RheaError("INVALID_ARGUMENT", `atomic: ops ${ops} combines a lock check with another operation`);
     const hasStrayCondition = (expect !== null && !isValueCheck(entry)) || (revision !== 0 && !usesRevision(entry));
     if (remove || hasStrayCondition || (value.length + ttlMs > 0 && !isPut(entry)))
       throw new RheaError("INVALID_ARGUMENT", `atomic: an entry has a field that its ops (${ops}) do not use`);
@@ -90,6 +95,21 @@ export function primaryKeyOf({ entries, key }: Command): Uint8Array {
   let highest = entries[0]?.key ?? key;
   for (const entry of entries) if (Buffer.compare(entry.key, highest) > 0) highest = entry.key;
   return highest;
+}
+
+/** Whether the keys for which a command lists no write are only read. A procedure may write any of its keys. */
+export const listsItsWrites = ({ kind }: Command): boolean => kind === CommandKind.CMD_TRANSACTION;
+
+/**
+ * Where an attempt's record goes in the committing region, which ends at `end`. A key holds one record at a time, so
+ * attempts that only read their highest key each take a key of their own right after it.
+ */
+export function recordKeyOf(command: Command, attemptId: string, end: string): Uint8Array {
+  const highest = primaryKeyOf(command);
+  const isWritten = command.entries.some((entry) => isWrite(entry) && Buffer.compare(entry.key, highest) === 0);
+  if (isWritten || !listsItsWrites(command)) return highest;
+  const own = `${toLatin1(highest)}\0${attemptId}`;
+  return own.length <= LIMITS.keyBytes && isInRange(own, "", end) ? fromLatin1(own) : highest;
 }
 
 /** Expresses a command of {@link CROSS_REGION_KINDS} as operations. A procedure's writes are not known before it runs. */
@@ -115,7 +135,7 @@ export function localEntries({ txn, entries }: Command, all: readonly KeyValue[]
 
 /** The engine keys that the checks and gets read. */
 export function readKeys(operations: readonly KeyValue[]): string[] {
-  return operations.filter(({ ops }) => (ops & READS) !== 0).map(dataKey);
+  return operations.filter(({ ops }) => (ops & READS) !== 0).map(readKey);
 }
 
 /** The result of a command whose check has failed. It names the entry, if that is one of the command's own. */
@@ -137,7 +157,7 @@ export function refusalByChecks(
 ): Decision | undefined {
   let versionedBytes = 0;
   for (const entry of inKeyOrder(operations.filter(isCheck))) {
-    const value = view(dataKey(entry));
+    const value = view(readKey(entry));
     if (!holds(entry, value, context)) return checkFailed(command, entry, context);
     if (isRevisionCheck(entry)) versionedBytes += value?.length ?? 0;
     if (versionedBytes > TRANSACTION_LIMITS.versionedBytes) return VERSIONED_TOO_LARGE;
@@ -147,7 +167,8 @@ export function refusalByChecks(
 
 function holds(check: KeyValue, value: Buffer | undefined, { revisionOf }: ApplyContext): boolean {
   if (isValueCheck(check)) return matches(value, check.expect);
-  return value !== undefined && revisionOf?.(dataKey(check)) === check.revision;
+  if (value === undefined) return false;
+  return (isLockCheck(check) ? decodeLock(value).fencingToken : revisionOf?.(dataKey(check))) === check.revision;
 }
 
 /** The results of the gets, or undefined if they exceed the limit. */

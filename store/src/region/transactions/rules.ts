@@ -4,11 +4,12 @@
  */
 import { InvariantError, asBuffer, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, TRANSACTIONS_LEVEL, TRANSACTION_LIMITS, toBytes } from "@rhea/proto";
-import { TxnFailure, TxnIntent, TxnOp, TxnRecord, TxnResult, TxnStepKind } from "@rhea/proto";
+import { TxnFailure, TxnOp, TxnRecord, TxnResult, TxnShareKind, TxnStepKind } from "@rhea/proto";
 import type { Command, KeyValue, KeyValueInit, TxnStep } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../../format/keys.js";
 import { applied, type Change, type Decision, type ApplyContext, type View } from "../commands/decision.js";
 import { EXECUTE_RULE, valuesTooLarge } from "../commands/execute.js";
+import { decodeIntentRow, encodeIntentRow, withShare, withoutAttempt, type IntentRow } from "./intent-row.js";
 import {
   changeOf,
   checkFailed,
@@ -16,6 +17,7 @@ import {
   dataKey,
   evaluate,
   isGet,
+  isLockCheck,
   isWrite,
   lastWrites,
   localEntries,
@@ -35,31 +37,37 @@ function stepOf({ txn }: Command): TxnStep {
   return txn;
 }
 
-function intentAt(view: View, entry: KeyValue): TxnIntent | undefined {
-  const row = view(intentKey(entry));
-  return row && TxnIntent.decode(row);
+function shareKindOf(view: View, entry: KeyValue): TxnShareKind {
+  if (isLockCheck(entry)) return TxnShareKind.SHARE_LOCK;
+  return view(dataKey(entry)) === undefined ? TxnShareKind.SHARE_ABSENCE : TxnShareKind.SHARE_VALUE;
 }
 
 /** Writes all intents or none. A repeated prepare keeps the existing ones, with their tokens. */
 function prepare(view: View, command: Command, context: ApplyContext): Decision {
   const { revision } = context;
   const { entries } = command;
-  const { id, primaryKey } = stepOf(command);
+  const { id, primaryKey, sharesReads } = stepOf(command);
   const refusal = refusalByChecks(view, command, entries, context);
   if (refusal !== undefined) return refusal;
   const values = readValues(view, entries);
   if (values === undefined) return tooLarge(entries);
   const writes = lastWrites(entries);
-  const missing = new Map<string, KeyValue | undefined>();
+  const withIntent = (row: IntentRow, entry: KeyValue): IntentRow => {
+    const last = writes.get(dataKey(entry));
+    if (isLockCheck(entry) || (sharesReads && last === undefined))
+      return withShare(row, { id, primaryKey, kind: shareKindOf(view, entry) });
+    const write = last && { ops: last.ops, value: last.value, ttlMs: last.ttlMs };
+    return row.id === id ? row : { id, primaryKey, token: revision, write, shares: row.shares };
+  };
+  const changed = new Map<string, IntentRow>();
   const tokens = entries.map((entry) => {
-    const existing = intentAt(view, entry);
-    if (existing === undefined) missing.set(intentKey(entry), writes.get(dataKey(entry)));
-    return existing?.token ?? revision;
+    const key = intentKey(entry);
+    const before = changed.get(key) ?? decodeIntentRow(view(key));
+    const after = withIntent(before, entry);
+    if (after !== before) changed.set(key, after);
+    return after.id === id ? (after.token ?? revision) : revision;
   });
-  const changes = [...missing].map(([key, entry]) => {
-    const write = entry && { ops: entry.ops, value: entry.value, ttlMs: entry.ttlMs };
-    return { key, value: toBytes(TxnIntent, { id, primaryKey, token: revision, write }) };
-  });
+  const changes = [...changed].map(([key, row]) => ({ key, value: encodeIntentRow(row) }));
   return { result: { applied: true, value: toBytes(TxnResult, { values, tokens }) }, changes };
 }
 
@@ -106,9 +114,10 @@ function resolve(view: View, command: Command, context: ApplyContext): Decision 
   const { id, tokens } = stepOf(command);
   const changes: Change[] = [];
   for (const [at, entry] of command.entries.entries()) {
-    const intent = intentAt(view, entry);
-    if (intent?.id !== id) continue;
-    changes.push({ key: intentKey(entry), value: undefined });
+    const intent = decodeIntentRow(view(intentKey(entry)));
+    const rest = withoutAttempt(intent, id);
+    if (rest !== intent) changes.push({ key: intentKey(entry), value: encodeIntentRow(rest) });
+    if (intent.id !== id) continue;
     // An intent that a late prepare has created again has a newer token. Its write could overwrite later ones.
     if (intent.token !== tokens[at]) continue;
     const write = isWrite(entry) ? entry : intent.write;

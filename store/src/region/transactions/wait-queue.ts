@@ -6,8 +6,7 @@ import { RheaError, type Environment, type TimerHandle } from "@rhea/common";
 import { ReadLock } from "../snapshot-reads/read-lock.js";
 import { valueKeysOf } from "../snapshot-reads/recent-writes.js";
 import type { PendingCommand, ReplySink } from "../reply-sink.js";
-import { commandAccess, haveCommonKey, isBlocked, touchesAny, type Access } from "./conflicts.js";
-import type { IntentIndex } from "./intent-index.js";
+import { areInConflict, commandAccess, isBlocked, type Access, type IntentState } from "./conflicts.js";
 
 /** After this long a request fails with SERVER_BUSY, and its sender retries. */
 const MAX_WAIT_MS = 500;
@@ -17,12 +16,11 @@ const MAX_WAIT_MS = 500;
  */
 const MAX_CONTENDERS = 8;
 
-interface Replica {
+interface Replica extends IntentState {
   readonly regionId: number;
   readonly revision: number;
   readonly proposals: { unapplied(): PendingCommand[] };
-  readonly intents: IntentIndex;
-  readonly context: { readonly env: Pick<Environment, "clock" | "scheduler"> };
+  readonly context: IntentState["context"] & { readonly env: Pick<Environment, "clock" | "scheduler"> };
 }
 
 interface Request {
@@ -41,8 +39,8 @@ interface Waiter {
 const firstWaits = new WeakMap<Request, { readonly deadlineMs: number; readonly arrival: number }>();
 
 /** The first key that a step will block for others if it succeeds. */
-function contendedKey({ keys: [first], preparing, recordKey }: Access): string | undefined {
-  return preparing === undefined ? recordKey : first;
+function contendedKey({ keys, sharedKeys, preparing, recordKey }: Access): string | undefined {
+  return preparing === undefined ? recordKey : [...keys].find((key) => sharedKeys?.has(key) !== true);
 }
 
 export class IntentWaitQueue {
@@ -132,21 +130,21 @@ export class IntentWaitQueue {
   }
 
   #isLocked(access: Access, arrival: number): boolean {
-    if (isBlocked(this.#replica.intents, access)) return true;
+    if (isBlocked(this.#replica, access)) return true;
     if (access.isRead) return false;
     for (const [lock, lockArrival] of this.#readLocks)
-      if (lockArrival < arrival && haveCommonKey(lock.access, access)) return true;
+      if (lockArrival < arrival && areInConflict(lock.access, access)) return true;
     return false;
   }
 
   #grantReadLocks(): void {
-    const { intents, proposals, revision } = this.#replica;
+    const { proposals, revision } = this.#replica;
     let unapplied: Access[] | undefined;
     for (const [lock, arrival] of this.#readLocks) {
       if (lock.revision !== undefined) continue;
-      const conflicts = (other: Access): boolean => !other.isRead && haveCommonKey(lock.access, other);
+      const conflicts = (other: Access): boolean => areInConflict(lock.access, other);
       const isAhead = (waiter: Waiter): boolean => waiter.arrival < arrival && conflicts(waiter.access);
-      if (isBlocked(intents, lock.access) || [...this.#waiters].some(isAhead)) {
+      if (isBlocked(this.#replica, lock.access) || [...this.#waiters].some(isAhead)) {
         if (lock.isTry) this.unlock(lock);
         continue;
       }
@@ -163,7 +161,7 @@ export class IntentWaitQueue {
     if (access.preparing === undefined) return false;
     for (const earlier of this.#waiters) {
       if (earlier.access === access) break;
-      if (touchesAny(earlier.access, access.keys)) return true;
+      if (areInConflict(earlier.access, access)) return true;
     }
     return false;
   }

@@ -1,0 +1,27 @@
+/** The row that holds all intents on one key: at most one exclusive intent, and any shared ones. Pure. */
+import { TxnIntent, toBytes, type TxnIntentInit, type TxnShare } from "@rhea/proto";
+
+/** Every step rewrites the row, so further attempts wait. Enforced at apply: changing it takes a feature level. */
+export const MAX_SHARES = 64;
+
+export type IntentRow = Omit<TxnIntentInit, "shares"> & { readonly shares: readonly TxnShare[] };
+
+export const decodeIntentRow = (row: Buffer | undefined): TxnIntent => TxnIntent.decode(row ?? Buffer.alloc(0));
+
+/** Undefined if no intent is left, which deletes the row. */
+export function encodeIntentRow(row: IntentRow): Uint8Array | undefined {
+  return (row.id ?? "") === "" && row.shares.length === 0 ? undefined : toBytes(TxnIntent, row);
+}
+
+/** Returns the same object if it has the share already. */
+export function withShare(row: IntentRow, share: TxnShare): IntentRow {
+  if (row.shares.some(({ id, kind }) => id === share.id && kind === share.kind)) return row;
+  return { ...row, shares: [...row.shares, share] };
+}
+
+/** Returns the same object if the attempt has no intent in it. */
+export function withoutAttempt(row: IntentRow, id: string): IntentRow {
+  const shares = row.shares.filter((share) => share.id !== id);
+  if (row.id === id) return { shares };
+  return shares.length === row.shares.length ? row : { ...row, shares };
+}

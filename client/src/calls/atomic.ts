@@ -6,8 +6,10 @@ import { TRANSACTION_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions } from "../options.js";
+import { ReadCall } from "../snapshots/read-call.js";
 import type { VersionCondition } from "../version.js";
 import type { CallContext } from "./call-context.js";
+import { evaluateByRead, isPlainRead, type Evaluation } from "./read-only-transaction.js";
 import {
   deleteOf,
   isWrite,
@@ -85,10 +87,30 @@ async function commit(
   const keys = [...new Set(entries.map(({ key }) => toLatin1(key)))];
   checkLimit("keys", keys.length);
   checkLimit("operations", entries.length);
+  const result = await evaluate(ctx, entries, options);
+  if (!result.ok) return refusal(entries, result.failed);
+  return { ok: true, values: result.values.map((value) => (value === null ? undefined : detach(value))) };
+}
+
+function evaluate(ctx: CallContext, entries: readonly TransactionEntry[], options?: CallOptions): Promise<Evaluation> {
+  if (!isPlainRead(entries)) return evaluateInLog(ctx, entries, options);
+  return ReadCall.run(
+    ctx,
+    "atomic",
+    options,
+    async (call) => (await evaluateByRead(ctx, entries, call.options)) ?? evaluateInLog(ctx, entries, call.options),
+  );
+}
+
+async function evaluateInLog(
+  ctx: CallContext,
+  entries: readonly TransactionEntry[],
+  options?: CallOptions,
+): Promise<Evaluation> {
   const result = await sendTransaction(ctx, "atomic", entries, options);
   const { values, failedEntry } = TxnResult.decode(result.value ?? EMPTY_BYTES);
-  if (!result.applied) return refusal(entries, failedEntry === null ? undefined : entries[failedEntry]);
-  return { ok: true, values: values.map(({ value }) => (value === null ? undefined : detach(value))) };
+  if (result.applied) return { ok: true, values: values.map(({ value }) => value) };
+  return { ok: false, failed: failedEntry === null ? undefined : entries[failedEntry] };
 }
 
 function refusal(entries: readonly TransactionEntry[], failed: TransactionEntry | undefined): TransactionResult {

@@ -34,7 +34,7 @@ export function versionCheck(key: Buffer, version: unknown, path: string): Trans
 }
 
 /** The revision that a version stands for in this cluster, whose id is known once any route is. */
-function revisionIn({ cluster }: CallContext, { clusterId, revision }: ParsedVersion): number {
+export function revisionIn({ cluster }: CallContext, { clusterId, revision }: ParsedVersion): number {
   return clusterId === cluster.clusterId ? revision : NO_REVISION;
 }
 

@@ -21,15 +21,17 @@ interface Rows {
   readonly isConsistent: boolean;
 }
 
+/** If the values exceed `maxBytes`, the result lacks rows and is not consistent. */
 export function readRows(
   ctx: CallContext,
   keys: readonly Buffer[],
   options?: ConsistentReadOptions,
   name = "multiGet",
+  maxBytes = Infinity,
 ): Promise<Rows> {
   return ReadCall.run(ctx, name, options, (call) =>
     withWholeGroups(call, async () => {
-      const [found, isConsistent] = await readFound(call, keys, options);
+      const [found, isConsistent] = await readFound(call, keys, options, maxBytes);
       const groups = new ExpiryGroups();
       return [{ rows: inOrderOf(keys, found.filter(groups.isVisible)), isConsistent }, groups];
     }),
@@ -46,11 +48,12 @@ async function readFound(
   call: ReadCall,
   keys: readonly Buffer[],
   options: ConsistentReadOptions | undefined,
+  maxBytes: number,
 ): Promise<[found: KeyValue[], isConsistent: boolean]> {
   const mode = readModeOf(options, call.ctx.options.readFrom);
   const snapshot = wantsOneInstant(options, mode) ? WITH_STAMP : undefined;
   for (let attempt = 0; ; attempt++) {
-    const [found, parts] = await readCurrent(call, keys, mode, snapshot);
+    const [found, parts] = await readCurrent(call, keys, mode, snapshot, maxBytes);
     if (!areStamped(parts)) {
       if (options?.consistent === true && parts.length > 1) throw belowSnapshotsLevel(call);
       return [found, false];
@@ -69,9 +72,11 @@ async function readCurrent(
   keys: readonly Buffer[],
   { stale, maxStalenessMs, isStale, prefers }: ReadMode,
   snapshot: ReadInit["snapshot"],
+  maxBytes = Infinity,
 ): Promise<[found: KeyValue[], parts: (Part | undefined)[]]> {
   const found: KeyValue[] = [];
   const parts: (Part | undefined)[] = [];
+  let bytes = 0;
   const keysOf = (pieces: readonly { readonly key: Buffer }[]): Buffer[] => pieces.map(({ key }) => key);
   const [failure] = await fanOut(
     call.ctx,
@@ -91,8 +96,9 @@ async function readCurrent(
       }),
       onResponse(pieces, result, operation) {
         const response = responseOf(result, operation);
-        found.push(...response.result.entries);
-        parts.push(partOf(response, response.route, keysOf(pieces)));
+        for (const { value } of response.result.entries) bytes += value.length;
+        if (bytes <= maxBytes) found.push(...response.result.entries);
+        parts.push(bytes <= maxBytes ? partOf(response, response.route, keysOf(pieces)) : undefined);
       },
     },
     call.options,

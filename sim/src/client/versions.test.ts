@@ -71,6 +71,7 @@ describe("a version as a condition", () => {
     const { kv, run } = await start(["m"], { timeoutMs: 1_000 }, 3, { featureLevel: 8 });
     await assert.rejects(run(kv.put("a", "1", { version: "v1-1" })), { code: "VERSION_UNSUPPORTED" });
     assert.deepEqual(await run(kv.atomic().check("a", "1").put("z", "1").commit()), { ok: false, values: [] });
+    assert.deepEqual(await run(kv.atomic().check("a", "1").get("z").commit()), { ok: false, values: [] });
   });
 });
 
@@ -100,6 +101,44 @@ for (const splitKeys of [[], ["g", "p"]])
       assert.deepEqual(await stores.data(), { a: "2", i: "2", z: "2" });
       const leadership = await run(kv.elect("e").campaign("me"));
       assert.equal((await run(kv.atomic().checkLock(leadership).get("z").commit())).ok, true);
+    });
+
+    it("give the same results without a write, and then send no command", async () => {
+      const { kv, run, write, proxy } = await start(splitKeys);
+      const version = await write("a");
+      await write("i", "");
+      const commands = () => proxy.seen.filter(({ command }) => command).length;
+      const conditions = [undefined, "", "1", { version }, { version: null }];
+      for (const key of ["a", "i", "z"])
+        for (const [at, condition] of conditions.entries()) {
+          const transaction = kv
+            .atomic()
+            .get("z")
+            .check(key, condition)
+            .check("b", at === 1 ? "" : undefined)
+            .get("i")
+            .get("a")
+            .get("a");
+          const before = commands();
+          const read = await run(transaction.commit());
+          assert.equal(commands(), before);
+          assert.deepEqual(read, await run(transaction.delete("y").commit()));
+          assert.ok(commands() > before);
+        }
+    });
+
+    it("keep their limits without a write @slow", async () => {
+      const { kv, run, write } = await start(splitKeys);
+      const large = Buffer.alloc(5 << 20);
+      const version = await write("a", large);
+      await write("z", Buffer.alloc(1 << 20));
+      assert.equal((await run(kv.atomic().check("a", { version }).get("z").commit())).values[0]?.length, 1 << 20);
+      for (const transaction of [
+        kv.atomic().get("a"),
+        kv.atomic().get("z").get("z"),
+        kv.atomic().check("b", large).check("y", large),
+      ])
+        await assert.rejects(run(transaction.commit()), { code: "BATCH_TOO_LARGE" });
     });
 
     it("name the one that failed", async () => {

@@ -2,7 +2,12 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-const MAIN = fileURLToPath(new URL("../../bin/rhea-store.ts", import.meta.url));
+const inPackage = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+/** Node's arguments. The bundle starts several times faster, and `npm test` says when it is up to date. */
+const PROGRAM =
+  process.env["RHEA_TEST_BUILT"] === "true"
+    ? [inPackage("dist/bin/rhea-store.js")]
+    : ["--conditions=rhea-source", "--import=tsx", inPackage("src/bin/rhea-store.ts")];
 
 export interface StoreProcess {
   readonly address: string;
@@ -52,8 +57,7 @@ export async function startStoreProcess(flags: Readonly<Record<string, string>>)
 
 function spawnStore(flags: Readonly<Record<string, string>>): ChildProcess {
   const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
-  const node = ["--conditions=rhea-source", "--import=tsx", MAIN, ...args];
-  return spawn(process.execPath, node, {
+  return spawn(process.execPath, [...PROGRAM, ...args], {
     stdio: ["ignore", "pipe", "pipe"],
     env: { ...process.env, NODE_OPTIONS: "", RHEA_INSECURE: "true" },
   });

@@ -93,8 +93,10 @@ const summaryOf = ({ passed, failed, skipped }) =>
 async function runJob(job, prefix) {
   const { name, grep } = job;
   const compiled = modules[jobs.indexOf(job)] ?? "";
+  // In CI the simulator runs at the lowest priority, where even a hook can exceed the default timeout.
+  const timeout = command === COMMANDS.get("sim") ? ["--timeout=45m"] : [];
   running.add(job);
-  const { ok, output, seconds } = await runCommand([...prefix, ...MOCHA, "--grep", grep, compiled], {
+  const { ok, output, seconds } = await runCommand([...prefix, ...MOCHA, ...timeout, "--grep", grep, compiled], {
     env: { RHEA_TEST_TOTALS: totalsFileOf(job), RHEA_TEST_BUILT: "true" },
   });
   running.delete(job);

@@ -1,6 +1,7 @@
 /** Simulations whose clients mix every command. `MIXED_SEEDS=100-199` runs others. */
 import assert from "node:assert/strict";
 import { MIX_COMMANDS } from "@rhea/history";
+import { CAMPAIGN_TIMEOUT_MS } from "./env-node/campaign-process.js";
 import { runMixedSimulation } from "./world/mixed-simulation.js";
 
 const [FIRST = 1, LAST = FIRST] = (process.env["MIXED_SEEDS"] ?? "1-4").split("-").map(Number);
@@ -8,7 +9,7 @@ const SOMETIMES = [...MIX_COMMANDS, "unknown", "crash", "clockJump", "split", "t
 
 describe("mixed worlds", () => {
   it("are linearizable with every command", async function () {
-    this.timeout(60_000 * (LAST - FIRST + 1));
+    this.timeout(CAMPAIGN_TIMEOUT_MS + 60_000 * (LAST - FIRST + 1));
     const seen = new Set<string>();
     for (let seed = FIRST; seed <= LAST; seed++) {
       const { failure, faults } = await runMixedSimulation(seed);

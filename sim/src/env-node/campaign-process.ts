@@ -16,8 +16,8 @@ import type { RaftSimulationReport } from "../raft/raft-simulation.js";
 import type { SimulationReport } from "../world/store-simulation.js";
 import { oneOf } from "./campaign-program.js";
 
-/** Only ends a campaign that hangs. */
-export const CAMPAIGN_TIMEOUT_MS = 30 * 60_000;
+/** Only ends a campaign that hangs. In CI the campaigns get only the CPU time that other tests leave. */
+export const CAMPAIGN_TIMEOUT_MS = 45 * 60_000;
 
 /** Which simulations one process runs: seeds `from`, `from + step`, ... */
 export interface CampaignPart {

@@ -1,5 +1,6 @@
 /** `MERGE_SEEDS=100-199` runs other simulations, `EMPTIED_REGIONS=1000` a larger cluster. */
 import assert from "node:assert/strict";
+import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { runEmptiedSimulation } from "./emptied-simulation.js";
 import { BATCH_SCENARIOS } from "./batch-scenario.js";
 import { runMergeSimulation, SEEDS_PER_ROUND } from "./merge-simulation.js";
@@ -11,7 +12,7 @@ const SOMETIMES = [...SCENARIOS.map(nameOf), ...BATCH_SCENARIOS, "snapshot over 
 
 describe("merge worlds", () => {
   it("hold through every harm at every moment of a merge", async function () {
-    this.timeout(120_000 * (LAST - FIRST + 1));
+    this.timeout(CAMPAIGN_TIMEOUT_MS + 120_000 * (LAST - FIRST + 1));
     const seen = new Set<string>();
     for (let seed = FIRST; seed <= LAST; seed++) {
       const { failure, faults } = await runMergeSimulation(seed);
@@ -23,7 +24,7 @@ describe("merge worlds", () => {
   });
 
   it(`a cluster of ${REGIONS} regions that is emptied goes back to one`, async function () {
-    this.timeout(REGIONS * 5_000);
+    this.timeout(CAMPAIGN_TIMEOUT_MS + REGIONS * 5_000);
     const { failure, faults } = await runEmptiedSimulation(1, REGIONS);
     assert.equal(failure, undefined);
     assert.ok((faults["regions"] ?? 0) >= REGIONS);

@@ -1,5 +1,6 @@
 /** `BANK_SEEDS=100-199` runs other simulations. */
 import assert from "node:assert/strict";
+import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { runBankSimulation } from "./bank-simulation.js";
 
 const [FIRST = 1, LAST = FIRST] = (process.env["BANK_SEEDS"] ?? "1-4").split("-").map(Number);
@@ -7,7 +8,7 @@ const SOMETIMES = ["PROCEDURE_FAILED", "PROCEDURE_NOT_FOUND", "kill", "split", "
 
 describe("bank worlds", () => {
   it("keep their money, and apply each move once on every replica", async function () {
-    this.timeout(60_000 * (LAST - FIRST + 1));
+    this.timeout(CAMPAIGN_TIMEOUT_MS + 60_000 * (LAST - FIRST + 1));
     const seen = new Set<string>();
     let moves = 0;
     for (let seed = FIRST; seed <= LAST; seed++) {

@@ -1,6 +1,7 @@
 /** `TRANSACTION_SEEDS=100-199` runs other seeds of the simulation. */
 import assert from "node:assert/strict";
 import { TRANSACTION_COMMANDS } from "@rhea/history";
+import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { STEP_FAULTS } from "./step-faults.js";
 import { runTransactionSimulation } from "./transaction-simulation.js";
 
@@ -18,7 +19,7 @@ const SOMETIMES = [
 const MINIMUM_PER_SEED = { crossRegionCommitUnderFaults: 15, restorePoint: 2 };
 
 describe("transaction simulations", function () {
-  this.timeout(60_000 * (SEEDS + 1));
+  this.timeout(CAMPAIGN_TIMEOUT_MS + 60_000 * (SEEDS + 1));
 
   it("are strictly serializable, leave no intents, and back up whole transactions @long", async () => {
     const totals: Record<string, number> = {};

@@ -1189,6 +1189,7 @@ export interface KeyChange {
   previous: Uint8Array | null;
   previousOmitted: boolean;
   transactionId: string;
+  expiryGroup: string;
 }
 export interface KeyChangeInit {
   readonly step?: number | undefined;
@@ -1198,6 +1199,7 @@ export interface KeyChangeInit {
   readonly previous?: Uint8Array | null | undefined;
   readonly previousOmitted?: boolean | undefined;
   readonly transactionId?: string | undefined;
+  readonly expiryGroup?: string | undefined;
 }
 export declare const KeyChange: MessageCodec<KeyChange, KeyChangeInit>;
 export interface ChangesPage {

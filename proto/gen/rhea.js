@@ -2098,6 +2098,7 @@ function readKeyChange(r) {
   let $previous = null;
   let $previousOmitted = false;
   let $transactionId = "";
+  let $expiryGroup = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2108,12 +2109,13 @@ function readKeyChange(r) {
       case 42: $previous = r.bytes(); break;
       case 48: $previousOmitted = r.bool(); break;
       case 58: $transactionId = r.stringVerify(); break;
+      case 66: $expiryGroup = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId };
+  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup };
 }
-function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId }, w = new Writer()) {
+function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup }, w = new Writer()) {
   if ($step != null && $step !== 0) w.uint32(8).uint64($step);
   if ($kind != null && $kind !== 0) w.uint32(16).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(26).bytes($key);
@@ -2121,6 +2123,7 @@ function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, pr
   if ($previous != null) w.uint32(42).bytes($previous);
   if ($previousOmitted != null && $previousOmitted !== false) w.uint32(48).bool($previousOmitted);
   if ($transactionId != null && $transactionId !== "") w.uint32(58).string($transactionId);
+  if ($expiryGroup != null && $expiryGroup !== "") w.uint32(66).string($expiryGroup);
   return w;
 }
 export const KeyChange = { encode: writeKeyChange, decode: (bytes) => readKeyChange(readerOf(bytes)) };

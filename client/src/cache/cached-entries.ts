@@ -1,7 +1,7 @@
 /** The contents of a cache. Every method is synchronous, so a reader never sees part of an update. */
 import { fromLatin1, isInRange, toLatin1 } from "@rhea/common";
-import type { Version } from "../version.js";
-import type { WatchEvent } from "../watch/events.js";
+import { ChangeKind, type KeyChange } from "@rhea/proto";
+import { encodeVersion, type Version } from "../version.js";
 import type { Range } from "../watch/position.js";
 
 /** A key in a cache. All readers share its buffers, so do not modify them. */
@@ -11,16 +11,12 @@ export interface CacheEntry {
   readonly version: Version;
 }
 
-/** Copies the bytes out of their message or Node's buffer pool, which a long-lived entry would keep alive. */
-export function cacheEntry({ key, value, version }: CacheEntry): CacheEntry {
-  const bytes = Buffer.allocUnsafeSlow(key.length + value.length);
-  value.copy(bytes, key.copy(bytes));
-  return { key: bytes.subarray(0, key.length), value: bytes.subarray(key.length), version };
-}
-
 /** Keys are Latin-1. */
 export class CachedEntries {
-  #entries = new Map<string, CacheEntry>();
+  readonly #entries = new Map<string, CacheEntry>();
+  /** The expiry group of each key that has one, and the keys of each group. */
+  readonly #groupOf = new Map<string, string>();
+  readonly #members = new Map<string, Set<string>>();
   /** Undefined after a key was added or removed. */
   #sortedKeys: string[] | undefined;
 
@@ -37,27 +33,57 @@ export class CachedEntries {
     return this.#sortedKeys.filter((key) => isInRange(key, start, end)).flatMap((key) => this.#entries.get(key) ?? []);
   }
 
-  /** Returns the keys of the events, in key order. */
-  apply(events: readonly WatchEvent[]): Buffer[] {
-    const latest = new Map(events.map((event) => [toLatin1(event.key), event]));
-    for (const [key, event] of latest) {
-      const { size } = this.#entries;
-      if (event.kind === "put") this.#entries.set(key, cacheEntry(event));
-      else this.#entries.delete(key);
-      if (this.#entries.size !== size) this.#sortedKeys = undefined;
-    }
-    return [...latest.keys()].sort().map(fromLatin1);
+  /** Copies the bytes out of their message or Node's buffer pool, which a long-lived entry would keep alive. */
+  put({ key, value, expiryGroup }: Pick<KeyChange, "key" | "value" | "expiryGroup">, version: Version): void {
+    const [name, bytes] = [toLatin1(key), Buffer.allocUnsafeSlow(key.length + value.length)];
+    bytes.set(key);
+    bytes.set(value, key.length);
+    if (!this.#entries.has(name)) this.#sortedKeys = undefined;
+    this.#entries.set(name, { key: bytes.subarray(0, key.length), value: bytes.subarray(key.length), version });
+    this.#leaveGroup(name);
+    if (expiryGroup === "") return;
+    this.#groupOf.set(name, expiryGroup);
+    this.#members.set(expiryGroup, (this.#members.get(expiryGroup) ?? new Set<string>()).add(name));
   }
 
-  /** Returns the keys that differ, in key order. */
-  replace(entries: Map<string, CacheEntry>): Buffer[] {
-    const changed = [...this.#entries.keys()].filter((key) => !entries.has(key));
-    for (const [key, { version, value }] of entries) {
-      const old = this.#entries.get(key);
+  /** Returns the keys that were written or removed, in key order. */
+  apply(changes: readonly KeyChange[], clusterId: number): Buffer[] {
+    const changed = new Set<string>();
+    const remove = (key: string): void => {
+      if (!this.#entries.delete(key)) return;
+      this.#sortedKeys = undefined;
+      this.#leaveGroup(key);
+      changed.add(key);
+    };
+    for (const change of changes) {
+      if (change.kind !== ChangeKind.CHANGE_PUT) remove(toLatin1(change.key));
+      else {
+        this.put(change, encodeVersion(clusterId, change.step / 2));
+        changed.add(toLatin1(change.key));
+      }
+    }
+    // Each region reports an expiry at its own sweep, so the first report stands for the whole group.
+    for (const { kind, expiryGroup } of changes)
+      if (kind === ChangeKind.CHANGE_EXPIRE) this.#members.get(expiryGroup)?.forEach(remove);
+    return [...changed].sort().map(fromLatin1);
+  }
+
+  /** In key order. */
+  keysThatDifferFrom(other: CachedEntries): Buffer[] {
+    const changed = [...other.#entries.keys()].filter((key) => !this.#entries.has(key));
+    for (const [key, { version, value }] of this.#entries) {
+      const old = other.get(key);
       if (old?.version !== version || !old.value.equals(value)) changed.push(key);
     }
-    this.#entries = entries;
-    this.#sortedKeys = undefined;
     return changed.sort().map(fromLatin1);
+  }
+
+  #leaveGroup(key: string): void {
+    const group = this.#groupOf.get(key);
+    if (group === undefined) return;
+    this.#groupOf.delete(key);
+    const members = this.#members.get(group);
+    members?.delete(key);
+    if (members?.size === 0) this.#members.delete(group);
   }
 }

@@ -4,16 +4,19 @@ import { WATCH_LIMITS } from "@rhea/proto";
 import { CACHE_RANGE } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
 import type { CallContext } from "../calls/call-context.js";
+import { planScan } from "../calls/scan-options.js";
+import { iteratePages } from "../calls/scan-pages.js";
 import { encodeKey, encodeRange, quoteKey, type Key, type KeyRange } from "../keys.js";
 import { intersection } from "../snapshots/parts.js";
-import { createSnapshotCalls } from "../snapshots/snapshot.js";
-import { versionsUnsupported } from "../version.js";
+import { positionOf } from "../snapshots/cut.js";
+import { ReadCall } from "../snapshots/read-call.js";
+import { pinRange } from "../snapshots/snapshot.js";
+import { encodeVersion } from "../version.js";
 import { BatchReader } from "../watch/batch-reader.js";
-import { eventOf } from "../watch/events.js";
-import { decodePosition, type Position, type Range } from "../watch/position.js";
+import type { Position, Range } from "../watch/position.js";
 import { Retries, type RetryDependencies } from "../watch/retries.js";
 import type { Cache, CacheCalls, CacheOptions } from "./cache.js";
-import { CachedEntries, cacheEntry, type CacheEntry } from "./cached-entries.js";
+import { CachedEntries, type CacheEntry } from "./cached-entries.js";
 
 const BATCHES = { withPrevious: false, progressMs: WATCH_LIMITS.waitMs, maxBatchBytes: 64 << 20 } as const;
 /** INVALID_ARGUMENT: the position is ahead of its region, which a forced recovery has taken back. */
@@ -22,9 +25,10 @@ const MENDED_BY_LISTING: ReadonlySet<ErrorCode> = new Set(["COMPACTED", "BATCH_T
 const RELIST_PAUSE_MS = 250;
 /** A snapshot is lost when one of its stores restarts. */
 const FIRST_LIST_ATTEMPTS = 3;
+const PAGE_ROWS = 1_000;
 
 interface Listing {
-  readonly entries: Map<string, CacheEntry>;
+  readonly entries: CachedEntries;
   readonly position: Position;
 }
 
@@ -154,8 +158,7 @@ class RunningCache implements Cache {
     try {
       const batch = await reader.next();
       reader.commit(batch);
-      return () =>
-        this.#contents.apply(batch.logs.flat().map((change) => eventOf(change, this.#ctx.cluster.clusterId)));
+      return () => this.#contents.apply(batch.logs.flat(), this.#ctx.cluster.clusterId);
     } catch (error) {
       if (!MENDED_BY_LISTING.has(RheaError.from(error).code)) throw error;
       this.#reader = undefined;
@@ -171,7 +174,8 @@ class RunningCache implements Cache {
   }
 
   #install({ entries, position }: Listing): Buffer[] {
-    const changed = this.#contents.replace(entries);
+    const changed = entries.keysThatDifferFrom(this.#contents);
+    this.#entries = entries;
     this.#reader = new BatchReader(this.#ctx, this.#retries, BATCHES, position);
     return changed;
   }
@@ -179,21 +183,17 @@ class RunningCache implements Cache {
   async #list(): Promise<Listing> {
     const call = { timeoutMs: this.#options.timeoutMs, signal: this.#stop.signal };
     const range = { start: fromLatin1(this.#range.start), end: fromLatin1(this.#range.end) };
-    const snapshot = await createSnapshotCalls(this.#ctx).snapshot({
-      ...range,
-      ...call,
-      forWatch: true,
-      maxAgeMs: Infinity,
-    });
+    const ctx = this.#ctx;
+    const pinned = await pinRange(ctx, { ...range, ...call, forWatch: true, maxAgeMs: Infinity });
     try {
-      const entries = new Map<string, CacheEntry>();
-      for await (const { key, value, version } of snapshot.iterator({ ...call, versions: true, bufSize: 1_000 })) {
-        if (version === undefined) throw versionsUnsupported();
-        entries.set(toLatin1(key), cacheEntry({ key, value, version }));
-      }
-      return { entries, position: decodePosition(snapshot.position).position };
+      const entries = new CachedEntries();
+      const rows = iteratePages(planScan(ctx, { ...range, versions: true }, false), PAGE_ROWS, (request) =>
+        ReadCall.run(ctx, "cache", call, (read) => pinned.readPage(read, request)),
+      );
+      for await (const row of rows) entries.put(row, encodeVersion(ctx.cluster.clusterId, row.revision));
+      return { entries, position: positionOf(pinned.parts) };
     } finally {
-      void snapshot.close();
+      void pinned.close();
     }
   }
 

@@ -161,6 +161,24 @@ describe("a read of several regions", () => {
   }
 });
 
+describe("a cache of keys with one TTL", () => {
+  it("drops them together, whether it listed or watched them, but keeps one that was written again @slow", async () => {
+    const sim = await filled();
+    const { client, time } = sim;
+    const watched = await time.finish(client.cache({ prefix: "" }));
+    sim.stores.loseResolves(300);
+    await time.finish(writeAll(client, "t", 3_000));
+    const listed = await time.finish(client.cache({ prefix: "" }));
+    await time.finish(client.put("c", "again", { ttlMs: 60_000 }));
+    const sizes = new Set<number>();
+    await time.until(
+      "the expiry",
+      () => sizes.add(watched.size).add(listed.size).has(1) && watched.size === listed.size,
+    );
+    assert.deepEqual([[...sizes], keysOf(watched.entries()), keysOf(listed.entries())], [[4, 1], ["c"], ["c"]]);
+  });
+});
+
 describe("a snapshot", () => {
   it("keeps its state through writes, splits and leader changes, for longer than a pin's lease @slow", async () => {
     const keys = numbered(120);

@@ -72,13 +72,14 @@ export class ChangePage {
   }
 
   #take(change: KeyChange): void {
-    const { step, kind, key, value, transactionId } = change;
+    const { step, kind, key, value, transactionId, expiryGroup } = change;
     const wanted = {
       step,
       kind,
       key,
       value,
       transactionId,
+      expiryGroup,
       previous: this.#query.withPrevious ? change.previous : undefined,
     };
     this.#bytes += sizeOf(wanted);
@@ -105,9 +106,17 @@ export class ChangePage {
   }
 }
 
-function changeToWire({ step, kind, key, value, previous: wanted, transactionId }: KeyChange): KeyChangeInit {
+function changeToWire({
+  step,
+  kind,
+  key,
+  value,
+  previous: wanted,
+  transactionId,
+  expiryGroup,
+}: KeyChange): KeyChangeInit {
   const [previous, previousOmitted] = wanted === "omitted" ? [undefined, true] : [wanted, false];
-  return { step, kind, key: fromLatin1(key), value, previous, previousOmitted, transactionId };
+  return { step, kind, key: fromLatin1(key), value, previous, previousOmitted, transactionId, expiryGroup };
 }
 
 function firstFrom(changes: readonly LogPosition[], from: LogPosition): number {

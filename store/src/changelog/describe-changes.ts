@@ -2,7 +2,7 @@
 import { ChangeKind } from "@rhea/proto";
 import type { KeyChange } from "../format/changes.js";
 import { DATA } from "../format/keys.js";
-import { expiryOf, valueIn } from "../format/value-envelope.js";
+import { expiryGroupOf, expiryOf, valueIn } from "../format/value-envelope.js";
 
 const { CHANGE_PUT, CHANGE_DELETE, CHANGE_EXPIRE } = ChangeKind;
 
@@ -34,13 +34,28 @@ export function describeChanges(
     const hasExpired = typeof before === "object" && expiryOf(before) <= timestamp;
     const previous = before && (before === "unread" || !withPrevious ? "omitted" : valueIn(before));
     if (after === undefined) {
-      changes.push({ step, key, kind: hasExpired ? CHANGE_EXPIRE : CHANGE_DELETE, value: undefined, previous });
+      const change: KeyChange = { step, key, kind: CHANGE_DELETE, value: undefined, previous };
+      changes.push(hasExpired ? withGroupOf(before, { ...change, kind: CHANGE_EXPIRE }) : change);
       continue;
     }
-    if (hasExpired) overwritten.push({ step: step - 1, key, kind: CHANGE_EXPIRE, value: undefined, previous });
-    changes.push({ step, key, kind: CHANGE_PUT, value: valueIn(after), previous: hasExpired ? undefined : previous });
+    if (hasExpired)
+      overwritten.push(withGroupOf(before, { step: step - 1, key, kind: CHANGE_EXPIRE, value: undefined, previous }));
+    changes.push(
+      withGroupOf(after, {
+        step,
+        key,
+        kind: CHANGE_PUT,
+        value: valueIn(after),
+        previous: hasExpired ? undefined : previous,
+      }),
+    );
   }
   return overwritten.length === 0 ? changes : [...overwritten, ...changes];
+}
+
+function withGroupOf(envelope: Buffer, change: KeyChange): KeyChange {
+  const expiryGroup = expiryGroupOf(envelope);
+  return expiryGroup === "" ? change : { ...change, expiryGroup };
 }
 
 function oncePerKey(rows: readonly Replacement[]): Replacement[] {

@@ -19,6 +19,8 @@ export interface KeyChange extends LogPosition {
   readonly previous: Buffer | "omitted" | undefined;
   /** Shared by the changes of a write of several keys, in all regions. ASCII. From feature level 9. */
   readonly transactionId?: string | undefined;
+  /** Of the value that is put or has expired, as 16 hex digits. From feature level 9. */
+  readonly expiryGroup?: string | undefined;
 }
 
 /** All changes of a log from one position up to the next, which is exclusive. Each chunk begins where the one before it ends. */
@@ -50,12 +52,15 @@ const POSITION_BYTES = 10;
 const LENGTHS_BYTES = 9;
 /** A flag in `kind`: the change ends with `transaction ID length u16 | transaction ID`. */
 const HAS_TRANSACTION = 0x80;
+/** A flag in `kind`: an expiry group follows `previous`. */
+const HAS_GROUP = 0x40;
+const GROUP_BYTES = 8;
 const NO_PREVIOUS = 0xffff_ffff;
 const OMITTED = 0xffff_fffe;
 
 /** The bytes of a change in its chunk. */
-export function sizeOf({ key, value, previous, transactionId }: KeyChange): number {
-  const idBytes = transactionId === undefined ? 0 : 2 + transactionId.length;
+export function sizeOf({ key, value, previous, transactionId, expiryGroup }: KeyChange): number {
+  const idBytes = (transactionId === undefined ? 0 : 2 + transactionId.length) + (expiryGroup ? GROUP_BYTES : 0);
   const previousBytes = typeof previous === "object" ? previous.length : 0;
   return POSITION_BYTES + LENGTHS_BYTES + key.length + (value?.length ?? 0) + previousBytes + idBytes;
 }
@@ -66,15 +71,14 @@ export function encodeChunk({ from, to, changes }: Chunk): Buffer {
   const bytes = Buffer.allocUnsafe(length);
   let at = writePosition(bytes, to, writePosition(bytes, from, 0));
   for (const change of changes) {
-    const { kind, value, previous, transactionId } = change;
-    at = bytes.writeUInt8(
-      transactionId === undefined ? kind : kind | HAS_TRANSACTION,
-      writePosition(bytes, change, at),
-    );
+    const { kind, value, previous, transactionId, expiryGroup } = change;
+    const flags = (transactionId === undefined ? 0 : HAS_TRANSACTION) | (expiryGroup ? HAS_GROUP : 0);
+    at = bytes.writeUInt8(kind | flags, writePosition(bytes, change, at));
     at = bytes.writeUInt32LE(value?.length ?? 0, at);
     at = bytes.writeUInt32LE(previous === "omitted" ? OMITTED : (previous?.length ?? NO_PREVIOUS), at);
     if (value !== undefined) at += value.copy(bytes, at);
     if (typeof previous === "object") at += previous.copy(bytes, at);
+    if (expiryGroup) at += bytes.write(expiryGroup, at, "hex");
     if (transactionId === undefined) continue;
     at = bytes.writeUInt16LE(transactionId.length, at);
     at += bytes.write(transactionId, at, "latin1");
@@ -102,7 +106,7 @@ export function decodeChunk(row: Buffer): Chunk {
   while (at < bytes.length) {
     const { step, key } = readPosition();
     const flagged = bytes.readUInt8(at);
-    const kind = (flagged & ~HAS_TRANSACTION) as ChangeKind;
+    const kind = (flagged & ~(HAS_TRANSACTION | HAS_GROUP)) as ChangeKind;
     const [valueBytes, previousBytes] = [bytes.readUInt32LE(at + 1), bytes.readUInt32LE(at + 5)];
     at += LENGTHS_BYTES;
     const value = kind === ChangeKind.CHANGE_PUT ? take(valueBytes) : undefined;
@@ -113,6 +117,7 @@ export function decodeChunk(row: Buffer): Chunk {
       kind,
       value,
       previous: previousBytes < OMITTED ? take(previousBytes) : absent,
+      ...((flagged & HAS_GROUP) !== 0 && { expiryGroup: take(GROUP_BYTES).toString("hex") }),
     };
     if ((flagged & HAS_TRANSACTION) === 0) changes.push(change);
     else changes.push({ ...change, transactionId: take(take(2).readUInt16LE()).toString("latin1") });

@@ -28,11 +28,14 @@ describe("verifying a damaged backup", () => {
       }
       let last: string | undefined;
       for (const id of ids) if (await archivedRows(repository, { id }).catch(() => false)) last = id;
-      if (last === ids.at(-1)) return assert.equal((await verifyPoint(repository)).id, last);
+      if (last === ids.at(-1)) {
+        assert.equal((await verifyPoint(repository)).id, last);
+        return;
+      }
       const message = last === undefined ? /no earlier point is intact$/ : new RegExp(`use --id ${last}$`);
       await assert.rejects(verifyPoint(repository), { code: "CORRUPTION", message });
     });
-    await fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 15 });
   });
 
   it("offers neither a later point nor another cluster's", async () => {

@@ -8,13 +8,7 @@ import { objectCodec } from "../objects/object-codec.js";
 import type { ObjectStore } from "../objects/object-store.js";
 import { ModelCluster } from "./model-cluster.js";
 
-/** A cluster with the keys a and z in two regions, and an empty repository, in virtual time. */
-export function archiveFixture() {
-  const time = new VirtualTime();
-  const cluster = new ModelCluster(time.clock);
-  cluster.split("m");
-  cluster.write("a", "1");
-  cluster.write("z", "1");
+function faultyStore() {
   const memory = memoryObjectStore();
   /** Puts of names with the prefix fail, with `isStored` after they took effect. */
   const fault: { prefix?: string | undefined; isStored?: boolean } = {};
@@ -40,6 +34,17 @@ export function archiveFixture() {
       return store.get(name);
     },
   };
+  return { store, writeOnce, fault, reads };
+}
+
+/** A cluster with the keys a and z in two regions, and an empty repository, in virtual time. */
+export function archiveFixture() {
+  const time = new VirtualTime();
+  const cluster = new ModelCluster(time.clock);
+  cluster.split("m");
+  cluster.write("a", "1");
+  cluster.write("z", "1");
+  const { store, writeOnce, fault, reads } = faultyStore();
   const repository = { store: writeOnce, codec: objectCodec() };
   const logs: string[] = [];
   const logger = { ...silentLogger, log: (_level: string, message: string) => void logs.push(message) };

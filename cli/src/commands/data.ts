@@ -131,7 +131,7 @@ export async function get(
   const entry = options.withVersion === true ? await client.getEntry(key, mode) : undefined;
   const value = options.withVersion === true ? entry?.value : await client.get(key, mode);
   if (value === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)} does not exist`);
-  await printValue(context, key, value, options);
+  await printValue(context, key, value, options, entry?.version);
 }
 
 export async function printValue(
@@ -139,15 +139,14 @@ export async function printValue(
   key: string,
   value: Buffer,
   options: BytesOptions,
+  version?: string,
 ): Promise<void> {
   const isBase64 = options.base64 === true;
   const text = isBase64 ? `${value.toString("base64")}\n` : Buffer.concat([value, Buffer.from("\n")]);
-  const record = { key, ...jsonBytes("value", value, isBase64), ...(entry && { version: entry.version }) };
-  await printText(
-    context,
-    record,
-    entry ? Buffer.concat([Buffer.from(`${entry.version}\n`), Buffer.from(text)]) : text,
-  );
+  const record = { key, ...jsonBytes("value", value, isBase64) };
+  if (version === undefined) await printText(context, record, text);
+  else
+    await printText(context, { ...record, version }, Buffer.concat([Buffer.from(`${version}\n`), Buffer.from(text)]));
 }
 
 export interface RangeOptions {

@@ -6,6 +6,8 @@ import {
   FEATURE_LEVEL,
   Read,
   ReadKind,
+  TxnOp,
+  TxnStepKind,
   type ChangeMarkInit,
   type KeyChange,
 } from "@rhea/proto";
@@ -290,5 +292,21 @@ describe("transaction IDs in a changelog", () => {
 
   it("are not written while an older store could read them", async () => {
     assert.deepEqual(await idsAfterRestart(8), ["", "", "", "", ""]);
+  });
+});
+
+describe("a page of a changelog", () => {
+  it("is consistent only if it reaches the head and its range has no unresolved write", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    const { next } = await page(subject);
+    await execute(subject, {
+      kind: CommandKind.CMD_TRANSACTION,
+      entries: [{ key: bytes("a"), value: bytes("v"), ops: TxnOp.TXN_PUT }],
+      txn: { kind: TxnStepKind.TXN_PREPARE, id: "1.1.1.1", primaryKey: bytes("z") },
+    });
+    await putAll(subject, ["b", "c"]);
+    assert.equal((await page(subject, next)).consistent, false);
+    assert.equal((await page(subject, next, { start: "b" })).consistent, true);
+    assert.equal((await page(subject, next, { start: "b", maxBytes: 1 })).consistent, false);
   });
 });

@@ -74,6 +74,16 @@ describe("rheactl restore", () => {
     assert.deepEqual(err.match(/RheaData \w+/g), ["RheaData outer", "RheaData inner"]);
   });
 
+  it("refuses --bootstrap with flags that it would ignore", async () => {
+    for (const [flags, message] of [
+      ["--supersede-cluster 7", /needs --bootstrap/],
+      ["--bootstrap empty --id p", /restores nothing/],
+      ["--bootstrap always", /if-exists, empty/],
+      ["--bootstrap if-exists --prefix a", /--bootstrap.*--prefix/],
+    ] as const)
+      assert.match((await rheactl(`restore --from ${FIXTURE} ${flags}`, {})).err, message);
+  });
+
   it("aborts a restore only when confirmed, and with no other flag", async () => {
     const ended: unknown[] = [];
     const admin = {

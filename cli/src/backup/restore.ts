@@ -77,7 +77,10 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
         { ...dependencies, notify },
         { ...bootstrap, selector, unfinished: target.unfinished },
       );
-      if (start === "empty") return await openEmpty({ context, flags, progress, dependencies });
+      if (start === "empty") {
+        await openEmpty({ context, flags, progress, dependencies });
+        return;
+      }
     }
     const managed = await managedKeysWarnings(dependencies, scope);
     const planned = await planRestore(dependencies, { ...request, selector, onConflict }, target);

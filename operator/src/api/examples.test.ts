@@ -53,6 +53,11 @@ describe("examples", () => {
     );
   });
 
+  it("those for production restore themselves", () => {
+    for (const file of ["kubernetes/production.yaml", "kubernetes/backup.yaml", "gitops/clusters/demo.yaml"])
+      assert.deepEqual(parseManifests(file, read(file)).cluster.spec.restoreFrom, { ifExists: true }, file);
+  });
+
   it("the restore drill reads the backups and writes none", () => {
     const specOf = (file: string) => parseManifests(file, read(`kubernetes/${file}`)).cluster.spec;
     const { backup, restoreFrom } = specOf("restore-drill.yaml");

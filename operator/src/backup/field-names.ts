@@ -11,6 +11,12 @@ const COMMON: Readonly<Record<string, string>> = {
   "s3-endpoint": "s3.endpoint",
   "s3-region": "s3.region",
   "s3-proxy": "s3.proxy",
+  "s3-addressing-style": "s3.addressingStyle",
+  "s3-sse": "s3.serverSideEncryption.algorithm",
+  "s3-sse-kms-key-id": "s3.serverSideEncryption.kmsKeyId",
+  "full-bases": "backup.fullBases",
+  "verify-interval": "backup.verifyInterval",
+  "full-verify-interval": "backup.fullVerifyInterval",
 };
 const RESTORE = {
   ...COMMON,
@@ -37,7 +43,7 @@ const TOKEN = /"[^"]*"|\brheactl [^;,)]*|(?<=^|[ (])--([a-z][-a-z0-9]*)(=?)/g;
 export function nameFields(message: string, subject: Subject): string {
   return message
     .replaceAll("--bootstrap=if-exists", "restoreFrom: { ifExists: true }")
-    .replaceAll("pass --encryption-key-file", "set --encryption-key-file")
+    .replace(/\bpass (?=--(encryption|s3)-)/g, "set ")
     .replaceAll("an --id", "a --id")
     .replaceAll("Z (--id ", "Z (set --at to that, or --id to ")
     .replace(TOKEN, (token, flag: string | undefined, equals: string) => {

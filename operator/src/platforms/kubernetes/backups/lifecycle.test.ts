@@ -8,15 +8,16 @@ import { reconcileCluster } from "../reconcile.js";
 import { containerWith, jobPodStatus, makeFixture } from "../testing/platform-fixture.js";
 
 const CLAIMS = RESOURCES.persistentVolumeClaims;
+const SPEC = {
+  tls: { enabled: false },
+  pd: { replicas: 1 },
+  stores: { replicas: 1 },
+  regions: { replicas: 1 },
+  backup: { destination: { s3: { url: "s3://b/demo" } } },
+} as const;
 
 function setUp() {
-  const api = makeFixture({
-    tls: { enabled: false },
-    pd: { replicas: 1 },
-    stores: { replicas: 1 },
-    regions: { replicas: 1 },
-    backup: { destination: { s3: { url: "s3://b/demo" } } },
-  });
+  const api = makeFixture(SPEC);
   const world = { nowMs: 0, completedRounds: 5, uncachedClaims: [] as KubeObject[] };
   const clock = { monotonicMs: () => world.nowMs, wallMs: () => world.nowMs };
   const claims = () => [...api.caches.persistentvolumeclaims.store.values()];

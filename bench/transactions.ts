@@ -1,24 +1,31 @@
-/** `npm run bench -- transactions [--seconds N]`: the latency and raft entries of a transaction over one, two and three regions, beside a put's. */
+/**
+ * `npm run bench -- transactions [--seconds N]`: the latency and raft entries of a transaction over one, two and three
+ * regions, beside a put's; then readers and writers that contend for four keys. Each of the four parts measures for N s.
+ */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { RheaClient } from "@rhea/client";
-import { makeRegions } from "./kv/regions.js";
-import { median } from "./kv/results.js";
+import { connect } from "@rhea/client/env-node";
+import { compareLayouts, readers, writers } from "./kv/contention.js";
+import { allRoutes, makeRegions } from "./kv/regions.js";
+import { median, spread } from "./kv/results.js";
 import { withCluster } from "./kv/subject.js";
 import { splitKeys } from "./kv/workload.js";
 import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
-const REGIONS = 3;
-const REGION_PREFIXES = ["0", ...splitKeys(REGIONS)];
+const REGIONS = 4;
+const CLIENTS = 16;
+const LATENCY_RUNS = 3;
+const regionPrefixes = ["0", ...splitKeys(REGIONS)];
 const VALUE = randomBytes(100);
 const WARM_UP_SECONDS = 5;
-const COUNTED_CALLS = 50;
+const COUNTED_CALLS = 25;
 /** Intents are resolved after the response. Without a pause, that work would slow the next variant's calls. */
-const SETTLE_MS = 30;
+const SETTLE_MS = 50;
 const CALLS_PER_ROUND = 20;
 
-const { values: flags } = parseArgs({ options: { seconds: { type: "string", default: "15" } } });
+const { values: flags } = parseArgs({ options: { seconds: { type: "string", default: "12" } } });
 const seconds = wholeNumber("seconds", flags.seconds);
 
 interface Variant {
@@ -29,7 +36,7 @@ interface Variant {
 }
 
 let keyCount = 0;
-const newKey = (region: number): string => `${REGION_PREFIXES[region] ?? ""}/${keyCount++}`;
+const newKey = (region: number): string => `${regionPrefixes[region] ?? ""}/${keyCount++}`;
 
 /** Checks and writes three new keys. */
 const transactionOver = (regions: number) => async (client: RheaClient) => {
@@ -41,7 +48,7 @@ const transactionOver = (regions: number) => async (client: RheaClient) => {
 const VARIANTS: readonly Variant[] = [
   { name: "put", call: (client) => client.put(newKey(0), VALUE) },
   { name: "1 region", call: transactionOver(1), entriesGoal: 1 },
-  { name: "2 regions", call: transactionOver(2), ratioGoal: 4 },
+  { name: "2 regions", call: transactionOver(2), ratioGoal: 3 },
   { name: "3 regions", call: transactionOver(3) },
 ];
 
@@ -80,17 +87,40 @@ async function entriesPerCall(client: RheaClient, { call }: Variant): Promise<nu
   return ((await appliedEntries(statusAddress)) - before) / COUNTED_CALLS;
 }
 
-sayMachine("transactions: one call at a time, 3 regions led by 3 stores on this machine");
-await withCluster(async ({ client }) => {
-  await makeRegions(client.admin, REGIONS);
-  await measureLatencies(client, WARM_UP_SECONDS);
-  const latencies = await measureLatencies(client, seconds);
+/** Orders the regions so that the first three have different leaders. */
+async function spreadOverLeaders({ admin }: RheaClient): Promise<void> {
+  const leaders = (await allRoutes(admin)).map(({ leader }) => leader?.storeId);
+  const repeated = leaders.findIndex((storeId, at) => leaders.indexOf(storeId) < at);
+  regionPrefixes.push(...regionPrefixes.splice(repeated, 1));
+}
+
+async function reportLatencies(client: RheaClient): Promise<void> {
+  await measureLatencies(client, Math.min(seconds, WARM_UP_SECONDS));
+  const runs: number[][] = [];
+  while (runs.length < LATENCY_RUNS) runs.push(await measureLatencies(client, seconds / LATENCY_RUNS));
   for (const [i, variant] of VARIANTS.entries()) {
-    const [putMs = NaN, ownMs = NaN] = [latencies[0], latencies[i]];
-    say(`${variant.name}: latency p50 ${number(ownMs)} ms`);
+    say(`${variant.name}, one call at a time: latency p50 ${number(median(runs.map((run) => run[i] ?? NaN)))} ms`);
     if (i === 0) continue;
-    row({ name: "    relative to a put", unit: "x", measured: ownMs / putMs, goal: variant.ratioGoal, better: "less" });
+    const ratios = runs.map((run) => (run[i] ?? NaN) / (run[0] ?? NaN));
+    const name = `    relative to a put (${spread(ratios)})`;
+    row({ name, unit: "x", measured: median(ratios), goal: variant.ratioGoal, better: "less" });
     const measured = await entriesPerCall(client, variant);
     row({ name: "    raft entries", unit: "each", measured, goal: variant.entriesGoal, better: "less" });
+  }
+}
+
+sayMachine(`transactions: ${REGIONS} regions led by 3 stores on this machine`);
+await withCluster(async ({ client, cluster }) => {
+  await makeRegions(client.admin, REGIONS);
+  await spreadOverLeaders(client);
+  await reportLatencies(client);
+  // Unlike `client`, these have the default timeout.
+  const open = (): Promise<RheaClient> => connect({ pd: cluster.status().pd });
+  const clients = await Promise.all([open(), ...Array.from({ length: CLIENTS - 1 }, open)] as const);
+  try {
+    for (const load of [readers(clients[0]), writers([clients[0]]), writers(clients)])
+      await compareLayouts(load, regionPrefixes, seconds);
+  } finally {
+    await Promise.all(clients.map((each) => each.close()));
   }
 });

@@ -35,6 +35,10 @@ export function median(values: readonly number[]): number {
   return ((sorted[(sorted.length - 1) >> 1] ?? NaN) + (sorted[sorted.length >> 1] ?? NaN)) / 2;
 }
 
+/** The range of the values, as text. */
+export const spread = (values: readonly number[]): string =>
+  `${number(Math.min(...values))} to ${number(Math.max(...values))}`;
+
 export const distinct = <T>(values: readonly T[]): T[] => [...new Set(values)];
 
 /** A client's variants are systems of their own. */

@@ -27,6 +27,7 @@ import { Sender } from "./sending/sender.js";
 import { createSnapshotCalls, type SnapshotCalls } from "./snapshots/snapshot.js";
 import { Timestamps, type TimestampCalls } from "./timestamps/timestamp-calls.js";
 import { createRetryDependencies } from "./watch/retries.js";
+import { createTransactionCalls, type TransactionCalls } from "./transactions/transaction-calls.js";
 import { createWatchCalls, type WatchCalls } from "./watch/watch-calls.js";
 
 /** Counters since the client was made. */
@@ -63,6 +64,7 @@ export interface RheaClient
     RaiseCalls,
     BatchCalls,
     AtomicCalls,
+    TransactionCalls,
     LockCalls,
     ExecuteCalls,
     WatchCalls,
@@ -141,6 +143,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...createSequenceCalls(ctx),
     ...createRaiseCalls(ctx),
     ...createAtomicCalls(ctx),
+    ...createTransactionCalls(ctx, env.rng),
     ...createExecuteCalls(ctx),
     ...createBatchCalls(singleKey),
     ...createWatchCalls(ctx, retrying),

@@ -22,6 +22,8 @@ export type { Snapshot, SnapshotCalls, SnapshotOptions, SnapshotScanOptions } fr
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
 export type { RaiseCalls, RaiseOptions } from "./calls/raise.js";
 export type { AtomicCalls, FailedCheck, LockGrant, Transaction, TransactionResult } from "./calls/atomic.js";
+export type { InteractiveTransaction, TransactionCallback } from "./transactions/callback-run.js";
+export type { TransactionCalls } from "./transactions/transaction-calls.js";
 export { TRANSACTION_LIMITS } from "@rhea/proto";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
 export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";

@@ -698,6 +698,7 @@ export interface TxnStep {
   primaryKey: Uint8Array;
   tokens: number[];
   sharesReads: boolean;
+  urgent: boolean;
   values: TxnValue[];
   startKey: Uint8Array;
   term: number;
@@ -710,6 +711,7 @@ export interface TxnStepInit {
   readonly primaryKey?: Uint8Array | undefined;
   readonly tokens?: readonly number[] | undefined;
   readonly sharesReads?: boolean | undefined;
+  readonly urgent?: boolean | undefined;
   readonly values?: readonly TxnValueInit[] | undefined;
   readonly startKey?: Uint8Array | undefined;
   readonly term?: number | undefined;
@@ -1003,6 +1005,19 @@ export interface CommandResultInit {
   readonly lockOwner?: LockOwnerInit | null | undefined;
 }
 export declare const CommandResult: MessageCodec<CommandResult, CommandResultInit>;
+export interface KeyReservation {
+  transactionId: Uint8Array;
+  startedAt: number;
+  leaseMs: number;
+  shared: boolean;
+}
+export interface KeyReservationInit {
+  readonly transactionId?: Uint8Array | undefined;
+  readonly startedAt?: number | undefined;
+  readonly leaseMs?: number | undefined;
+  readonly shared?: boolean | undefined;
+}
+export declare const KeyReservation: MessageCodec<KeyReservation, KeyReservationInit>;
 export declare const ReadKind: {
   readonly READ_NONE: 0;
   readonly READ_GET: 1;
@@ -1012,6 +1027,8 @@ export declare const ReadKind: {
   readonly READ_REVERSE_SCAN: 5;
   readonly READ_LATEST_SEQUENCE: 6;
   readonly READ_LOCK: 7;
+  readonly READ_RESERVE: 20;
+  readonly READ_RESERVED_KEYS: 21;
   readonly READ_TTL: 8;
   readonly READ_CHANGES: 9;
   readonly READ_SCAN_SEQUENCES: 10;
@@ -1133,6 +1150,7 @@ export interface Read {
   keysOnly: boolean;
   stale: boolean;
   lockWait: LockWait | null;
+  reservation: KeyReservation | null;
   maxStalenessMs: number;
   changes: ChangesQuery | null;
   withFeatureLevel: boolean;
@@ -1148,6 +1166,7 @@ export interface ReadInit {
   readonly keysOnly?: boolean | undefined;
   readonly stale?: boolean | undefined;
   readonly lockWait?: LockWaitInit | null | undefined;
+  readonly reservation?: KeyReservationInit | null | undefined;
   readonly maxStalenessMs?: number | undefined;
   readonly changes?: ChangesQueryInit | null | undefined;
   readonly withFeatureLevel?: boolean | undefined;

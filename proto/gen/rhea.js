@@ -1199,6 +1199,7 @@ function readTxnStep(r) {
   let $failure = 0;
   let $failedEntry = null;
   let $sharesReads = false;
+  let $urgent = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1213,12 +1214,13 @@ function readTxnStep(r) {
       case 64: $failure = r.int32(); break;
       case 96: $failedEntry = r.uint32(); break;
       case 104: $sharesReads = r.bool(); break;
+      case 160: $urgent = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry };
+  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, urgent: $urgent, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry };
 }
-function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads }, w = new Writer()) {
+function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads, urgent: $urgent }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(26).bytes($primaryKey);
@@ -1229,6 +1231,7 @@ function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $
   if ($failure != null && $failure !== 0) w.uint32(64).int32($failure);
   if ($failedEntry != null) w.uint32(96).uint32($failedEntry);
   if ($sharesReads != null && $sharesReads !== false) w.uint32(104).bool($sharesReads);
+  if ($urgent != null && $urgent !== false) w.uint32(160).bool($urgent);
   return w;
 }
 export const TxnStep = { encode: writeTxnStep, decode: (bytes) => readTxnStep(readerOf(bytes)) };
@@ -1808,7 +1811,33 @@ function writeCommandResult({ error: $error, value: $value, applied: $applied, s
 }
 export const CommandResult = { encode: writeCommandResult, decode: (bytes) => readCommandResult(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
+function readKeyReservation(r) {
+  let $transactionId = NO_BYTES;
+  let $startedAt = 0;
+  let $leaseMs = 0;
+  let $shared = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $transactionId = r.bytes(); break;
+      case 16: $startedAt = r.uint64(); break;
+      case 24: $leaseMs = r.uint32(); break;
+      case 32: $shared = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { transactionId: $transactionId, startedAt: $startedAt, leaseMs: $leaseMs, shared: $shared };
+}
+function writeKeyReservation({ transactionId: $transactionId, startedAt: $startedAt, leaseMs: $leaseMs, shared: $shared }, w = new Writer()) {
+  if ($transactionId != null && $transactionId.length > 0) w.uint32(10).bytes($transactionId);
+  if ($startedAt != null && $startedAt !== 0) w.uint32(16).uint64($startedAt);
+  if ($leaseMs != null && $leaseMs !== 0) w.uint32(24).uint32($leaseMs);
+  if ($shared != null && $shared !== false) w.uint32(32).bool($shared);
+  return w;
+}
+export const KeyReservation = { encode: writeKeyReservation, decode: (bytes) => readKeyReservation(readerOf(bytes)) };
+
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
 
 export const SnapshotStep = {"SNAPSHOT_READ":0,"SNAPSHOT_STAMP":1,"SNAPSHOT_PIN":2,"SNAPSHOT_VALIDATE":3,"SNAPSHOT_READ_PINNED":4,"SNAPSHOT_CUT":5,"SNAPSHOT_RENEW":6,"SNAPSHOT_RELEASE":7};
 
@@ -2000,6 +2029,7 @@ function readRead(r) {
   let $withFeatureLevel = false;
   let $withRevisions = false;
   let $snapshot = null;
+  let $reservation = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2016,12 +2046,13 @@ function readRead(r) {
       case 88: $withFeatureLevel = r.bool(); break;
       case 96: $withRevisions = r.bool(); break;
       case 106: { const end = r.enter(); $snapshot = readSnapshotRead(r); r.leave(end); break; }
+      case 162: { const end = r.enter(); $reservation = readKeyReservation(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, reservation: $reservation, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, reservation: $reservation }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -2035,6 +2066,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($withFeatureLevel != null && $withFeatureLevel !== false) w.uint32(88).bool($withFeatureLevel);
   if ($withRevisions != null && $withRevisions !== false) w.uint32(96).bool($withRevisions);
   if ($snapshot != null) writeSnapshotRead($snapshot, w.uint32(106).fork()).ldelim();
+  if ($reservation != null) writeKeyReservation($reservation, w.uint32(162).fork()).ldelim();
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };

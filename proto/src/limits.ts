@@ -28,6 +28,16 @@ export const LOCK_LIMITS = {
   waitMs: 5_000,
 } as const;
 
+/** Inclusive limits of the reservations by which interactive transactions queue. */
+export const RESERVATION_LIMITS = {
+  /** An exact length. */
+  idBytes: 16,
+  leaseMs: 5_000,
+  /** The long-poll timeout. */
+  pollMs: 500,
+  perRegion: 4_096,
+} as const;
+
 /** Inclusive limits of one request for changes. */
 export const WATCH_LIMITS = {
   /** The long-poll timeout. */

@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import {
   arrayOf,
   bytes,
+  callback,
   isObject,
   iterable,
   milliseconds,
@@ -124,7 +125,16 @@ export const SNAPSHOT_CALLS = {
   iterator: generatorCall({ options: options.ofSnapshot(options.ITERATOR) }),
 };
 
+export const INTERACTIVE_CALLS = {
+  get: asyncCall({ key }),
+  multiGet: asyncCall({ keys: arrayOf(bytes) }),
+  put: syncCall({ key, value, options: options.INTERACTIVE_PUT }),
+  delete: TRANSACTION_CALLS.delete,
+  checkLock: TRANSACTION_CALLS.checkLock,
+};
+
 export const DATA_CALLS = {
+  transaction: asyncCall({ callback, options: options.TRANSACTION }),
   atomic: syncCall({}),
   get: read,
   getEntry: read,

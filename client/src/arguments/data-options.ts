@@ -160,6 +160,24 @@ export const COMMIT = shape(CALL_FIELDS, [
   { names: TTL_NAMES, advice: "pass ttlMs to each put" },
   { names: "readFrom readOnlySafe maxStalenessMs", advice: "a transaction always reads from the leaders" },
 ]);
+const AS_READS = [...CONDITIONS, PREVIOUS].map((option) => ({ ...option, advice: "read the key with tx.get" }));
+export const INTERACTIVE_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
+  ...WRITES,
+  ...AS_READS,
+  { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal to transaction" },
+]);
+export const TRANSACTION = shape(CALL_FIELDS, [
+  DRY_RUN,
+  ...AS_READS,
+  { names: TTL_NAMES, advice: "pass ttlMs to each put" },
+  { names: "readFrom readOnlySafe maxStalenessMs", advice: "a transaction always reads from the leaders" },
+  {
+    names: "retry retries maxRetries retryLimit attempts maxAttempts",
+    advice: "limit it with timeoutMs, or throw from the callback",
+    when: () => true,
+  },
+  { names: "readOnly", advice: "a callback that writes nothing is a read" },
+]);
 export const TIMESTAMP = shape(CALL_FIELDS, [{ names: "count", advice: "use getTimestamps(count)" }]);
 
 export const SCAN = shape(SCAN_FIELDS, [

@@ -14,6 +14,11 @@ import { ReadCall, responseOf } from "./read-call.js";
 const WITH_STAMP = { step: SnapshotStep.SNAPSHOT_READ };
 const FROM_LEADER = readModeOf(undefined, "leader");
 
+interface RowOptions extends ConsistentReadOptions {
+  /** For a caller that needs only the revisions. */
+  readonly mayOmitValues?: boolean;
+}
+
 interface Rows {
   /** In the order of the keys, with their revisions. They share memory with the stores' messages. */
   readonly rows: (KeyValue | undefined)[];
@@ -25,7 +30,7 @@ interface Rows {
 export function readRows(
   ctx: CallContext,
   keys: readonly Buffer[],
-  options?: ConsistentReadOptions,
+  options?: RowOptions,
   name = "multiGet",
   maxBytes = Infinity,
 ): Promise<Rows> {
@@ -47,13 +52,19 @@ export function inOrderOf(keys: readonly Buffer[], found: readonly KeyValue[]): 
 async function readFound(
   call: ReadCall,
   keys: readonly Buffer[],
-  options: ConsistentReadOptions | undefined,
+  options: RowOptions | undefined,
   maxBytes: number,
 ): Promise<[found: KeyValue[], isConsistent: boolean]> {
   const mode = readModeOf(options, call.ctx.options.readFrom);
   const snapshot = wantsOneInstant(options, mode) ? WITH_STAMP : undefined;
   for (let attempt = 0; ; attempt++) {
-    const [found, parts] = await readCurrent(call, keys, mode, snapshot, maxBytes);
+    const [found, parts] = await readCurrent(
+      call,
+      keys,
+      { ...mode, keysOnly: options?.mayOmitValues },
+      snapshot,
+      maxBytes,
+    );
     if (!areStamped(parts)) {
       if (options?.consistent === true && parts.length > 1) throw belowSnapshotsLevel(call);
       return [found, false];
@@ -70,7 +81,7 @@ async function readFound(
 async function readCurrent(
   call: ReadCall,
   keys: readonly Buffer[],
-  { stale, maxStalenessMs, isStale, prefers }: ReadMode,
+  { stale, maxStalenessMs, isStale, prefers, keysOnly }: ReadMode & Pick<ReadInit, "keysOnly">,
   snapshot: ReadInit["snapshot"],
   maxBytes = Infinity,
 ): Promise<[found: KeyValue[], parts: (Part | undefined)[]]> {
@@ -91,6 +102,7 @@ async function readCurrent(
         keys: keysOf(pieces),
         stale,
         maxStalenessMs,
+        keysOnly,
         withRevisions: true,
         snapshot,
       }),

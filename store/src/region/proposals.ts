@@ -1,6 +1,6 @@
 /** Validates a region's write commands, applies backpressure, and batches them into raft proposals. */
 import { RheaError, toLatin1, type TimerHandle } from "@rhea/common";
-import { CommandKind, TxnStepKind, type Command } from "@rhea/proto";
+import { CommandKind, TxnStepKind, type Command, type TxnStep } from "@rhea/proto";
 import type { BatchTask, Batcher } from "./batcher.js";
 import type { Epoch, KeyRange } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
@@ -28,6 +28,8 @@ const BACKLOG = 16_384;
 const RANGE_WEIGHT = BACKLOG / 4;
 /** A call of a procedure counts as at least this many keys, in the backlog and in its entry. */
 const CALL_KEYS = 16;
+/** How long the cleanup after a transaction waits to share the entry of the region's next command. */
+const LINGER_MS = { resolve: 3, forget: 20 } as const;
 
 /**
  * One region's commands that wait for the next batch. A split or membership change may be applied meanwhile, so a command is logged with the epoch that
@@ -46,6 +48,8 @@ export class ProposalQueue implements BatchTask {
   #unappliedBytes = 0;
   /** Runs while the commands wait for a new leader to catch up. */
   #held: TimerHandle | undefined;
+  /** Runs while the only queued command is a cleanup step, and no batch is scheduled for it. */
+  #linger: TimerHandle | undefined;
 
   constructor(region: RegionView) {
     this.#region = region;
@@ -79,7 +83,7 @@ export class ProposalQueue implements BatchTask {
       pending.sink.error(pending.id, refusal);
       return;
     }
-    if (this.#region.intentWaits.mayBlockWrites && this.waitsForIntents(pending)) return;
+    if (this.#region.intentWaits.mayBlockWrites && this.#waitsForIntents(pending)) return;
     const present = this.#region.descriptor.epoch;
     if (this.#checkedFor !== present) {
       this.runBatch();
@@ -92,7 +96,21 @@ export class ProposalQueue implements BatchTask {
     this.#unappliedBytes += pending.bytes.length;
     if (isKeyspaceCommand(pending.command)) this.#keyspaceBatcher ??= this.#region.context.writeBatcher.forKeyspace();
     this.#pending.push(pending);
-    if (this.#pending.length === 1) this.#batcher.schedule(this);
+    const { intentWaits, context } = this.#region;
+    const { txn } = pending.command;
+    if (txn !== null) intentWaits.onStepProposed(pending.command);
+    const lingerMs = txn !== null && intentWaits.isEmpty ? lingerMsOf(txn) : 0;
+    if (this.#pending.length > 1 || this.#linger !== undefined) this.stopLingering();
+    else if (lingerMs > 0) this.#linger = context.env.scheduler.setTimer(lingerMs, () => this.stopLingering());
+    else this.#batcher.schedule(this);
+  }
+
+  /** Proposes a lingering cleanup step now, because a request may depend on it. */
+  stopLingering(): void {
+    if (this.#linger === undefined) return;
+    this.#linger.cancel();
+    this.#linger = undefined;
+    this.#batcher.schedule(this);
   }
 
   /** Proposes the queued commands. */
@@ -137,6 +155,9 @@ export class ProposalQueue implements BatchTask {
   failAll(error: RheaError): void {
     this.#backlogs = undefined;
     this.#inFlight.clear();
+    this.#linger?.cancel();
+    this.#linger = undefined;
+    this.#region.intentWaits.forgetProposals();
     this.#unappliedBytes = 0;
     const all = this.#pending;
     this.#pending = [];
@@ -152,7 +173,7 @@ export class ProposalQueue implements BatchTask {
   }
 
   #forget(commands: readonly PendingCommand[]): void {
-    this.#region.intentWaits.onSettled();
+    this.#region.intentWaits.onSettled(commands);
     for (const pending of commands) {
       const { user = 0 } = pending;
       this.#unappliedBytes = Math.max(0, this.#unappliedBytes - pending.bytes.length);
@@ -193,9 +214,15 @@ export class ProposalQueue implements BatchTask {
   }
 
   /** If an intent or a read lock blocks the command, queues it to be submitted again under the current epoch, and returns true. */
-  waitsForIntents(pending: PendingCommand): boolean {
+  #waitsForIntents(pending: PendingCommand): boolean {
     const { intentWaits, descriptor } = this.#region;
     return intentWaits.holds(pending, commandAccess(pending.command), () => this.submit(pending, descriptor.epoch));
+  }
+
+  /** Queues a command that met an intent at apply, to be submitted again. */
+  requeue(pending: PendingCommand): void {
+    const { intentWaits, descriptor } = this.#region;
+    intentWaits.enqueue(pending, commandAccess(pending.command), () => this.submit(pending, descriptor.epoch));
   }
 
   /** Why the command cannot be proposed now. `range`: where its keys must lie. */
@@ -264,6 +291,16 @@ function busy({ regionId, context }: RegionView, why: string, retryAfterMs: numb
   });
 }
 
+function lingerMsOf({ kind, urgent }: TxnStep): number {
+  if (kind === TxnStepKind.TXN_FORGET) return LINGER_MS.forget;
+  return kind === TxnStepKind.TXN_RESOLVE && !urgent ? LINGER_MS.resolve : 0;
+}
+
+/** Commands are grouped by user. Prepares go last, or they would lock keys ahead of the users who waited longer. */
+function rankOf({ command, user = 0 }: PendingCommand): number {
+  return command.txn?.kind === TxnStepKind.TXN_PREPARE ? Number.MAX_SAFE_INTEGER : user;
+}
+
 function weightOf({ command, bytes }: PendingCommand): number {
   return command.kind === CommandKind.CMD_DELETE_RANGE ? RANGE_WEIGHT : Math.max(keysOf(command), bytes.length >> 10);
 }
@@ -278,7 +315,7 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   let keys = Infinity;
   let bytes = 0;
   let sender = 0;
-  for (const pending of all.toSorted((a, b) => (a.user ?? 0) - (b.user ?? 0))) {
+  for (const pending of all.toSorted((a, b) => rankOf(a) - rankOf(b))) {
     const ownKeys = needsOwnEntry(pending.command) ? Infinity : keysOf(pending.command);
     const ownSender = isKeyspaceCommand(pending.command) ? -1 : (pending.user ?? 0);
     if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes || ownSender !== sender) {

@@ -14,6 +14,7 @@ import { readLock } from "./lock-read.js";
 import type { PendingRead } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 import { readAccess } from "./transactions/conflicts.js";
+import { readReservations } from "./transactions/reservation-reads.js";
 
 /** Reads that wait for the next batch. */
 export class ReadQueue implements BatchTask {
@@ -28,6 +29,7 @@ export class ReadQueue implements BatchTask {
 
   /** Queues a read. Stale reads, and bounded-staleness reads whose bound is met, are served at once from local state. */
   submit(pending: PendingRead): void {
+    this.#region.proposals.stopLingering();
     if (pending.read.stale || this.#freshness.allows(pending.read.maxStalenessMs)) {
       serve(this.#region, pending);
       return;
@@ -191,6 +193,9 @@ function executeRead(
       const featureLevel = read.withFeatureLevel ? region.context.featureLevel : undefined;
       return { exists: value !== undefined, ttlMs: expiryFilter.ttlMs, featureLevel };
     }
+    case ReadKind.READ_RESERVE:
+    case ReadKind.READ_RESERVED_KEYS:
+      return readReservations(region, pending);
     case ReadKind.READ_LOCK:
       ownKey(region, read.key);
       return readLock(region, read, id, sink, expiryFilter);

@@ -35,6 +35,7 @@ import { RegionTime } from "./region-time.js";
 import type { PendingCommand } from "./reply-sink.js";
 import type { RegionView, StoreView } from "./view.js";
 import { IntentIndex } from "./transactions/intent-index.js";
+import { Reservations } from "./transactions/reservations.js";
 import { IntentWaitQueue } from "./transactions/wait-queue.js";
 
 /** What a region starts from: its stored records. */
@@ -125,6 +126,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly peerId: number;
   readonly proposals: ProposalQueue;
   readonly reads: ReadQueue;
+  readonly reservations: Reservations = new Reservations(this);
   readonly lockWaits: LockWaits = new LockWaits(this);
   readonly watchWaits: WatchWaits = new WatchWaits(this);
   readonly intentWaits: IntentWaitQueue = new IntentWaitQueue(this);
@@ -425,6 +427,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.proposals.failAll(error);
     this.reads.failAll(error);
     this.lockWaits.wakeAll();
+    this.reservations.wakeAll();
     this.watchWaits.wakeAll();
   }
 }

@@ -38,6 +38,7 @@ export async function applySplit(
   await context.overlay.flush();
   for (const child of children) context.startChild(child, parent.isLeader);
   parent.lockWaits.wakeAll();
+  parent.reservations.wakeAll();
   const regions = [parts.parent, ...parts.children].map(descriptorToProto);
   pending?.sink.command(
     pending.id,

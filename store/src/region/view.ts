@@ -22,6 +22,7 @@ import type { SharedProposal } from "./shared-proposal.js";
 import type { RegionTime } from "./region-time.js";
 import type { PendingRead } from "./reply-sink.js";
 import type { IntentIndex } from "./transactions/intent-index.js";
+import type { Reservations } from "./transactions/reservations.js";
 import type { IntentWaitQueue } from "./transactions/wait-queue.js";
 
 export interface StoreView {
@@ -67,7 +68,9 @@ export interface RegionView extends RangeHolder {
   readonly reads: { serveAgain(pending: PendingRead): void };
   readonly intents: IntentIndex;
   readonly intentWaits: IntentWaitQueue;
+  readonly proposals: { stopLingering(): void };
   readonly lockWaits: LockWaits;
+  readonly reservations: Reservations;
   readonly changes: RegionChanges;
   readonly watchWaits: WatchWaits;
   readonly renewals: { readonly plain: SharedProposal; readonly withPrevious: SharedProposal };

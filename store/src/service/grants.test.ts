@@ -67,6 +67,21 @@ describe("grants", () => {
   });
 });
 
+describe("reservations", () => {
+  it("need a write grant to make, and a read grant to see", () => {
+    const key = Buffer.from("a");
+    const reads = [
+      { kind: ReadKind.READ_RESERVE, key },
+      { kind: ReadKind.READ_RESERVED_KEYS, keys: [key] },
+    ].map((read) => Read.decode(Read.encode(read).finish()));
+    const verdicts = (prefix: string, access: string) =>
+      reads.map((read) => mayRead(permissionsOf([{ prefix, access }]), read));
+    assert.deepEqual(verdicts("a", "write"), [true, true]);
+    assert.deepEqual(verdicts("a", "read"), [false, true]);
+    assert.deepEqual(verdicts("b", "write"), [false, false]);
+  });
+});
+
 describe("the wait queue of a lock", () => {
   it("is only for who may take the lock", () => {
     const reads = [undefined, { waitMs: 1 }].map((lockWait) =>

@@ -35,11 +35,14 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
     case ReadKind.READ_LOCK:
       // A waiter joins the lock's queue, so it needs write permission.
       return hasKey(read.lockWait === null ? readable : writable, read.key);
+    case ReadKind.READ_RESERVE:
+      return hasKey(writable, read.key);
     case ReadKind.READ_GET:
     case ReadKind.READ_CONTAINS_KEY:
     case ReadKind.READ_TTL:
     case ReadKind.READ_LATEST_SEQUENCE:
       return hasKey(readable, read.key);
+    case ReadKind.READ_RESERVED_KEYS:
     case ReadKind.READ_MULTI_GET:
       return read.keys.every((key) => hasKey(readable, key));
     case ReadKind.READ_SCAN:

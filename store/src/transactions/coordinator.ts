@@ -3,17 +3,38 @@
  * prepares the other regions in key order, so attempts cannot deadlock, and then commits in its own. It stores nothing before the commit.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, toLatin1 } from "@rhea/common";
-import { Command, TRANSACTION_LIMITS, TxnFailure, TxnResult, TxnStepKind, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  CommandResult,
+  TRANSACTION_LIMITS,
+  TxnFailure,
+  TxnResult,
+  TxnStepKind,
+  VERSIONS_LEVEL,
+  toBytes,
+} from "@rhea/proto";
 import type { KeyValue, TxnRecord, TxnStepInit, TxnValue } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { RangeIndex } from "../base/range-index.js";
 import type { Epoch } from "../format/descriptor.js";
-import { keyOutOfRange } from "../region/commands/command-range.js";
+import { keyOutOfRange, owns } from "../region/commands/command-range.js";
+import { inKeyOrder } from "../region/commands/decision.js";
 import type { Region } from "../region/region.js";
 import { responseToDuplicate } from "../region/duplicates.js";
 import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
-import { listsItsWrites, primaryKeyOf, recordKeyOf, remoteOperations } from "../region/transactions/operations.js";
+import {
+  checkOf,
+  isCheck,
+  listsItsWrites,
+  operationsOf,
+  primaryKeyOf,
+  recordKeyOf,
+  remoteOperations,
+} from "../region/transactions/operations.js";
+import { AttemptQueue, type QueuedAttempt } from "./attempt-queue.js";
 import { IntentResolver, readRecord, type Attempt } from "./resolver.js";
+import { RunningCommands } from "./running-commands.js";
 import { StepRouter } from "./step-router.js";
 
 /** What became of a commit step. "no record": its intents have nothing to write. */
@@ -27,45 +48,70 @@ export class TransactionCoordinator {
   readonly #idPrefix: string;
   /** Invariant: an attempt's commit is proposed only while its id is in here. */
   readonly #undecided = new Set<string>();
+  readonly #running = new RunningCommands();
+  readonly #queue: AttemptQueue;
   #started = 0;
 
   constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>) {
     this.#idPrefix = `${options.storeId}.${options.incarnation}`;
+    this.#queue = new AttemptQueue(options.env.scheduler);
     this.router = new StepRouter(options, ranges, this.#undecided);
     this.resolver = new IntentResolver(options.env, this.router);
   }
 
   /** Takes a command with `crossRegion`. If the region owns all its keys, it is an ordinary proposal. */
-  submit(region: Region, pending: PendingCommand, epoch: Epoch): void {
-    const { id, sink, command } = pending;
-    if (keyOutOfRange(command, region.descriptor) === undefined) {
-      region.proposals.submit(pending, epoch);
+  submit(region: Region, request: PendingCommand, epoch: Epoch): void {
+    if (keyOutOfRange(request.command, region.descriptor) === undefined) {
+      region.proposals.submit(request, epoch);
       return;
     }
-    const withLowerKeys = { start: "", end: region.descriptor.end };
-    const primaryKey = primaryKeyOf(command);
-    const range = toLatin1(primaryKey) < region.descriptor.start ? region.descriptor : withLowerKeys;
-    const response = region.proposals.refusal(pending, epoch, range) ?? earlierResult(region, pending);
-    if (response instanceof RheaError) sink.error(id, response);
-    else if (response !== undefined) sink.command(id, response);
-    else this.#run(region, pending).catch(this.resolver.onFailure);
+    if (respondsAtOnce(region, request, epoch)) return;
+    const pending = this.#running.join(`${region.regionId}.${epoch.version}`, request);
+    if (pending !== undefined) this.#enqueue(region, pending, epoch).catch(this.resolver.onFailure);
   }
 
-  async #run(region: Region, pending: PendingCommand): Promise<void> {
+  async #enqueue(region: Region, pending: PendingCommand, epoch: Epoch): Promise<void> {
+    const operations = inKeyOrder(operationsOf(pending.command));
+    const queued = this.#queue.enter(operations, !listsItsWrites(pending.command));
+    const admission = await queued.admission;
+    if (admission.kind === "timeout") {
+      this.counts.failed++;
+      const message = `region ${region.regionId}: too many transactions are queued for the same keys; retry`;
+      pending.sink.error(pending.id, new RheaError("SERVER_BUSY", message, { details: { regionId: region.regionId } }));
+      return;
+    }
+    let failedEntry: number | undefined;
+    if (admission.kind === "check failed") failedEntry = admission.failedEntry;
+    else if (queued.mustWait) failedEntry = await findFailedLocalCheck(region, pending, operations, epoch);
+    // The region may have changed during the wait.
+    if (respondsAtOnce(region, pending, epoch)) queued.leave();
+    else await this.#run(region, pending, queued, failedEntry);
+  }
+
+  /** `failedEntry`: a check that is known to have failed, which makes the prepares unnecessary. */
+  async #run(region: Region, pending: PendingCommand, queued: QueuedAttempt, failedEntry?: number): Promise<void> {
     // The commit is valid only in this term and epoch. Afterwards another leader may report the attempt as aborted.
     const [term, { epoch, start, end }] = [region.node?.term ?? 0, region.descriptor];
     const id = `${this.#idPrefix}.${term}.${++this.#started}`;
-    const attempt = { id, primaryKey: recordKeyOf(pending.command, id, end) };
+    const attempt = { id, primaryKey: recordKeyOf(pending.command, id, end), urgent: queued.mustWait };
     const sharesReads = listsItsWrites(pending.command) && region.context.featureLevel >= VERSIONS_LEVEL;
     const startKey = fromLatin1(start);
-    const remote = remoteOperations(pending.command, startKey);
+    const remote = failedEntry === undefined ? remoteOperations(pending.command, startKey) : [];
     let outcome: Outcome = "no record";
     this.#undecided.add(attempt.id);
-    const prepared = await this.#prepare({ ...attempt, sharesReads }, remote).catch(prepareFailure);
+    const prepared: TxnStepInit | RheaError =
+      failedEntry === undefined
+        ? await this.#prepare({ ...attempt, sharesReads }, remote).catch(prepareFailure)
+        : { failure: TxnFailure.TXN_CHECK_FAILED, failedEntry };
     if (prepared instanceof RheaError) pending.sink.error(pending.id, prepared);
-    else outcome = await proposeCommit(region, pending, { ...prepared, ...attempt, startKey, term }, epoch);
+    else {
+      if (prepared.failure !== undefined) queued.leave(prepared.failedEntry ?? undefined);
+      outcome = await proposeCommit(region, pending, { ...prepared, ...attempt, startKey, term }, epoch);
+    }
     this.#undecided.delete(attempt.id);
+    queued.leave();
     this.counts[prepared instanceof RheaError || outcome === "unknown" ? "failed" : "completed"]++;
+    if (remote.length === 0) return;
     const keys = new Set(remote.map(({ key }) => toLatin1(key)));
     if (outcome === "no record") await this.resolver.abort(attempt, keys);
     else if (outcome === "unknown") await this.resolver.recover(attempt, keys);
@@ -88,6 +134,44 @@ export class TransactionCoordinator {
     }
     return { tokens, values };
   }
+}
+
+/** Responds, and returns true, if the region refuses the command or already has its result. */
+function respondsAtOnce(region: Region, pending: PendingCommand, epoch: Epoch): boolean {
+  const { id, sink, command } = pending;
+  const withLowerKeys = { start: "", end: region.descriptor.end };
+  const range = toLatin1(primaryKeyOf(command)) < region.descriptor.start ? region.descriptor : withLowerKeys;
+  const response = region.proposals.refusal(pending, epoch, range) ?? earlierResult(region, pending);
+  if (response instanceof RheaError) sink.error(id, response);
+  else if (response !== undefined) sink.command(id, response);
+  return response !== undefined;
+}
+
+/**
+ * Evaluates the checks on this region's keys through its log, so that an attempt does not lock lower keys only to fail
+ * at its commit. Returns an index into `operations`. An error decides nothing: the commit repeats the checks.
+ */
+async function findFailedLocalCheck(
+  region: Region,
+  pending: PendingCommand,
+  operations: readonly KeyValue[],
+  epoch: Epoch,
+): Promise<number | undefined> {
+  const local = operations.filter((entry) => isCheck(entry) && owns(region.descriptor, entry.key));
+  if (local.length === 0) return undefined;
+  const bytes = toBytes(Command, { kind: CommandKind.CMD_TRANSACTION, entries: local.map(checkOf) });
+  const encoded = await new Promise<Uint8Array>((resolve) => {
+    const sink: ReplySink = {
+      read: () => undefined,
+      onValuesRead: (count) => pending.sink.onValuesRead?.(count),
+      command: (_, result) => resolve(result),
+      error: () => resolve(EMPTY_BYTES),
+    };
+    region.proposals.submit({ ...pending, sink, command: Command.decode(bytes), bytes }, epoch);
+  });
+  const { failedEntry } = TxnResult.decode(CommandResult.decode(encoded).value ?? EMPTY_BYTES);
+  const failed = failedEntry === null ? undefined : local[failedEntry];
+  return failed && operations.indexOf(failed);
 }
 
 /** Spares a retry the prepares. The commit step consults the session table again. */

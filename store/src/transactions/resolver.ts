@@ -9,10 +9,12 @@ import type { StepEntry, StepRouter } from "./step-router.js";
 /** For each region. */
 const MAX_STARTS_PER_TICK = 256;
 
-/** One try at committing a client's command. A retry of the command is a new attempt. */
+/** One try at committing a client's command. */
 export interface Attempt {
   readonly id: string;
   readonly primaryKey: Uint8Array;
+  /** Its keys are contended, so its resolves must not linger. */
+  readonly urgent?: boolean;
 }
 
 function readRow({ context }: Region, engineKey: string): Buffer | undefined {
@@ -124,7 +126,7 @@ export class IntentResolver {
     }
   }
 
-  async #resolve({ id }: Attempt, entries: readonly StepEntry[]): Promise<void> {
-    await this.#router.inParallel({ id, kind: TxnStepKind.TXN_RESOLVE }, entries);
+  async #resolve({ id, urgent }: Attempt, entries: readonly StepEntry[]): Promise<void> {
+    await this.#router.inParallel({ id, urgent, kind: TxnStepKind.TXN_RESOLVE }, entries);
   }
 }

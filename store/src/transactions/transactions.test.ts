@@ -106,12 +106,49 @@ describe("cross-region transactions", function () {
       assert.deepEqual(await values(), [undefined, undefined]);
     });
 
-  it("gives concurrent attempts of one command the same result", async () => {
+  it("joins a resent command to its running attempt", async () => {
     await stores.put(1, "a", "0");
     const entries = [check("a", "0"), put("a", "1"), put("z", "1")];
     const [first, second] = await stores.time.finish(Promise.all([start(entries, SESSION), start(entries, SESSION)]));
     assert.deepEqual(second, first);
+    assert.deepEqual(metric(3, "attempts_total"), Object.entries({ completed: 1, failed: 0 }));
     assert.deepEqual(await values(), ["1", "1"]);
+  });
+
+  it("fails queued attempts with a stale check on the primary key before they lock a lower key", async () => {
+    await stores.put(3, "z", "0");
+    const before = stores.replica(1, 1).revision;
+    const attempts = ["a", "b", "c", "d"].map((key) => start([put("z", key), check("z", "0"), put(key, "1")]));
+    const results = (await stores.time.finish(Promise.all(attempts))) as CommandResult[];
+    assert.deepEqual(
+      results.map(({ applied, value }) => applied || TxnResult.decode(value!).failedEntry),
+      [true, 1, 1, 1],
+    );
+    await allResolved();
+    assert.equal(stores.replica(1, 1).revision, before + 2, "one prepare and one resolve");
+  });
+
+  it("gives a waiting prepare its place back after a timeout", async () => {
+    await prepare();
+    const leader = await stores.leader(1);
+    const step = (id: string, stepKind: TxnStepKind = TxnStepKind.TXN_PREPARE) =>
+      leader.execute({ kind, entries: [put("a", id)], txn: { ...attempt, id, kind: stepKind } });
+    await assert.rejects(stores.time.finish(step("first")), { code: "SERVER_BUSY" });
+    const waiting = Promise.allSettled([step("second"), step("first")]);
+    await stores.time.finish(step(attempt.id), 100); // a repeated prepare passes those that wait for it
+    await stores.time.finish(step(attempt.id, TxnStepKind.TXN_RESOLVE));
+    assert.deepEqual(
+      (await stores.time.finish(waiting)).map(({ status }) => status),
+      ["rejected", "fulfilled"],
+    );
+  });
+
+  it("puts the cleanup of back-to-back transactions into the entries of the next", async () => {
+    const entryCount = () => stores.replica(1, 1).appliedIndex + stores.replica(3, 3).appliedIndex;
+    const before = entryCount();
+    for (let i = 0; i < 10; i++) await run([put("a", String(i)), put("z", String(i))]);
+    await allResolved();
+    assert.equal(entryCount() - before, 2 * 10 + 2);
   });
 
   it("aborts the intents of a dead coordinator, and refuses its commit in a later term", async () => {

@@ -45,6 +45,7 @@ const prepare: Effect = (region, merge) => {
   region.setMergeState({ state: "frozen", ...merge });
   region.watchWaits.wakeAll();
   region.lockWaits.wakeAll();
+  region.reservations.wakeAll();
   return undefined;
 };
 

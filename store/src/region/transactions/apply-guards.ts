@@ -18,8 +18,6 @@ export function deferOrReject(
   pending: PendingCommand | undefined,
 ): boolean {
   const { txn } = command;
-  // If this step takes no lock, no release will wake the steps queued behind it.
-  if (txn !== null) region.intentWaits.wake();
   if (txn?.kind === TxnStepKind.TXN_COMMIT && txn.term !== entry.term) {
     const { regionId } = region;
     const message = `region ${regionId}: its leader changed during the transaction; retry`;
@@ -27,7 +25,7 @@ export function deferOrReject(
     return true;
   }
   if (region.intents.isEmpty || !isBlocked(region, commandAccess(command))) return false;
-  if (pending !== undefined) region.proposals.waitsForIntents(pending);
+  if (pending !== undefined) region.proposals.requeue(pending);
   return true;
 }
 

@@ -1,5 +1,5 @@
 /** The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure. */
-import { RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1 } from "@rhea/common";
 import { CommandKind, LIMITS, TRANSACTION_LIMITS, TxnOp, TxnResult, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
 import { DATA, LOCKS } from "../../format/keys.js";
@@ -20,7 +20,7 @@ const READS = CHECKS | TxnOp.TXN_GET;
 const WRITES = TxnOp.TXN_PUT | TxnOp.TXN_DELETE;
 
 const hasSeveralBits = (bits: number): boolean => (bits & (bits - 1)) !== 0;
-const isCheck = ({ ops }: KeyValue): boolean => (ops & CHECKS) !== 0;
+export const isCheck = ({ ops }: KeyValue): boolean => (ops & CHECKS) !== 0;
 export const isRevisionCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_REVISION) !== 0;
 export const isLockCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_LOCK) !== 0;
 export const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry) || isLockCheck(entry);
@@ -88,6 +88,11 @@ export function checkTransaction(command: Command): void {
     if (ttlMs > 0) checkTtl({ ...command, ttlMs }, true);
   }
   checkKeyCount(new Set(entries.map(({ key }) => toLatin1(key))).size, TRANSACTION_LIMITS.keys);
+}
+
+/** An operation without its get and its write. */
+export function checkOf(entry: KeyValue): KeyValue {
+  return { ...entry, ops: entry.ops & CHECKS, value: EMPTY_BYTES, remove: false, ttlMs: 0 };
 }
 
 /** The highest key. Its region coordinates and commits the transaction. */

@@ -46,9 +46,20 @@ describe("transaction commands", () => {
     assert.equal(decodeLoggedCommand(toBytes(Command, PREPARE), 7).txn, null);
   });
 
-  it("defer a write that shares its entry with the prepare until the resolve", async () => {
+  it("defer a write that follows a proposed prepare until the resolve", async () => {
     const subject = await openAtLevel(8);
     const prepared = subject.region.execute(PREPARE);
+    const write = subject.region.execute({ kind: CommandKind.CMD_GET_AND_PUT, key, value: bytes("2") });
+    const tokens = [(await settled(subject.env, prepared)).revision];
+    await execute(subject, { kind, entries: [{ key }], txn: { kind: TxnStepKind.TXN_RESOLVE, id: "t", tokens } });
+    assert.equal(String((await settled(subject.env, write)).value), "1");
+  });
+
+  it("propose a write again if it meets an intent only at apply", async () => {
+    const subject = await openAtLevel(8);
+    const prepared = subject.region.execute(PREPARE);
+    subject.internal.proposals.runBatch();
+    subject.internal.intentWaits.forgetProposals();
     const write = subject.region.execute({ kind: CommandKind.CMD_GET_AND_PUT, key, value: bytes("2") });
     const tokens = [(await settled(subject.env, prepared)).revision];
     await execute(subject, { kind, entries: [{ key }], txn: { kind: TxnStepKind.TXN_RESOLVE, id: "t", tokens } });

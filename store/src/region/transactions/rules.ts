@@ -7,7 +7,7 @@ import { CommandKind, TRANSACTIONS_LEVEL, TRANSACTION_LIMITS, toBytes } from "@r
 import { TxnFailure, TxnOp, TxnRecord, TxnResult, TxnShareKind, TxnStepKind } from "@rhea/proto";
 import type { Command, KeyValue, KeyValueInit, TxnStep } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../../format/keys.js";
-import { applied, type Change, type Decision, type ApplyContext, type View } from "../commands/decision.js";
+import { applied, inKeyOrder, type Change, type Decision, type ApplyContext, type View } from "../commands/decision.js";
 import { EXECUTE_RULE, valuesTooLarge } from "../commands/execute.js";
 import { decodeIntentRow, encodeIntentRow, withShare, withoutAttempt, type IntentRow } from "./intent-row.js";
 import {
@@ -79,7 +79,11 @@ function commit(localView: View, command: Command, context: ApplyContext): Decis
     return isProcedure ? valuesTooLarge(command, 0) : tooLarge(command.entries);
   const remote = remoteOperations(command, startKey);
   if (failure === TxnFailure.TXN_CHECK_FAILED)
-    return checkFailed(command, failedEntry === null ? undefined : remote[failedEntry], context);
+    return checkFailed(
+      command,
+      failedEntry === null ? undefined : inKeyOrder(operationsOf(command))[failedEntry],
+      context,
+    );
   const intents = new Map(remote.map((entry, at) => [dataKey(entry), { key: entry.key, token: tokens[at] ?? 0 }]));
   const remoteValues = new Map(remote.filter(isGet).map((entry, at) => [dataKey(entry), values[at]?.value]));
   const view: View = (key) => {

@@ -2,30 +2,31 @@
  * Holds one replica's requests while intents or read locks block them. Most last milliseconds, much less than a
  * client's backoff. Read locks and writes go in the order of their arrival, so neither starves the other.
  */
-import { RheaError, type Environment, type TimerHandle } from "@rhea/common";
+import { RheaError, toLatin1, type Environment, type TimerHandle } from "@rhea/common";
+import type { Command } from "@rhea/proto";
 import { ReadLock } from "../snapshot-reads/read-lock.js";
 import { valueKeysOf } from "../snapshot-reads/recent-writes.js";
 import type { PendingCommand, ReplySink } from "../reply-sink.js";
 import { areInConflict, commandAccess, isBlocked, type Access, type IntentState } from "./conflicts.js";
+import { ProposedSteps } from "./proposed-steps.js";
 
 /** After this long a request fails with SERVER_BUSY, and its sender retries. */
 const MAX_WAIT_MS = 500;
-/**
- * How many prepares or commits of one key are retried at once. Only one can win, so retrying all would take quadratic work, while
- * retrying one would spend a raft round on each failed check.
- */
-const MAX_CONTENDERS = 8;
+/** A command that is sent again within this time after SERVER_BUSY gets its place back. */
+const KEEP_PLACE_MS = 2_000;
 
 interface Replica extends IntentState {
   readonly regionId: number;
   readonly revision: number;
-  readonly proposals: { unapplied(): PendingCommand[] };
+  readonly proposals: { unapplied(): PendingCommand[]; stopLingering(): void };
   readonly context: IntentState["context"] & { readonly env: Pick<Environment, "clock" | "scheduler"> };
 }
 
 interface Request {
   readonly id: number;
   readonly sink: ReplySink;
+  readonly command?: Command;
+  readonly user?: number;
 }
 
 interface Waiter {
@@ -35,20 +36,23 @@ interface Waiter {
   readonly timeout: TimerHandle;
 }
 
-/** A request that is blocked again keeps its first deadline, and its place among the read locks. */
+/** A request that is blocked again keeps its first deadline and its place. */
 const firstWaits = new WeakMap<Request, { readonly deadlineMs: number; readonly arrival: number }>();
 
-/** The first key that a step will block for others if it succeeds. */
-function contendedKey({ keys, sharedKeys, preparing, recordKey }: Access): string | undefined {
-  return preparing === undefined ? recordKey : [...keys].find((key) => sharedKeys?.has(key) !== true);
+/** What a command has in common with its resends, if anything. */
+function identityOf({ command, user = 0 }: Request): string | undefined {
+  if (command === undefined) return undefined;
+  return command.clientId.length > 0 ? `${user} ${command.seq} ${toLatin1(command.clientId)}` : command.txn?.id;
 }
 
 export class IntentWaitQueue {
   readonly #replica: Replica;
-  /** In arrival order. */
   readonly #waiters = new Set<Waiter>();
   /** Granted or not, each with its place in the order of arrival. */
   readonly #readLocks = new Map<ReadLock, number>();
+  /** Of the commands that timed out, by identity. */
+  readonly #keptPlaces = new Map<string, { readonly arrival: number; readonly expiry: TimerHandle }>();
+  readonly #steps = new ProposedSteps();
   #arrivals = 0;
   #isWakeScheduled = false;
 
@@ -56,14 +60,19 @@ export class IntentWaitQueue {
     this.#replica = replica;
   }
 
+  get isEmpty(): boolean {
+    return this.#waiters.size + this.#readLocks.size === 0;
+  }
+
   get mayBlockWrites(): boolean {
-    return this.#readLocks.size > 0 || !this.#replica.intents.isEmpty;
+    return !this.isEmpty || !this.#steps.isEmpty || !this.#replica.intents.isEmpty;
   }
 
   /** Makes later writes to the keys wait, until {@link IntentWaitQueue.unlock}. */
   lock(access: Access, isTry: boolean): ReadLock {
     const lock = new ReadLock(access, isTry);
     this.#readLocks.set(lock, ++this.#arrivals);
+    this.#replica.proposals.stopLingering();
     this.wake();
     return lock;
   }
@@ -80,22 +89,46 @@ export class IntentWaitQueue {
     for (const lock of this.#readLocks.keys()) lock.onWrite(this.#replica.revision, keys);
   }
 
+  /** Called when the leader has accepted a step of two-phase commit for its log. */
+  onStepProposed(command: Command): void {
+    this.#steps.add(command);
+    this.wake();
+  }
+
   /** Called when proposals have reached apply, or were dropped. */
-  onSettled(): void {
+  onSettled(commands: readonly PendingCommand[] = []): void {
     if (this.#readLocks.size > 0) this.wake();
+    if (this.#steps.isEmpty) return;
+    for (const { command } of commands) {
+      if (command.txn === null) continue;
+      this.#steps.delete(command);
+      this.wake();
+    }
+  }
+
+  /** Called when the replica stops leading. */
+  forgetProposals(): void {
+    this.#steps.clear();
+    this.wake();
   }
 
   /** Queues the request if it has to wait, and returns whether it does. It is then either retried or answered with an error. */
   holds(request: Request, access: Access, retry: () => void): boolean {
-    const first = firstWaits.get(request);
-    const arrival = first?.arrival ?? ++this.#arrivals;
-    if (!this.#isLocked(access, arrival) && (first !== undefined || !this.#isBehindWaiter(access))) return false;
+    if (!this.#mustWait(access, this.#placeOf(request) ?? Infinity)) return false;
+    this.enqueue(request, access, retry);
+    return true;
+  }
+
+  /** Queues the request until the next {@link IntentWaitQueue.wake} at least. */
+  enqueue(request: Request, access: Access, retry: () => void): void {
     const { clock, scheduler } = this.#replica.context.env;
     const nowMs = clock.monotonicMs();
-    const deadlineMs = first?.deadlineMs ?? nowMs + MAX_WAIT_MS;
+    const arrival = this.#placeOf(request) ?? ++this.#arrivals;
+    const deadlineMs = firstWaits.get(request)?.deadlineMs ?? nowMs + MAX_WAIT_MS;
     firstWaits.set(request, { deadlineMs, arrival });
     const timeout = scheduler.setTimer(Math.max(0, deadlineMs - nowMs), () => {
       this.#waiters.delete(waiter);
+      this.#keepPlace(request, arrival);
       const { regionId } = this.#replica;
       const message = `region ${regionId}: a key is locked by an unfinished transaction; retry`;
       request.sink.error(request.id, new RheaError("SERVER_BUSY", message, { details: { regionId } }));
@@ -103,24 +136,17 @@ export class IntentWaitQueue {
     });
     const waiter = { arrival, access, retry, timeout };
     this.#waiters.add(waiter);
-    return true;
+    this.#replica.proposals.stopLingering();
   }
 
   /** Retries the requests that are no longer blocked, once the current entry has been applied. */
   wake(): void {
-    if (this.#waiters.size + this.#readLocks.size === 0 || this.#isWakeScheduled) return;
+    if (this.isEmpty || this.#isWakeScheduled) return;
     this.#isWakeScheduled = true;
     void Promise.resolve().then(() => {
       this.#isWakeScheduled = false;
-      const contenders = new Map<string, number>();
-      for (const waiter of [...this.#waiters]) {
-        if (this.#isLocked(waiter.access, waiter.arrival) || this.#isBehindWaiter(waiter.access)) continue;
-        const key = contendedKey(waiter.access);
-        if (key !== undefined) {
-          const count = contenders.get(key) ?? 0;
-          if (count === MAX_CONTENDERS) continue;
-          contenders.set(key, count + 1);
-        }
+      for (const waiter of [...this.#waiters].sort((a, b) => a.arrival - b.arrival)) {
+        if (this.#mustWait(waiter.access, waiter.arrival)) continue;
         this.#waiters.delete(waiter);
         waiter.timeout.cancel();
         waiter.retry();
@@ -129,12 +155,37 @@ export class IntentWaitQueue {
     });
   }
 
-  #isLocked(access: Access, arrival: number): boolean {
-    if (isBlocked(this.#replica, access)) return true;
-    if (access.isRead) return false;
+  /** The request's first arrival, if it has waited before. */
+  #placeOf(request: Request): number | undefined {
+    const identity = this.#keptPlaces.size > 0 ? identityOf(request) : undefined;
+    return (
+      firstWaits.get(request)?.arrival ?? (identity === undefined ? undefined : this.#keptPlaces.get(identity)?.arrival)
+    );
+  }
+
+  #keepPlace(request: Request, arrival: number): void {
+    const identity = identityOf(request);
+    if (identity === undefined) return;
+    this.#keptPlaces.get(identity)?.expiry.cancel();
+    const expiry = this.#replica.context.env.scheduler.setTimer(KEEP_PLACE_MS, () => this.#keptPlaces.delete(identity));
+    this.#keptPlaces.set(identity, { arrival, expiry });
+  }
+
+  #mustWait(access: Access, arrival: number): boolean {
+    if (access.isRead) return isBlocked(this.#replica, access);
+    if (this.#steps.willBlock(this.#replica, access)) return true;
+    if (this.isEmpty || this.#isRepeatedPrepare(access)) return false;
     for (const [lock, lockArrival] of this.#readLocks)
-      if (lockArrival < arrival && areInConflict(lock.access, access)) return true;
-    return false;
+      if ((lockArrival < arrival || lock.revision !== undefined) && areInConflict(lock.access, access)) return true;
+    return this.#isBehindWaiter(access, arrival);
+  }
+
+  /** A prepare whose response was lost must not queue behind the requests that wait for its own intents. */
+  #isRepeatedPrepare({ preparing, keys, checkedLocks = new Set() }: Access): boolean {
+    const { holders, shares } = this.#replica.intents;
+    const isHeld = (key: string): boolean =>
+      holders.get(key) === preparing || shares.get(key)?.some(({ id }) => id === preparing) === true;
+    return preparing !== undefined && [...keys, ...checkedLocks].every(isHeld);
   }
 
   #grantReadLocks(): void {
@@ -157,12 +208,9 @@ export class IntentWaitQueue {
   }
 
   /** A prepare queues behind earlier waiters for its keys. Otherwise overlapping transactions could starve a scan. */
-  #isBehindWaiter(access: Access): boolean {
+  #isBehindWaiter(access: Access, arrival: number): boolean {
     if (access.preparing === undefined) return false;
-    for (const earlier of this.#waiters) {
-      if (earlier.access === access) break;
-      if (areInConflict(earlier.access, access)) return true;
-    }
+    for (const other of this.#waiters) if (other.arrival < arrival && areInConflict(other.access, access)) return true;
     return false;
   }
 }

@@ -1,0 +1,79 @@
+/** `transaction`: runs a callback optimistically, and again after each conflict. */
+import { fromLatin1, type Rng } from "@rhea/common";
+import type { CallContext } from "../calls/call-context.js";
+import { backoffMs } from "../environment.js";
+import { quoteKey } from "../keys.js";
+import type { CallOptions } from "../options.js";
+import { CallbackRun, type TransactionCallback } from "./callback-run.js";
+import { Deadline } from "./deadline.js";
+import { ReadSet } from "./read-set.js";
+import { Reservations } from "./reservations.js";
+
+/** Further conflicts come from writers that do not queue. The transaction then backs off, and lets younger ones run. */
+const RETRIES_WITHOUT_BACKOFF = 4;
+const BACKOFF_MS = { first: 2, max: 200 } as const;
+
+/** The client's call for interactive transactions. */
+export interface TransactionCalls {
+  /**
+   * Runs `callback` as one strictly serializable transaction on keys of any regions, and resolves with its result. If a
+   * key that it read changes before the commit, it runs again; conflicting transactions take turns, oldest first. If it
+   * throws, nothing is written and the call rejects with that error. `timeoutMs` and `signal` cover all runs. A commit
+   * with an unknown outcome rejects with `details.maybeApplied`, and is not run again. Needs feature level 9.
+   */
+  transaction<T>(callback: TransactionCallback<T>, options?: CallOptions): Promise<T>;
+}
+
+interface Dependencies {
+  readonly ctx: CallContext;
+  readonly rng: Rng;
+  readonly deadline: Deadline;
+  readonly reservations: Reservations;
+}
+
+async function runUntilCommitted<T>(
+  callback: TransactionCallback<T>,
+  { ctx, rng, deadline, reservations }: Dependencies,
+): Promise<T> {
+  let reads = new ReadSet(ctx, deadline);
+  let [retries, mostKeysSeen] = [0, 0];
+  for (;;) {
+    const beganMs = ctx.clock.monotonicMs();
+    const run = new CallbackRun(reads);
+    const isWritten = (key: string): boolean => run.writes.has(key);
+    const result = await run.call(callback, deadline);
+    let conflict: string | undefined;
+    if ("value" in result) {
+      // Without this, the last winner would keep overtaking the queue.
+      if (!reservations.hasExclusive) conflict = reads.reservedKeys.find(isWritten);
+      conflict ??= await run.commit(ctx, deadline.remaining());
+      if (conflict === undefined) return result.value;
+    } else if (reads.seen.size > mostKeysSeen) {
+      // The rows that showed the conflict are consistent, and take the next run at least one read further.
+      mostKeysSeen = reads.seen.size;
+      reads = reads.next("reuse");
+      continue;
+    } else conflict = result.conflict;
+
+    deadline.note = `, in retry ${++retries} after a conflict on key ${quoteKey(fromLatin1(conflict))}`;
+    const runMs = ctx.clock.monotonicMs() - beganMs;
+    const { seen } = reads;
+    const keys = [conflict, ...reservations.keys.filter((key) => seen.has(key)), ...[...seen.keys()].filter(isWritten)];
+    if (retries > RETRIES_WITHOUT_BACKOFF) {
+      await reservations.release();
+      await deadline.sleep(backoffMs(rng, retries - RETRIES_WITHOUT_BACKOFF - 1, BACKOFF_MS.first, BACKOFF_MS.max));
+    }
+    await reservations.acquire(keys, isWritten, runMs, deadline);
+    reads = reads.next("refetch");
+  }
+}
+
+export function createTransactionCalls(ctx: CallContext, rng: Rng): TransactionCalls {
+  return {
+    async transaction(callback, options) {
+      const [deadline, reservations] = [new Deadline(ctx, options), new Reservations(ctx, rng)];
+      // The release is awaited, because the caller may close the client next.
+      return runUntilCommitted(callback, { ctx, rng, deadline, reservations }).finally(() => reservations.release());
+    },
+  };
+}

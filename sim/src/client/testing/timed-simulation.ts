@@ -1,0 +1,31 @@
+/** Three real stores and any number of clients, on a network with a delay, for measuring rates in virtual time. */
+import { createClient, type RheaClient } from "@rhea/client";
+import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
+import { FaultProxy, PD } from "./fault-proxy.js";
+import { addressOf, engineAddressOf, Stores } from "./stores.js";
+
+/** One way, so a put takes 4 ms. */
+const DELAY_MS = 1;
+
+export interface TimedSimulation {
+  readonly time: VirtualTime;
+  readonly stores: Stores;
+  readonly connect: () => RheaClient;
+}
+
+export async function makeTimedSimulation(splitKeys: readonly string[]): Promise<TimedSimulation> {
+  const time = new VirtualTime();
+  const network = new TestNet(time, DELAY_MS);
+  const stores = new Stores(time, network, 3);
+  await new FaultProxy(time, network, stores).start(PD);
+  await stores.start(splitKeys);
+  const direct = new Map(stores.ids.map((id) => [addressOf(id), engineAddressOf(id)]));
+  let clients = 0;
+  const connect = (): RheaClient => {
+    const own = network.of(`client-${++clients}`);
+    const net = { ...own, connect: (address: string) => own.connect(direct.get(address) ?? address) };
+    const { clock, scheduler } = time;
+    return createClient({ pd: [addressOf(PD)] }, { net, clock, scheduler, rng: createRandom(100 + clients) });
+  };
+  return { time, stores, connect };
+}

@@ -1,0 +1,123 @@
+/**
+ * Starts a coordinator's conflicting attempts one after another, in arrival order. An attempt that waits here holds no
+ * intent, so it delays nobody else. The queue only saves work: intents alone keep transactions apart.
+ */
+import { EMPTY_BYTES, toLatin1, type Scheduler, type TimerHandle } from "@rhea/common";
+import type { KeyValue } from "@rhea/proto";
+import { KeyQueue, type KeyMode, type KeyRequest } from "../region/transactions/key-queue.js";
+import { checkOf, isWrite } from "../region/transactions/operations.js";
+
+/** Half a client's default timeout, so that an overloaded queue does not serve only abandoned commands. */
+const MAX_WAIT_MS = 5_000;
+/** An attempt that runs this long may be waiting for an unavailable region, which those behind it may not need. */
+const STALL_MS = 500;
+/** How many waiters a stalled attempt lets start. They may stall too, so the number grows exponentially. */
+const STARTS_PER_STALL = 4;
+
+/** How a wait ends. `failedEntry`: the index of an operation whose check was seen to fail during the wait. */
+export type Admission =
+  | { readonly kind: "start" }
+  | { readonly kind: "check failed"; readonly failedEntry: number }
+  | { readonly kind: "timeout" };
+
+export interface QueuedAttempt {
+  /** Whether a conflicting attempt was ahead at its arrival. */
+  readonly mustWait: boolean;
+  readonly admission: Promise<Admission>;
+  /** Lets the next attempts start. `failedEntry`: the operation whose check was seen to fail. Idempotent. */
+  leave(failedEntry?: number): void;
+}
+
+interface Entry extends KeyRequest {
+  readonly operations: readonly KeyValue[];
+  readonly arrival: number;
+  readonly admit: (admission: Admission) => void;
+  /** The latest arrival when the attempt started; undefined while it waits. */
+  startedAfter?: number;
+  timer?: TimerHandle;
+}
+
+export class AttemptQueue {
+  readonly #scheduler: Scheduler;
+  readonly #queue = new KeyQueue<Entry>();
+  #arrivals = 0;
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+  }
+
+  /** `mayWriteAll`: for a procedure, whose operations list no writes. */
+  enter(operations: readonly KeyValue[], mayWriteAll: boolean): QueuedAttempt {
+    let admit: Entry["admit"] = () => undefined;
+    const admission = new Promise<Admission>((resolve) => (admit = resolve));
+    const entry: Entry = { operations, keys: modesOf(operations, mayWriteAll), arrival: ++this.#arrivals, admit };
+    this.#queue.add(entry);
+    const mustWait = this.#queue.isBlocked(entry);
+    if (!mustWait) this.#start(entry);
+    else entry.timer = this.#scheduler.setTimer(MAX_WAIT_MS, () => this.#refuse(entry, { kind: "timeout" }));
+    const leave = (failedEntry?: number): void => {
+      const failed = failedEntry === undefined ? undefined : operations[failedEntry];
+      if (failed !== undefined) this.#shareFailure(entry, failed);
+      this.#remove(entry);
+    };
+    return { mustWait, admission, leave };
+  }
+
+  #start(entry: Entry): void {
+    if (entry.startedAfter !== undefined) return;
+    entry.startedAfter = this.#arrivals;
+    entry.timer?.cancel();
+    entry.timer = this.#scheduler.setTimer(STALL_MS, () => this.#onStall(entry));
+    entry.admit({ kind: "start" });
+  }
+
+  #onStall(entry: Entry): void {
+    const waiters = new Set([...entry.keys.keys()].flatMap((key) => this.#waitersOn(key).slice(0, STARTS_PER_STALL)));
+    for (const waiter of [...waiters].sort((a, b) => a.arrival - b.arrival).slice(0, STARTS_PER_STALL))
+      this.#start(waiter);
+    this.#remove(entry);
+  }
+
+  /**
+   * Fails the waiters that have the same check. It was false at some instant after the attempt started, which lies within
+   * their calls only if they had arrived by then.
+   */
+  #shareFailure({ startedAfter = 0 }: Entry, failed: KeyValue): void {
+    // From the back, so that removing one of them does not start the next.
+    for (const waiter of this.#waitersOn(toLatin1(failed.key)).reverse()) {
+      if (waiter.arrival > startedAfter) continue;
+      const failedEntry = waiter.operations.findIndex((operation) => isSameCheck(operation, failed));
+      if (failedEntry >= 0) this.#refuse(waiter, { kind: "check failed", failedEntry });
+    }
+  }
+
+  #waitersOn(key: string): Entry[] {
+    return this.#queue.on(key).filter(({ startedAfter }) => startedAfter === undefined);
+  }
+
+  #refuse(entry: Entry, admission: Admission): void {
+    entry.admit(admission);
+    this.#remove(entry);
+  }
+
+  #remove(entry: Entry): void {
+    entry.timer?.cancel();
+    for (const next of this.#queue.delete(entry)) this.#start(next);
+  }
+}
+
+function modesOf(operations: readonly KeyValue[], mayWriteAll: boolean): Map<string, KeyMode> {
+  const modes = new Map<string, KeyMode>(operations.map(({ key }) => [toLatin1(key), "shared"]));
+  for (const entry of operations) if (mayWriteAll || isWrite(entry)) modes.set(toLatin1(entry.key), "exclusive");
+  return modes;
+}
+
+function isSameCheck(a: KeyValue, b: KeyValue): boolean {
+  return (
+    Buffer.compare(a.key, b.key) === 0 &&
+    checkOf(a).ops === checkOf(b).ops &&
+    a.revision === b.revision &&
+    (a.expect === null) === (b.expect === null) &&
+    Buffer.compare(a.expect ?? EMPTY_BYTES, b.expect ?? EMPTY_BYTES) === 0
+  );
+}

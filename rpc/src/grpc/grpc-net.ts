@@ -154,7 +154,8 @@ class GrpcChannel implements RpcChannel {
     let details = detailsOf(error);
     const { closeReason } = this.#security;
     if (details === "Channel closed before call started" && !this.#isClosed) {
-      details = `no connection within ${String(CONNECT_TIMEOUT_MS)} ms: nothing answers there`;
+      const why = closeReason === undefined ? "nothing answers there" : `in an earlier attempt, ${closeReason}`;
+      details = `no connection within ${String(CONNECT_TIMEOUT_MS)} ms: ${why}`;
     } else if (closeReason !== undefined && !/ECONNREFUSED|UNREACH|resolution/.test(details)) {
       details = closeReason;
     }

@@ -26,6 +26,12 @@ function split(cluster: SmallCluster): void {
   cluster.admin.addOperation({ kind: "split", regionId, splitKey }).catch(() => cluster.count("splitRefused"));
 }
 
+const FAULTS = { ...ADMIN_FAULTS, ...STORE_FAULTS, split };
+const WEIGHTED_FAULTS = [
+  ...["split", "split", "split", "merge", "merge", "merge", "merge"],
+  ...["transfer", "transfer", "move", "crash"],
+] as const;
+
 /** Reports the state after each batch, and resumes from its position after every fifth. */
 async function follow(client: RheaClient, position: string, onState: (state: string) => void): Promise<never> {
   const state = new Map<string, string>();
@@ -80,7 +86,6 @@ async function runWorld(seed: number): Promise<number> {
     }
   };
   write().catch(onError);
-  const { merge, transfer, move } = ADMIN_FAULTS;
   let merges = 0;
   while (queue.nowMs < endMs) {
     const before = regionsOf(cluster);
@@ -90,9 +95,7 @@ async function runWorld(seed: number): Promise<number> {
         before.some((old) => start < old.start && (end === "" || old.start < end)),
       ),
     );
-    random.pick([split, split, split, merge, merge, merge, merge, transfer, transfer, move, STORE_FAULTS.crash])(
-      cluster,
-    );
+    FAULTS[random.pick(WEIGHTED_FAULTS)](cluster);
   }
   cluster.heal();
   const isCurrent = (list: string[]): boolean => list.at(-1) === states.at(-1);

@@ -1,5 +1,6 @@
 /** One manifest starts a cluster on an empty bucket, and brings its data back after each loss. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { hasSeaweedFs, startSeaweedFs } from "@rhea/testkit";
 import { stringify } from "yaml";
 import {
@@ -31,6 +32,7 @@ describe("one manifest for the first day and for a disaster", function () {
   const lane = useLane({ operator: true });
   const demo = lane.rheaCluster("demo");
   let s3: Awaited<ReturnType<typeof startSeaweedFs>> | undefined;
+  const encryptionKey = randomBytes(32).toString("hex");
   const written: string[] = [];
 
   const specOf = (bucket = s3?.bucket ?? "") => ({
@@ -52,7 +54,7 @@ describe("one manifest for the first day and for a disaster", function () {
         apiVersion: "v1",
         kind: "Secret",
         metadata: { name: "bucket" },
-        stringData: { ...s3?.env, key: "ab".repeat(32) },
+        stringData: { ...s3?.env, key: encryptionKey },
       },
       resource("RheaCluster", "demo", { ...specOf(), ...changes }),
       resource("RheaKeyspace", "tenant", { clusterName: "demo" }),

@@ -180,7 +180,7 @@ describe("PD members", () => {
         ordinal: 3,
         isFirst: true,
         reason: "the placement driver's data is gone on all members",
-        proof: "nothing is left to restore, and the stores keep serving their data",
+        proof: "nothing is left of it, and stores that have data keep serving",
         undo: "it is stopped with the cluster",
       },
     ]);

@@ -17,7 +17,7 @@ export function planPdMembers(context: Context): PlanPart {
   if (pds.length === 0) return addMember(context, true, "the cluster needs a placement driver", "there is none");
   if (view === undefined) {
     // An empty PD is safe: it detects the loss when stores with data connect, and waits for `pd rebuild`.
-    const proof = "nothing is left to restore, and the stores keep serving their data";
+    const proof = "nothing is left of it, and stores that have data keep serving";
     const reason = "the placement driver's data is gone on all members";
     if (pds.every(isGone)) return addMember(context, true, reason, proof);
     const isReinitialized =

@@ -63,7 +63,8 @@ export async function executeStep(
     case "record": {
       const { id, owner, keys } = step.info;
       const after = await writeStatus(context, observed, readiness("Preparing", "its certificates are being made"), id);
-      if (owner === ownerText(observed.object)) recordEvent(context, observed, "Created", `created keyspace ${id}`);
+      if (owner === ownerText(observed.object) && keys === 0)
+        recordEvent(context, observed, "Created", `created keyspace ${id}`);
       else recordEvent(context, observed, "Adopted", `adopted keyspace ${id} with ${keys} keys`);
       return after;
     }

@@ -129,6 +129,21 @@ function entryOf({ cluster }: CallContext, result: KvResult): VersionedEntry | u
   return row.ttlMs === 0 ? entry : { ...entry, ttlMs: row.ttlMs };
 }
 
+type Read = <T>(name: string, kind: ReadKind, key: Key, decode: Decode<T>, options?: ReadOptions) => Promise<T>;
+
+function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
+  return (name, kind, key, decode, options) =>
+    new Promise((resolve, reject) => {
+      const bytes = encodeKey(key);
+      const routeKey = toLatin1(bytes);
+      const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
+      const request = { kind, key: bytes, stale, maxStalenessMs };
+      if (kind === ReadKind.READ_MULTI_GET) Object.assign(request, { keys: [bytes], withRevisions: true });
+      const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject } as const;
+      submit(ctx, new Operation(init), options);
+    });
+}
+
 /** None of the calls is an async function: that would cost a second promise and three microtasks. */
 export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
   const priority = ctx.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
@@ -154,22 +169,7 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
       submit(ctx, new Operation({ name, routeKey, encode, context, priority, decode, resolve, reject }), options);
     });
 
-  const read = <T>(
-    name: string,
-    kind: ReadKind,
-    key: Key,
-    decode: Decode<T>,
-    options: ReadOptions | undefined,
-  ): Promise<T> =>
-    new Promise((resolve, reject) => {
-      const bytes = encodeKey(key);
-      const routeKey = toLatin1(bytes);
-      const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
-      const request = { kind, key: bytes, stale, maxStalenessMs };
-      if (kind === ReadKind.READ_MULTI_GET) Object.assign(request, { keys: [bytes], withRevisions: true });
-      const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject } as const;
-      submit(ctx, new Operation(init), options);
-    });
+  const read = createRead(ctx, priority);
 
   return {
     get: (key, options) => read("get", ReadKind.READ_GET, key, decodeValue, options),

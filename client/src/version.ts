@@ -23,6 +23,8 @@ export interface ParsedVersion {
 const RADIX = 36;
 const FORMAT = /^v([\da-z]{1,11})-([\da-z]{1,11})$/;
 
+export const isVersion = (value: unknown): boolean => typeof value === "string" && FORMAT.test(value);
+
 /** The error for a store whose build has no versions. */
 export function versionsUnsupported(cause?: unknown): RheaError {
   const message = `versions and lock checks need feature level ${VERSIONS_LEVEL}: upgrade all stores and PD members`;

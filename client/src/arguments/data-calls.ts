@@ -14,7 +14,7 @@ import {
   unsigned,
   type Check,
 } from "./checks.js";
-import { ENTRY_CONDITIONS, STATE_CONDITIONS, exceptIfAbsent } from "./conditions.js";
+import { ENTRY_CONDITIONS, STATE_CONDITIONS, exceptIfAbsent, exceptRecordFields } from "./conditions.js";
 import * as options from "./data-options.js";
 import { shape, type UnsupportedOption } from "./shape.js";
 import { asyncCall, generatorCall, syncCall, type Signature } from "./signature.js";
@@ -38,10 +38,12 @@ const COMPARISON: readonly UnsupportedOption[] = [
 ];
 const PUT_ENTRY = shape(
   { key: [bytes, "k"], value: [bytes, "v val update"], ttlMs: [milliseconds, options.TTL_ALIASES] },
-  ENTRY_CONDITIONS,
+  exceptRecordFields(ENTRY_CONDITIONS),
   ["key", "value"],
 );
-const COMPARE_ENTRY = shape({ key: bytes, expect: bytes, update: bytes, ttlMs }, COMPARISON, ["key"]);
+const COMPARE_ENTRY = shape({ key: bytes, expect: bytes, update: bytes, ttlMs }, exceptRecordFields(COMPARISON), [
+  "key",
+]);
 const PROCEDURE_CALL = shape(
   { name: unchecked, version: unchecked, keys: [unchecked, "key"], args: [bytes, "arg argv arguments params input"] },
   [

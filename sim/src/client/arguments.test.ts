@@ -119,10 +119,18 @@ describe("arguments from plain JavaScript", () => {
     assert.equal(proxy.lookups, 0);
   });
 
+  it("may be records with a version of their own", async () => {
+    const { client, stores, time } = await makeSimulation();
+    const record = { key: "app", value: "v", version: "1.2.0", revision: 7 };
+    await time.finish(client.putAll([record]));
+    assert.deepEqual(await stores.data(), { app: "v" });
+  });
+
   it("never lose a condition on a write", async () => {
     const { client, proxy, time } = await makeSimulation();
-    const versions = [{ version: 9 }, { version: undefined }, { cas: 0 }, { revision: 9 }, { mod_revision: 0 }];
-    for (const condition of [...versions, { ifMatch: "x" }, { prevExist: false }, { fencingToken: 0 }]) {
+    const versions: object[] = [{ version: 9 }, { version: undefined }, { revision: 9 }, { mod_revision: 0 }];
+    for (const condition of [...versions, { cas: 0 }, { ifMatch: "x" }, { prevExist: false }, { fencingToken: 0 }]) {
+      const ofRecord = versions.includes(condition) ? { version: "v1-9" } : condition;
       const [comparison, procedure] = [
         { key: "k", update: "v" },
         { name: "p", version: 1, keys: ["k"] },
@@ -135,10 +143,10 @@ describe("arguments from plain JavaScript", () => {
         ["compareAndPut", "k", "u", "v", condition],
         ["getSequence", "k", 1, condition],
         ["putAll", [ENTRY], condition],
-        ["putAll", [{ ...ENTRY, ...condition }]],
+        ["putAll", [{ ...ENTRY, ...ofRecord }]],
         ["deleteAll", ["k"], condition],
         ["compareAndPutAll", [comparison], condition],
-        ["compareAndPutAll", [{ ...comparison, ...condition }]],
+        ["compareAndPutAll", [{ ...comparison, ...ofRecord }]],
         ["batch", [{ type: "put", ...ENTRY }], condition],
         ["batch", [{ type: "merge", ...ENTRY, ...condition }]],
         ["execute", procedure, condition],

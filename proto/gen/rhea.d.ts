@@ -1118,6 +1118,7 @@ export interface ReadLockRequest {
   pin: boolean;
   user: number;
   keepLocks: boolean;
+  readers: number;
 }
 export interface ReadLockRequestInit {
   readonly clusterId?: number | undefined;
@@ -1128,6 +1129,7 @@ export interface ReadLockRequestInit {
   readonly pin?: boolean | undefined;
   readonly user?: number | undefined;
   readonly keepLocks?: boolean | undefined;
+  readonly readers?: number | undefined;
 }
 export declare const ReadLockRequest: MessageCodec<ReadLockRequest, ReadLockRequestInit>;
 export interface ReadLockResponse {

@@ -1963,6 +1963,7 @@ function readReadLockRequest(r) {
   let $pin = false;
   let $user = 0;
   let $keepLocks = false;
+  let $readers = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1974,12 +1975,13 @@ function readReadLockRequest(r) {
       case 48: $pin = r.bool(); break;
       case 56: $user = r.uint32(); break;
       case 64: $keepLocks = r.bool(); break;
+      case 72: $readers = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks };
+  return { clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks, readers: $readers };
 }
-function writeReadLockRequest({ clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks }, w = new Writer()) {
+function writeReadLockRequest({ clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks, readers: $readers }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($step != null && $step !== 0) w.uint32(24).int32($step);
@@ -1988,6 +1990,7 @@ function writeReadLockRequest({ clusterId: $clusterId, id: $id, step: $step, par
   if ($pin != null && $pin !== false) w.uint32(48).bool($pin);
   if ($user != null && $user !== 0) w.uint32(56).uint32($user);
   if ($keepLocks != null && $keepLocks !== false) w.uint32(64).bool($keepLocks);
+  if ($readers != null && $readers !== 0) w.uint32(72).uint32($readers);
   return w;
 }
 export const ReadLockRequest = { encode: writeReadLockRequest, decode: (bytes) => readReadLockRequest(readerOf(bytes)) };

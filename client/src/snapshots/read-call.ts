@@ -24,16 +24,18 @@ export class ReadCall {
   readonly name: string;
   readonly #signal: AbortSignal | undefined;
   readonly #sinceMs: number;
-  readonly #deadlineMs: number;
+  /** Monotonic. */
+  readonly deadlineMs: number;
   readonly #inFlight = new Set<Operation>();
   #hasEnded = false;
+  #stopJoining: (() => void) | undefined;
 
   private constructor(ctx: CallContext, name: string, options: CallOptions | undefined) {
     this.ctx = ctx;
     this.name = name;
     this.#signal = options?.signal ?? undefined;
     this.#sinceMs = ctx.clock.monotonicMs();
-    this.#deadlineMs = this.#sinceMs + timeoutOf(options, ctx.options.timeoutMs);
+    this.deadlineMs = this.#sinceMs + timeoutOf(options, ctx.options.timeoutMs);
   }
 
   /** Runs `work`, and then cancels the requests that it has left in flight. */
@@ -46,6 +48,7 @@ export class ReadCall {
     const call = new ReadCall(ctx, name, options);
     const end = (): void => {
       call.#hasEnded = true;
+      call.#stopJoining?.();
       for (const operation of call.#inFlight) ctx.sender.cancel(operation);
     };
     call.#signal?.addEventListener("abort", end);
@@ -59,7 +62,7 @@ export class ReadCall {
 
   /** For a nested call. */
   get options(): CallOptions & { readonly timeoutMs: number } {
-    return { timeoutMs: Math.max(1, Math.ceil(this.#deadlineMs - this.ctx.clock.monotonicMs())), signal: this.#signal };
+    return { timeoutMs: Math.max(1, Math.ceil(this.deadlineMs - this.ctx.clock.monotonicMs())), signal: this.#signal };
   }
 
   send(request: Request): Promise<Response> {
@@ -72,14 +75,23 @@ export class ReadCall {
       };
       const operation = new Operation({ name: this.name, decode: responseOf, resolve: onResponse, reject, ...request });
       this.#inFlight.add(operation);
-      this.ctx.sender.submitStep(operation, this.#sinceMs, this.#deadlineMs);
+      this.ctx.sender.submitStep(operation, this.#sinceMs, this.deadlineMs);
+    });
+  }
+
+  /** Waits for another call's result. Undefined if that call fails, or this one is cancelled. */
+  join<T>(result: Promise<T>): Promise<T | undefined> {
+    return new Promise((resolve) => {
+      this.#stopJoining = () => resolve(undefined);
+      if (this.#signal?.aborted === true) resolve(undefined);
+      else result.then(resolve, this.#stopJoining);
     });
   }
 
   /** Waits before another attempt. Throws DEADLINE_EXCEEDED with `why` if there is no time for one. */
   async pause(ms: number, why: string): Promise<void> {
     const nowMs = this.ctx.clock.monotonicMs();
-    if (nowMs + ms < this.#deadlineMs) return sleep(this.ctx.scheduler, ms);
+    if (nowMs + ms < this.deadlineMs) return sleep(this.ctx.scheduler, ms);
     throw new RheaError(
       "DEADLINE_EXCEEDED",
       `${this.name}: timed out after ${Math.round(nowMs - this.#sinceMs)} ms: ${why}`,

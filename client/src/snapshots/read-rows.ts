@@ -5,13 +5,26 @@ import type { CallContext } from "../calls/call-context.js";
 import { fanOut } from "../calls/fan-out.js";
 import type { ConsistentReadOptions } from "../options.js";
 import { readModeOf, wantsOneInstant, type ReadMode } from "../read-mode.js";
+import { covers } from "../routing/route.js";
 import { backOff, lockedCut } from "./cut.js";
 import { ExpiryGroups, withWholeGroups } from "./expiry-groups.js";
-import { areOneInstant, areStamped, belowSnapshotsLevel, partAt, partOf, sendTo, type Part } from "./parts.js";
+import {
+  areOneInstant,
+  areStamped,
+  areUnchanged,
+  belowSnapshotsLevel,
+  partAt,
+  partOf,
+  sendTo,
+  type Part,
+} from "./parts.js";
 import { readPinned, withPins } from "./pins.js";
 import { ReadCall, responseOf } from "./read-call.js";
+import { shareRead, type Found } from "./shared-reads.js";
 
 const WITH_STAMP = { step: SnapshotStep.SNAPSHOT_READ };
+/** Longer lists are rarely the same, and cost more to compare. */
+const MAX_SHARED_KEYS = 64;
 const FROM_LEADER = readModeOf(undefined, "leader");
 
 interface RowOptions extends ConsistentReadOptions {
@@ -36,7 +49,7 @@ export function readRows(
 ): Promise<Rows> {
   return ReadCall.run(ctx, name, options, (call) =>
     withWholeGroups(call, async () => {
-      const [found, isConsistent] = await readFound(call, keys, options, maxBytes);
+      const [found, isConsistent] = await readOrShare(call, keys, options, maxBytes);
       const groups = new ExpiryGroups();
       return [{ rows: inOrderOf(keys, found.filter(groups.isVisible)), isConsistent }, groups];
     }),
@@ -49,12 +62,29 @@ export function inOrderOf(keys: readonly Buffer[], found: readonly KeyValue[]): 
   return keys.map((key) => byKey.get(toLatin1(key)));
 }
 
+function readOrShare(
+  call: ReadCall,
+  keys: readonly Buffer[],
+  options: RowOptions | undefined,
+  maxBytes: number,
+): Promise<Found> {
+  const mode = readModeOf(options, call.ctx.options.readFrom);
+  const names =
+    keys.length <= MAX_SHARED_KEYS && wantsOneInstant(options, mode) ? keys.map((key) => toLatin1(key)) : [];
+  const route = call.ctx.router.get(names[0] ?? "");
+  if (route === undefined || names.every((name) => covers(route, name)))
+    return readFound(call, keys, options, maxBytes);
+  const id = JSON.stringify([mode.prefers, options?.mayOmitValues, maxBytes, ...names.sort()]);
+  return shareRead(call, id, (endFirstRound) => readFound(call, keys, options, maxBytes, endFirstRound));
+}
+
 async function readFound(
   call: ReadCall,
   keys: readonly Buffer[],
   options: RowOptions | undefined,
   maxBytes: number,
-): Promise<[found: KeyValue[], isConsistent: boolean]> {
+  endFirstRound?: () => void,
+): Promise<Found> {
   const mode = readModeOf(options, call.ctx.options.readFrom);
   const snapshot = wantsOneInstant(options, mode) ? WITH_STAMP : undefined;
   for (let attempt = 0; ; attempt++) {
@@ -65,11 +95,12 @@ async function readFound(
       snapshot,
       maxBytes,
     );
+    endFirstRound?.();
     if (!areStamped(parts)) {
       if (options?.consistent === true && parts.length > 1) throw belowSnapshotsLevel(call);
       return [found, false];
     }
-    if (await areOneInstant(call, parts)) return [found, true];
+    if (await (endFirstRound ? areUnchanged : areOneInstant)(call, parts)) return [found, true];
     const cut = await lockedCut(call, parts, true);
     const pinned = cut && (await withPins(call, cut, () => readKeysAt(call, cut, keys)));
     if (pinned !== undefined) return [pinned, true];

@@ -108,6 +108,48 @@ describe("a read of several regions", () => {
     assert.equal(countOf(sim, SnapshotStep.SNAPSHOT_CUT), 0);
   });
 
+  it("is shared by concurrent callers, none of which misses a write from before its call", async () => {
+    const sim = await filled();
+    const { client, proxy, time } = sim;
+    proxy.responseDelayMs = 10;
+    proxy.seen.length = 0;
+    await time.finish(Promise.all(KEYS.map(() => client.multiGet(KEYS))));
+    assert.equal(proxy.seen.length, 8);
+    for (const delayMs of [5, 15]) {
+      const first = client.multiGet(KEYS);
+      await pass(sim, delayMs);
+      await sim.stores.write(["a"], String(delayMs));
+      const [, [value]] = await time.finish(Promise.all([first, client.multiGet(KEYS)]));
+      assert.equal(Number(value), delayMs);
+    }
+  });
+
+  it("goes on for the other callers when one is cancelled", async () => {
+    const { client, time } = await filled();
+    const controller = new AbortController();
+    const reads = [controller.signal, undefined, controller.signal].map((signal) => client.multiGet(KEYS, { signal }));
+    controller.abort();
+    const outcomes = await time.finish(Promise.allSettled(reads));
+    assert.deepEqual(
+      outcomes.map(({ status }) => status),
+      ["rejected", "fulfilled", "rejected"],
+    );
+  });
+
+  it("shares its locks and pins with identical ones, until the last has ended @slow", async () => {
+    const sim = await filled();
+    const write = (kv: RheaClient, n: number) => kv.put("a", String(n));
+    const { results } = await besideWriter(sim, write, async () => {
+      const [first, second] = await Promise.all([sim.client.snapshot(), sim.client.snapshot()]);
+      await first.close();
+      const seen = [sim.stores.pins, (await second.scan()).length];
+      await second.close();
+      return [...seen, sim.stores.pins];
+    });
+    assert.deepEqual(results[0], [4, 4, 0]);
+    assert.deepEqual(results[1], [4, 4, 0]);
+  });
+
   it("writes no log entry", async () => {
     const sim = await filled();
     const before = sim.stores.appliedIndexes;

@@ -2,9 +2,9 @@
  * Takes a cut, the state of several regions at one instant, for a client whose keys change too often to read them
  * without locks. A store runs it from the first lock to the last release, so a slow or dead client delays no writer.
  */
-import type { RpcServer } from "@rhea/common";
-import { ReadLockStep, TransactionMethods } from "@rhea/proto";
-import type { ReadCut, ReadCutPart, ReadLockRequest, ReadLockResponseInit, ReadStampInit } from "@rhea/proto";
+import { toLatin1, type RpcServer } from "@rhea/common";
+import { ReadCut, ReadLockStep, TransactionMethods, toBytes } from "@rhea/proto";
+import type { ReadCutPart, ReadLockRequest, ReadLockResponseInit, ReadStampInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import { requireCluster } from "../base/protocol.js";
 import { StoreCalls } from "../merge/store-calls.js";
@@ -16,12 +16,21 @@ const LEASE_MS = { base: 1_000, perRegion: 10 } as const;
 
 type Send = (storeId: number, fields: Partial<ReadLockRequest>) => Promise<ReadLockResponseInit>;
 
+/** The requests that one cut answers. */
+interface Readers {
+  readonly user: number;
+  /** Lets no further request join, and returns how many there are. */
+  close(): number;
+}
+
 export class CutCoordinator {
   /** Since the start. */
   readonly counts = { completed: 0, failed: 0 };
   readonly #options: StoreEngineOptions;
   readonly #participant: CutParticipant;
   readonly #calls: StoreCalls;
+  /** The cuts that are still locking. Their instant is yet to come, so a request for the same parts can join them. */
+  readonly #joinable = new Map<string, { readonly stamps: Promise<ReadStampInit[]>; readers: number }>();
   #started = 0;
   #isClosed = false;
 
@@ -38,12 +47,25 @@ export class CutCoordinator {
     });
   }
 
+  /** Returns a stamp for each part, or none if a leader or range has changed. */
+  take(cut: ReadCut, user: number): Promise<ReadStampInit[]> {
+    const id = `${user} ${toLatin1(toBytes(ReadCut, cut))}`;
+    const close = (): number => {
+      if (this.#joinable.get(id) === running) this.#joinable.delete(id);
+      return running.readers;
+    };
+    const running = this.#joinable.get(id) ?? { stamps: this.#run(cut, { user, close }).finally(close), readers: 0 };
+    this.#joinable.set(id, running);
+    running.readers++;
+    return running.stamps;
+  }
+
   /**
-   * Returns a stamp for each part, or none if a leader or range has changed. Waiting for all locks at once could
-   * deadlock with transactions, so if one is not free, they are taken in key order, as transactions take theirs.
+   * Waiting for all locks at once could deadlock with transactions, so if one is not free, they are taken in key
+   * order, as transactions take theirs.
    */
-  async take(cut: ReadCut, user: number): Promise<ReadStampInit[]> {
-    const stamps = (await this.#attempt(cut, user, tryAll)) ?? (await this.#attempt(cut, user, lockInOrder));
+  async #run(cut: ReadCut, readers: Readers): Promise<ReadStampInit[]> {
+    const stamps = (await this.#attempt(cut, readers, tryAll)) ?? (await this.#attempt(cut, readers, lockInOrder));
     this.counts[stamps === undefined ? "failed" : "completed"]++;
     return stamps ?? [];
   }
@@ -54,16 +76,17 @@ export class CutCoordinator {
     this.#participant.close();
   }
 
-  async #attempt(cut: ReadCut, user: number, lock: typeof tryAll): Promise<ReadStampInit[] | undefined> {
-    const send = this.#newSender(cut, user);
+  async #attempt(cut: ReadCut, readers: Readers, lock: typeof tryAll): Promise<ReadStampInit[] | undefined> {
+    const send = this.#newSender(cut, readers.user);
     const stores = storesOf(cut.parts);
     const locks = await lock(send, cut.parts);
     const isLocked = locks.every(({ ok }) => ok === true);
     // No lock stops a TTL. A write that one store let through early could precede an expiry that another then pins.
     const keepLocks = cut.pin && locks.some(({ mayExpire }) => mayExpire === true);
+    const request = { step: READ_LOCK_STAMP, keepLocks, readers: isLocked ? readers.close() : 0 };
     const stampAt = async (storeId: number): Promise<[number, ReadStampInit[]]> => [
       storeId,
-      [...((await send(storeId, { step: READ_LOCK_STAMP, keepLocks })).stamps ?? [])],
+      [...((await send(storeId, request)).stamps ?? [])],
     ];
     const byStore = new Map(isLocked ? await Promise.all(stores.map(stampAt)) : []);
     if (!isLocked || keepLocks) for (const storeId of stores) void send(storeId, { step: READ_LOCK_RELEASE });
@@ -87,6 +110,7 @@ export class CutCoordinator {
         step: READ_LOCK_TRY,
         parts: [],
         keepLocks: false,
+        readers: 0,
         ...fields,
       };
       if (storeId === ownId) return this.#participant.handle(request);

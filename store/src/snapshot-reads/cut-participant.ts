@@ -77,7 +77,10 @@ export class CutParticipant {
     const parts = this.#cuts.get(request.id)?.parts ?? [];
     const results = await Promise.all(parts.map((part) => this.#stampPart(part, request)));
     const stamps = results.filter((stamp) => stamp !== undefined);
-    if (stamps.length > 0 && stamps.length === parts.length) return { ok: true, stamps };
+    if (stamps.length > 0 && stamps.length === parts.length) {
+      for (const { pinId } of stamps) this.#pins.share(pinId ?? 0, request.user, request.readers);
+      return { ok: true, stamps };
+    }
     for (const { pinId } of stamps) this.#pins.release(pinId ?? 0, request.user);
     return {};
   }

@@ -26,6 +26,8 @@ interface Pin {
   readonly time: { readonly timestamp: number; now(): number };
   /** Monotonic. */
   usedAtMs: number;
+  /** The clients that have yet to release it. */
+  readers: number;
   /** One for the table, and one for each read in progress. */
   references: number;
 }
@@ -50,7 +52,7 @@ export class Pins {
     const state = region.context.overlay.pinRange(namespaceRange(DATA, range.start, range.end));
     const [{ timestamp }, now] = [region.time, region.time.now()];
     const time = { timestamp, now: (): number => now };
-    const pin = { region, range, state, time, usedAtMs: this.#env.clock.monotonicMs(), references: 1 };
+    const pin = { region, range, state, time, usedAtMs: this.#env.clock.monotonicMs(), readers: 1, references: 1 };
     if (own.pins.size >= SNAPSHOT_LIMITS.pins || (own.bytes > USER_BYTES && state.bytes > 0)) {
       this.#unreference(pin);
       const held = `${own.pins.size} regions and ${own.bytes} bytes of memory on store ${region.context.storeId}`;
@@ -94,10 +96,16 @@ export class Pins {
     if (pin !== undefined) pin.usedAtMs = this.#env.clock.monotonicMs();
   }
 
-  release(id: number, user: number): void {
+  /** Keeps a pin until it has been released this many times. */
+  share(id: number, user: number, readers: number): void {
+    const pin = this.#users.get(user)?.pins.get(id);
+    if (pin !== undefined) pin.readers = readers;
+  }
+
+  release(id: number, user: number, readers = 1): void {
     const own = this.#users.get(user);
     const pin = own?.pins.get(id);
-    if (own === undefined || pin === undefined) return;
+    if (own === undefined || pin === undefined || (pin.readers -= readers) > 0) return;
     own.pins.delete(id);
     own.bytes -= pin.state.bytes;
     this.#unreference(pin);
@@ -107,7 +115,7 @@ export class Pins {
   expire(idleMs: number = SNAPSHOT_LIMITS.pinLeaseMs): void {
     const beforeMs = this.#env.clock.monotonicMs() - idleMs;
     for (const [user, { pins }] of this.#users)
-      for (const [id, { usedAtMs }] of pins) if (usedAtMs <= beforeMs) this.release(id, user);
+      for (const [id, { usedAtMs }] of pins) if (usedAtMs <= beforeMs) this.release(id, user, Infinity);
   }
 
   #unreference(pin: Pin): void {

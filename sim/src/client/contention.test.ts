@@ -69,6 +69,11 @@ describe("writers that contend for four keys", function () {
     assert.ok(many.perSecond >= alone.perSecond / 4, `${many.perSecond} against ${alone.perSecond} per second`);
   });
 
+  it("get no error from a cluster so slow that attempts seem stalled @slow", async () => {
+    const { perSecond } = await drive(await makeTimedSimulation(FOUR_REGIONS, 50), checked, 128, 1, 3_000);
+    assert.ok(perSecond > 0.25, `${perSecond} per second`);
+  });
+
   it("keep their turns through splits and a change of leader @slow", async () => {
     const sim = await makeTimedSimulation([]);
     const order: number[] = [];

@@ -48,11 +48,13 @@ describe("a coordinator's queue of attempts", () => {
     assert.deepEqual((await statesAfter(0)).slice(2), ["fails 1", "fails 1", "start", "waits", "waits"]);
   });
 
-  it("gets past 60 stalled attempts in two seconds", async () => {
+  it("lets attempts with another first key overtake a stalled one, one after another", async () => {
     const { enter, statesAfter } = makeQueue();
-    for (let i = 0; i <= 60; i++) enter(put(`a${i}`), put("z"));
-    assert.equal((await statesAfter(499))[1], "waits");
-    assert.equal((await statesAfter(1_500))[60], "start");
+    const all = ["a", "a", "m", "m", "m"].map((key) => enter(put(key), put("z")));
+    assert.equal((await statesAfter(499))[2], "waits");
+    assert.deepEqual(await statesAfter(1_000), ["start", "waits", "start", "waits", "waits"]);
+    all[2]!.leave();
+    assert.deepEqual(await statesAfter(0), ["start", "waits", "start", "start", "waits"]);
   });
 
   it("gives up on an attempt that has waited for five seconds", async () => {

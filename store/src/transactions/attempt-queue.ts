@@ -11,8 +11,6 @@ import { checkOf, isWrite } from "../region/transactions/operations.js";
 const MAX_WAIT_MS = 5_000;
 /** An attempt that runs this long may be waiting for an unavailable region, which those behind it may not need. */
 const STALL_MS = 500;
-/** How many waiters a stalled attempt lets start. They may stall too, so the number grows exponentially. */
-const STARTS_PER_STALL = 4;
 
 /** How a wait ends. `failedEntry`: the index of an operation whose check was seen to fail during the wait. */
 export type Admission =
@@ -30,10 +28,13 @@ export interface QueuedAttempt {
 
 interface Entry extends KeyRequest {
   readonly operations: readonly KeyValue[];
+  /** The lowest key that it writes, or else its lowest key. */
+  readonly firstKey: string;
   readonly arrival: number;
   readonly admit: (admission: Admission) => void;
   /** The latest arrival when the attempt started; undefined while it waits. */
   startedAfter?: number;
+  hasLeft?: true;
   timer?: TimerHandle;
 }
 
@@ -46,19 +47,24 @@ export class AttemptQueue {
     this.#scheduler = scheduler;
   }
 
-  /** `mayWriteAll`: for a procedure, whose operations list no writes. */
+  /** `operations`: in key order. `mayWriteAll`: for a procedure, whose operations list no writes. */
   enter(operations: readonly KeyValue[], mayWriteAll: boolean): QueuedAttempt {
     let admit: Entry["admit"] = () => undefined;
     const admission = new Promise<Admission>((resolve) => (admit = resolve));
-    const entry: Entry = { operations, keys: modesOf(operations, mayWriteAll), arrival: ++this.#arrivals, admit };
+    const keys = modesOf(operations, mayWriteAll);
+    const [firstKey = ""] = [...keys].find(([, mode]) => mode === "exclusive") ?? keys.keys();
+    const entry: Entry = { operations, keys, firstKey, arrival: ++this.#arrivals, admit };
     this.#queue.add(entry);
     const mustWait = this.#queue.isBlocked(entry);
     if (!mustWait) this.#start(entry);
     else entry.timer = this.#scheduler.setTimer(MAX_WAIT_MS, () => this.#refuse(entry, { kind: "timeout" }));
     const leave = (failedEntry?: number): void => {
+      if (entry.hasLeft) return;
+      const hasOvertaken = this.#queue.isBlocked(entry);
       const failed = failedEntry === undefined ? undefined : operations[failedEntry];
       if (failed !== undefined) this.#shareFailure(entry, failed);
       this.#remove(entry);
+      if (hasOvertaken) this.#overtakeWith(firstKey);
     };
     return { mustWait, admission, leave };
   }
@@ -71,11 +77,16 @@ export class AttemptQueue {
     entry.admit({ kind: "start" });
   }
 
+  /** Lets waiters overtake, but only one for each first key. More would just wait for each other's intents. */
   #onStall(entry: Entry): void {
-    const waiters = new Set([...entry.keys.keys()].flatMap((key) => this.#waitersOn(key).slice(0, STARTS_PER_STALL)));
-    for (const waiter of [...waiters].sort((a, b) => a.arrival - b.arrival).slice(0, STARTS_PER_STALL))
-      this.#start(waiter);
-    this.#remove(entry);
+    entry.timer = this.#scheduler.setTimer(STALL_MS, () => this.#onStall(entry));
+    const waiters = [...entry.keys.keys()].flatMap((key) => this.#waitersOn(key));
+    for (const key of new Set(waiters.map(({ firstKey }) => firstKey))) this.#overtakeWith(key);
+  }
+
+  #overtakeWith(key: string): void {
+    const next = this.#queue.on(key).find(({ firstKey }) => firstKey === key);
+    if (next !== undefined) this.#start(next);
   }
 
   /**
@@ -101,6 +112,7 @@ export class AttemptQueue {
   }
 
   #remove(entry: Entry): void {
+    entry.hasLeft = true;
     entry.timer?.cancel();
     for (const next of this.#queue.delete(entry)) this.#start(next);
   }

@@ -4,18 +4,16 @@ import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
 import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, engineAddressOf, Stores } from "./stores.js";
 
-/** One way, so a put takes 4 ms. */
-const DELAY_MS = 1;
-
 export interface TimedSimulation {
   readonly time: VirtualTime;
   readonly stores: Stores;
   readonly connect: () => RheaClient;
 }
 
-export async function makeTimedSimulation(splitKeys: readonly string[]): Promise<TimedSimulation> {
+/** `delayMs`: one way, so a put takes four times as long. */
+export async function makeTimedSimulation(splitKeys: readonly string[], delayMs = 1): Promise<TimedSimulation> {
   const time = new VirtualTime();
-  const network = new TestNet(time, DELAY_MS);
+  const network = new TestNet(time, delayMs);
   const stores = new Stores(time, network, 3);
   await new FaultProxy(time, network, stores).start(PD);
   await stores.start(splitKeys);

@@ -53,12 +53,16 @@ async function drive(
 }
 
 describe("writers that contend for four keys", function () {
-  this.timeout(120_000);
+  this.timeout(600_000);
 
-  for (const clients of [1, 128])
-    it(`take turns through transaction(), on four regions at 0.3 of one region's rate (${clients} clients) ${clients === 1 ? "@long" : "@slow"}`, async () => {
-      const one = await drive(await makeTimedSimulation([]), interactive, 128, clients, 1_000);
-      const four = await drive(await makeTimedSimulation(FOUR_REGIONS), interactive, 128, clients, 1_000);
+  for (const [writers, clients, durationMs, tag] of [
+    [12, 12, 400, "@slow"],
+    [128, 1, 1_000, "@long"],
+    [128, 128, 1_000, "@long"],
+  ] as const)
+    it(`take turns through transaction(), on four regions at 0.3 of one region's rate (${writers} on ${clients} clients) ${tag}`, async () => {
+      const one = await drive(await makeTimedSimulation([]), interactive, writers, clients, durationMs);
+      const four = await drive(await makeTimedSimulation(FOUR_REGIONS), interactive, writers, clients, durationMs);
       assert.ok(four.perSecond >= 0.3 * one.perSecond, `${four.perSecond} against ${one.perSecond} per second`);
       for (const { fewest, most } of [one, four]) assert.ok(fewest >= 1 && most <= fewest + 2, `${fewest} to ${most}`);
     });

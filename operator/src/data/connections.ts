@@ -9,14 +9,15 @@ export interface StoreAddress {
   /** Equal for objects that can share a connection. It changes when addresses or credentials do. */
   readonly id: string;
   readonly connect: () => DataStore;
+  /** The RheaData that may use it. A later object of the same name has the same queue key, but not the same rights. */
+  readonly objectUid?: string | undefined;
 }
 
 interface Queue {
   addAfter(key: string, delayMs: number): void;
 }
 
-interface Connection {
-  readonly id: string;
+interface Connection extends Pick<StoreAddress, "id" | "objectUid"> {
   readonly store: DataStore;
   readonly watch: DriftWatch;
 }
@@ -32,20 +33,21 @@ export class DataConnections {
     this.#logger = logger;
   }
 
-  open(key: string, { id, connect }: StoreAddress): Connection {
+  open(key: string, { id, connect, objectUid }: StoreAddress): Connection {
     const current = this.#byObject.get(key);
-    if (current?.id === id) return current;
+    if (current?.id === id && current.objectUid === objectUid) return current;
     this.release(key);
     const watch = new DriftWatch(() => this.#queue.addAfter(key, DRIFT_DELAY_MS));
-    const connection = { id, store: this.#find(id) ?? connect(), watch };
+    const connection = { id, objectUid, store: this.#find(id) ?? connect(), watch };
     this.#byObject.set(key, connection);
     return connection;
   }
 
   /** The address with which `open` returns the object's current connection; undefined if it has none. */
-  addressOf(key: string): StoreAddress | undefined {
+  addressOf(key: string, objectUid: string | undefined): StoreAddress | undefined {
     const connection = this.#byObject.get(key);
-    return connection && { id: connection.id, connect: () => connection.store };
+    if (connection === undefined || connection.objectUid !== objectUid) return undefined;
+    return { id: connection.id, objectUid, connect: () => connection.store };
   }
 
   release(key: string): void {

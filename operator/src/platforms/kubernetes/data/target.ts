@@ -59,6 +59,7 @@ export async function findTarget(
     kind: "found",
     isGranted: denial === undefined,
     id: JSON.stringify([objects.identity.uid, ips, credentials]),
+    objectUid: metadata?.uid,
     connect,
   });
   if (spec.keyspaceName === undefined) return found(pd.tls, () => deps.connectData.native(pd));
@@ -88,7 +89,7 @@ function targetWithoutSecret(
 ): Target | Problem {
   if (deletionTimestamp === undefined)
     return problem("KeyspaceNotReady", `RheaKeyspace ${name} has no certificate yet: see its status`);
-  const address = connections.addressOf(objectKey(object));
+  const address = connections.addressOf(objectKey(object), object.metadata?.uid);
   if (address !== undefined) return { ...address, kind: "found", isGranted: true };
   return problem("KeyspaceNotFound", `RheaKeyspace ${name} is being deleted, and its certificate is gone`);
 }

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { silentLogger } from "@rhea/common";
+import type { RheaDataSpec } from "../../../api/index.js";
+import { DataConnections, type DataStore } from "../../../data/index.js";
+import { RESOURCES } from "../../../kube/index.js";
+import { KEYSPACES } from "../keyspaces/observed.js";
+import { KeyspaceFixture } from "../keyspaces/testing/keyspace-fixture.js";
+import { findTarget, type TargetDeps } from "./target.js";
+
+async function start() {
+  const fixture = await new KeyspaceFixture().start();
+  assert.equal(await fixture.reconcile(), "Ready");
+  const { kube, caches } = fixture.api;
+  const connect = () => ({ close: () => Promise.resolve() }) as DataStore;
+  const deps: TargetDeps = {
+    kube,
+    caches,
+    cachesOf: () => caches,
+    clock: { monotonicMs: () => 0, wallMs: () => fixture.wallMs },
+    settings: { defaultImage: "rhea:1" },
+    connectData: { native: connect, keyspace: connect },
+    connections: new DataConnections({ addAfter: () => undefined }, silentLogger),
+  };
+  /** The store of the RheaData `ns/prices` with this uid, or the reason why it has none. */
+  const storeOf = async (uid: string, spec: Pick<RheaDataSpec, "prefix" | "keyspaceName">) => {
+    const object = { metadata: { namespace: "ns", name: "prices", uid }, spec: { clusterName: "demo", ...spec } };
+    const target = await findTarget(deps, object, new AbortController().signal);
+    return target.kind === "found" ? deps.connections.open("ns/prices", target).store : target.reason;
+  };
+  const deleteKeyspace = async () => {
+    await fixture.remove(KEYSPACES, "a");
+    await fixture.remove(RESOURCES.secrets, "a-etcd");
+  };
+  return { storeOf, deleteKeyspace };
+}
+
+describe("a RheaData whose deleted keyspace has lost its Secret", () => {
+  const IN_KEYSPACE = { prefix: "other/", keyspaceName: "a" };
+
+  it("keeps its own connection", async () => {
+    const { storeOf, deleteKeyspace } = await start();
+    await storeOf("first", IN_KEYSPACE);
+    const store = await storeOf("second", IN_KEYSPACE);
+    assert.equal(typeof store, "object");
+    await deleteKeyspace();
+    for (let times = 0; times < 2; times++) assert.equal(await storeOf("second", IN_KEYSPACE), store);
+  });
+
+  it("does not inherit the connection of an earlier object of its name", async () => {
+    const { storeOf, deleteKeyspace } = await start();
+    assert.equal(typeof (await storeOf("first", { prefix: "granted/" })), "object");
+    await deleteKeyspace();
+    assert.equal(await storeOf("second", IN_KEYSPACE), "KeyspaceNotFound");
+  });
+});

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { encodeRowBlock, type RowChange } from "@rhea/common";
+import { TxnIntent, toBytes } from "@rhea/proto";
 import { listPoints } from "../repository/list.js";
 import { resolvePoint } from "../repository/resolve.js";
 import { archiveFixture } from "../testing/archive-fixture.js";
@@ -88,9 +89,9 @@ describe("a key's history", () => {
     assert.deepEqual(await values(), ["original", "restored"]);
   });
 
-  it("sees expiry and range deletes, and skips a point at which a transaction holds the key", async () => {
+  it("sees expiry and range deletes, and skips a point at which a transaction writes the key", async () => {
     const { cluster, newWriter, point, values } = start();
-    const put = (key: string, value: string, expiresAtMs = Infinity): RowChange => ({
+    const put = (key: string, value: string | Uint8Array, expiresAtMs = Infinity): RowChange => ({
       kind: "put",
       key,
       value: Buffer.from(value),
@@ -99,8 +100,9 @@ describe("a key's history", () => {
     const points: RowChange[][] = [
       [put("dk", "expiring", 1)],
       [put("db", "another key")],
-      [put("dk", "undecided"), put("tk", "")],
+      [put("dk", "undecided"), put("tk", toBytes(TxnIntent, { id: "writer" }))],
       [put("dk", "committed"), { kind: "delete", key: "tk" }],
+      [put("dk", "being read"), put("tk", toBytes(TxnIntent, { shares: [{ id: "reader" }] }))],
       [{ kind: "deleteRange", start: "da", end: "dl" }],
     ];
     let at = 0;
@@ -115,6 +117,6 @@ describe("a key's history", () => {
       cluster.write("k", "");
       await point(writer);
     }
-    assert.deepEqual(await values(), ["expiring", undefined, "committed", undefined]);
+    assert.deepEqual(await values(), ["expiring", undefined, "committed", "being read", undefined]);
   });
 });

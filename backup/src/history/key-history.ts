@@ -2,6 +2,7 @@
 import { hash } from "node:crypto";
 import { fromLatin1 } from "@rhea/common";
 import { ROW } from "@rhea/etcd/files";
+import { TxnIntent } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import type { RestorePoint } from "../repository/restore-point.js";
 import { INTENTS, NAMESPACE } from "../restore/materialize.js";
@@ -34,12 +35,15 @@ function versionOf(value: Uint8Array): KeyVersion {
 function nativeKeyTracker(key: string): Tracker<KeyVersion> {
   const [valueKey, intentKey] = [NAMESPACE.values + key, INTENTS + key];
   const rows = new Map<string, { version: KeyVersion; expiresAtMs: number }>();
+  // Shared intents have no id, and write nothing.
+  const isTracked = (rowKey: string, value: Uint8Array): boolean =>
+    rowKey === valueKey || (rowKey === intentKey && TxnIntent.decode(value).id !== "");
   return {
     key,
     canBeIn: () => true,
     apply: (change) =>
       applyTo(rows, change, ({ key: rowKey, value, expiresAtMs }) =>
-        rowKey === valueKey || rowKey === intentKey ? { version: versionOf(value), expiresAtMs } : undefined,
+        isTracked(rowKey, value) ? { version: versionOf(value), expiresAtMs } : undefined,
       ),
     observe(regionTimeMs) {
       // The outcome of a transaction in flight lies in another region.
@@ -77,7 +81,7 @@ function trackerOf({ key, keyspace }: KeyRef): Tracker<KeyVersion> {
   return keyspace === undefined ? nativeKeyTracker(key) : etcdKeyTracker(keyspace, fromLatin1(key));
 }
 
-/** Oldest first. Leaves out points that do not cover the key, and those at which a transaction had locked it. */
+/** Oldest first. Leaves out points that do not cover the key, and those at which a transaction was writing it. */
 export async function keyHistory(
   dependencies: HistoryDependencies,
   window: TimeWindow,

@@ -102,19 +102,24 @@ export async function keyspaceHistory(
   return (await readPeriods(dependencies, window, () => [new KeyspaceTracker(name)])).flat();
 }
 
-/** For each name, the keyspaces that served at `point` or later, oldest first. Skips later ones that were never used. */
+/**
+ * For each name, the keyspaces that served from `lookbackMs` before `point` on, oldest first. Skips those that were
+ * never used, except at `point` itself.
+ */
 export async function incarnationsSince(
   dependencies: HistoryDependencies,
   { clusterId, timeMs }: RestorePoint,
   names: readonly string[],
+  lookbackMs: number,
 ): Promise<Map<string, Incarnation[]>> {
   const newTrackers = () => names.map((name) => new KeyspaceTracker(name));
-  const histories = await readPeriods(dependencies, { clusterId, sinceMs: timeMs }, newTrackers);
+  const histories = await readPeriods(dependencies, { clusterId, sinceMs: timeMs - lookbackMs }, newTrackers);
   const byName = new Map<string, Incarnation[]>();
   for (const [index, name] of names.entries()) {
     const byId = new Map<number, Incarnation>();
     for (const { state, fromMs, toMs } of histories[index] ?? []) {
-      if (!isServing(state) || !(isUsed(state) || fromMs === timeMs || byId.has(state.record.id))) continue;
+      const hasPoint = fromMs <= timeMs && timeMs <= toMs;
+      if (!isServing(state) || !(isUsed(state) || hasPoint || byId.has(state.record.id))) continue;
       const contents = await readKeyspaceRows(() => state.rows);
       if (contents !== undefined) byId.set(contents.id, { ...contents, revision: state.revision, timeMs: toMs });
     }

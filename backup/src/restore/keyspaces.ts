@@ -16,6 +16,8 @@ import { isInUse, type RestoreTarget } from "./target.js";
 
 /** A watch resumes one above the last revision that it saw, and fails only if that is below the compacted revision. */
 export const MIN_REVISION_STEP = 2;
+/** How far before the chosen point a copy looks for earlier keyspaces of its name. The search reads every manifest. */
+const COPY_LOOKBACK_MS = 24 * 3_600_000;
 
 export interface KeyspaceStep {
   readonly name: string;
@@ -58,8 +60,8 @@ const originOf = ({ id, originId }: Pick<Incarnation, "id" | "originId">): numbe
 const wasInUse = (live: KeyspaceInfo | undefined): boolean =>
   live !== undefined && (isInUse(live) || live.replaced !== null);
 
-/** What served under each name since the chosen point. The newest point usually says all, which saves a search. */
-async function laterIncarnations(context: PlanContext, candidates: readonly Candidate[]): Promise<Incarnations> {
+/** What served under each name near or after the chosen point. The newest point usually saves a search. */
+async function findIncarnations(context: PlanContext, candidates: readonly Candidate[]): Promise<Incarnations> {
   const { dependencies, source, target, warnings } = context;
   const { chosen, newest } = source;
   const known = new Map<string, readonly Incarnation[]>();
@@ -73,7 +75,9 @@ async function laterIncarnations(context: PlanContext, candidates: readonly Cand
   }
   if (wanted.length === 0) return known;
   const onDamage = (problem: string) => warnings.push(`later revocations and revisions may be missed: ${problem}`);
-  return new Map([...known, ...(await incarnationsSince({ ...dependencies, onDamage }, chosen.point, wanted))]);
+  const lookbackMs = candidates.some(({ from, name }) => name !== from && wanted.includes(name)) ? COPY_LOOKBACK_MS : 0;
+  const searched = await incarnationsSince({ ...dependencies, onDamage }, chosen.point, wanted, lookbackMs);
+  return new Map([...known, ...searched]);
 }
 
 /** For a restore that leaves authentication off. `latest` has the last incarnation of each name involved. */
@@ -116,14 +120,17 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
   const { from, name, archived, live } = candidate;
   const [ofSource, ofTarget] = [incarnations.get(from) ?? [], incarnations.get(name) ?? []];
   const atChosen = { ...archived, timeMs: source.chosen.point.timeMs };
-  const last = ofSource.findLast((each) => originOf(each) === originOf(archived)) ?? atChosen;
+  // Of a keyspace that was gone by the chosen point, only the revision counts.
+  const isSinceChosen = ({ timeMs }: Incarnation): boolean => timeMs >= atChosen.timeMs;
+  const last = ofSource.filter(isSinceChosen).findLast((each) => originOf(each) === originOf(archived)) ?? atChosen;
   const { auth, timeMs: authTimeMs } = last;
   const hasRights = auth.isEnabled || (last.settings?.clientCas?.certificates.length ?? 0) > 0;
   if (hasRights && authTimeMs < source.newest.point.timeMs)
     warnings.push(
       `keyspace ${from} was deleted or replaced after ${rfc3339(authTimeMs)}: rights revoked since then come back`,
     );
-  if (!auth.isEnabled) checkAuthOff(context, candidate, [...ofSource.slice(-1), ...ofTarget.slice(-1)]);
+  if (!auth.isEnabled)
+    checkAuthOff(context, candidate, [...ofSource.slice(-1), ...ofTarget.slice(-1)].filter(isSinceChosen));
   if (!auth.isEnabled && archived.auth.isEnabled)
     warnings.push(`keyspace ${from} had authentication turned off after this point, and it stays off`);
   const revision = firstRevision(context, candidate, [last, ...ofSource, ...ofTarget]);
@@ -166,7 +173,7 @@ export async function planKeyspaces(context: PlanContext): Promise<KeyspaceStep[
         `keyspace ${from} is skipped, because it was still loading at this point: see rheactl backup history --keyspace ${from}`,
       );
   }
-  const incarnations = await laterIncarnations(context, candidates);
+  const incarnations = await findIncarnations(context, candidates);
   const steps = candidates.map((candidate) => planLoad(context, candidate, incarnations));
   if (request.onConflict !== "replace") return steps;
   const surplus = target.keyspaces.filter((live) => !steps.some(({ name }) => name === live.name));

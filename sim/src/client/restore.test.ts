@@ -329,6 +329,24 @@ describe("a restore", function () {
     });
   });
 
+  it("starts a copy above a keyspace of its name that was deleted before the chosen point @slow", async () => {
+    const { kv, run, backup, restore, deleteKeyspace } = await start(newRepository());
+    await run(async () => {
+      await createKeyspace(kv, "copy", { hasAuth: true });
+      await kv.raiseCounters({ revision: 1e13, keyspaceMargin: 1e13 });
+      await createKeyspace(kv, "a");
+      assert.ok((await kv.admin.keyspaces.describe("a"))!.revision < 100);
+      for (let times = 0; times < 2; times++) {
+        const before = (await kv.admin.keyspaces.describe("copy"))!.revision;
+        await backup();
+        await deleteKeyspace("copy");
+        await backup();
+        await restore({ scope: { ...REPLACE_A.scope, to: "copy" } });
+        assert.ok((await kv.admin.keyspaces.describe("copy"))!.revision > before + 1);
+      }
+    });
+  });
+
   it("deletes a keyspace first below feature level 9, and says so @slow", async () => {
     const { kv, restorer, run, backup, restore } = await start(newRepository());
     const clusterInfo = async () => ({ ...(await kv.admin.clusterInfo()), featureLevel: 8 });

@@ -17,18 +17,22 @@ const BACKOFF_MS = { first: 2, max: 100 } as const;
 /** Returns the parts of a range in key order. With `pin`, the caller must release them. */
 export async function takeCut(call: ReadCall, range: Range, pin: boolean): Promise<readonly Part[]> {
   for (let attempt = 0; ; attempt++) {
-    const stamped: Part[] = [];
-    let isValid = false;
-    try {
-      await stampRange(call, range, pin, stamped);
-      isValid = await areOneInstant(call, stamped);
-    } finally {
-      if (!isValid) void releasePins(call.ctx, stamped);
-    }
-    const parts = isValid ? inKeyOrder(stamped) : await lockedCut(call, stamped, pin);
+    const parts = await attemptCut(call, range, pin);
     if (parts !== undefined) return parts;
     await backOff(call, attempt);
   }
+}
+
+async function attemptCut(call: ReadCall, range: Range, pin: boolean): Promise<Part[] | undefined> {
+  const stamped: Part[] = [];
+  let isValid = false;
+  try {
+    await stampRange(call, range, pin, stamped);
+    isValid = await areOneInstant(call, stamped);
+  } finally {
+    if (!isValid) void releasePins(call.ctx, stamped);
+  }
+  return isValid ? inKeyOrder(stamped) : lockedCut(call, stamped, pin);
 }
 
 /** Waits after a failed attempt at a cut. Throws DEADLINE_EXCEEDED. */

@@ -243,7 +243,13 @@ describe("RheaData on Kubernetes @slow", function () {
     await fixture.wait(3_000);
     assert.equal(String((await fixture.finish(kv.admin.regions())).routes.at(-1)?.region?.startKey), "team/cached/m");
     const seen: string[] = [];
-    const onChange = (): void => void seen.push(cache.entries().map(({ value }) => String(value)).join(""));
+    const onChange = (): void =>
+      void seen.push(
+        cache
+          .entries()
+          .map(({ value }) => String(value))
+          .join(""),
+      );
     const cache = await fixture.finish(kv.cache({ prefix: "team/cached/", onChange }));
     for (const data of [{ a: "1", z: "1" }, { a: "2", b: "2", y: "2" }, { z: "3" }]) {
       await apply("cached", { data });

@@ -1,4 +1,7 @@
-/** List appends and bank transfers on real processes that are killed while regions split and merge. `RHEA_TRANSACTION_SECONDS` sets the length. */
+/**
+ * List appends, bank transfers, consistent reads and a cache, on real processes that are killed while regions split and
+ * merge. `RHEA_TRANSACTION_SECONDS` sets the length.
+ */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,9 +9,16 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Admin } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { TRANSACTION_PROCEDURE, TransactionWorkload } from "@rhea/history";
+import {
+  SNAPSHOT_COMMANDS,
+  TRANSACTION_COMMANDS,
+  TRANSACTION_PROCEDURE,
+  TransactionWorkload,
+  VERSION_COMMANDS,
+} from "@rhea/history";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
+import { regionsOf, setBorder } from "./harness/borders.js";
 import { freeAddresses, HandCluster } from "./harness/hand-cluster.js";
 import { until } from "./harness/process.js";
 
@@ -18,6 +28,8 @@ const PREFIXES = ["a", "b", "c", "d", "e", "f", "g", "h"];
 /** This region border is never merged away, so a call with keys on both sides is known to span regions. */
 const BORDER = "e";
 const CALLERS = 8;
+/** So many of the callers only make consistent reads. */
+const READERS = 2;
 const COMMITS_BETWEEN_KILLS = 20;
 const WAIT_MS = 120_000;
 
@@ -27,14 +39,7 @@ async function toggleBorder(admin: Admin, key: string): Promise<void> {
   const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;
   const right = regions.find(({ start }) => start === key);
   if (right === undefined) await admin.addOperation({ kind: "split", regionId, splitKey: key });
-  else if (key !== BORDER) await admin.merge(right.regionId, { into: regionId });
-}
-
-async function regionsOf(admin: Admin): Promise<{ regionId: number; start: string }[]> {
-  const { routes } = await admin.regions();
-  return routes.flatMap(({ region }) =>
-    region === null ? [] : { regionId: region.regionId, start: Buffer.from(region.startKey).toString() },
-  );
+  else await admin.merge(right.regionId, { into: regionId });
 }
 
 const succeeds = (call: Promise<unknown>): Promise<boolean> =>
@@ -66,8 +71,7 @@ describe("transactions on processes that are killed", function () {
       async () => (await admin.clusterInfo()).featureLevel === FEATURE_LEVEL,
       WAIT_MS,
     );
-    const isSplit = async () => (await succeeds(toggleBorder(admin, BORDER))) && (await regionsOf(admin)).length > 1;
-    await until("there are two regions", isSplit, WAIT_MS);
+    await setBorder(admin, BORDER, true);
   });
 
   after(async () => {
@@ -83,14 +87,18 @@ describe("transactions on processes that are killed", function () {
     // This client resends requests early, and gives up on some whose outcome stays unknown.
     const hasty = await connect({ pd, timeoutMs: 3_000, attemptTimeoutMs: 100 });
     await workload.openAccounts(main);
-    const counts = { crossRegionCommits: 0, kills: 0, borderChanges: 0 };
+    await workload.openCache(main);
+    const counts = { consistentReads: 0, crossRegionCommits: 0, kills: 0, borderChanges: 0 };
     const outcomes: Record<string, number> = {};
     const stop = new AbortController();
     const callers = Array.from({ length: CALLERS }, async (_, i) => {
+      const commands = i < READERS ? SNAPSHOT_COMMANDS : [...TRANSACTION_COMMANDS, ...VERSION_COMMANDS];
+      const caller = { name: `c${i}`, client: i % 2 === 0 ? main.client : hasty };
       while (!stop.signal.aborted) {
-        const { keys, outcome } = await workload.call({ name: `c${i}`, client: i % 2 === 0 ? main.client : hasty });
+        const { keys, outcome } = await workload.call(caller, commands);
         outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
-        if (outcome === "ok" && new Set(keys.map((key) => key < BORDER)).size === 2) counts.crossRegionCommits++;
+        if (outcome === "ok" && i < READERS) counts.consistentReads++;
+        else if (outcome === "ok" && new Set(keys.map((key) => key < BORDER)).size === 2) counts.crossRegionCommits++;
         await sleep(random.int(20));
       }
     });
@@ -114,11 +122,13 @@ describe("transactions on processes that are killed", function () {
       }
       await untilProgress();
     } finally {
-      console.log(`    ${JSON.stringify({ ...counts, outcomes })}`);
+      console.log(`    ${JSON.stringify({ ...counts, cacheSamples: workload.cacheSamples, outcomes })}`);
       stop.abort();
       await Promise.all(callers).finally(() => hasty.close());
     }
     await until("every key is readable", () => succeeds(workload.readBack(main)), WAIT_MS);
     assert.equal(workload.check(), undefined);
+    await until("the cache catches up", () => workload.areCachesCurrent(main), WAIT_MS);
+    assert(counts.consistentReads > 0 && workload.cacheSamples > 1);
   });
 });

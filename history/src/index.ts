@@ -21,3 +21,4 @@ export { MIX_COMMANDS, Mix } from "./mix/mix.js";
 export type { Called, MixCaller } from "./mix/mix.js";
 export type { MixClient } from "./mix/client.js";
 export { TRANSACTION_COMMANDS, TRANSACTION_PROCEDURE, TransactionWorkload } from "./transactions/workload.js";
+export { SNAPSHOT_COMMANDS, VERSION_COMMANDS, type TransactionCommand } from "./transactions/workload.js";

@@ -1,17 +1,42 @@
 /** The calls that the transaction workload makes. They are declared here so that this package need not import the client. */
-import type { MixClient } from "../mix/client.js";
+import type { Entry, MixClient } from "../mix/client.js";
 import type { Bytes } from "../models/register.js";
 
 interface Builder {
-  check(key: string, value: string | undefined): Builder;
+  check(key: string, value: string | { readonly version: string | null } | undefined): Builder;
   put(key: string, value: string): Builder;
   delete(key: string): Builder;
   get(key: string): Builder;
   commit(): Promise<{ readonly ok: boolean; readonly values?: readonly (Bytes | undefined)[] | undefined }>;
 }
 
+export interface Bounds {
+  readonly start: string;
+  readonly end: string;
+}
+
+interface Snapshot {
+  multiGet(keys: readonly string[]): Promise<(Bytes | undefined)[]>;
+  iterator(options: { readonly bufSize: number }): AsyncIterable<Entry>;
+  close(): Promise<void>;
+}
+
+interface Interactive {
+  get(key: string): Promise<Bytes | undefined>;
+  put(key: string, value: string): unknown;
+}
+
+export interface Cache {
+  entries(): Entry[];
+  close(): void;
+}
+
 export interface TransactionClient extends MixClient {
   atomic(): Builder;
+  transaction<T>(callback: (tx: Interactive) => Promise<T>): Promise<T>;
+  getEntry(key: string): Promise<{ readonly value: Bytes; readonly version: string } | undefined>;
+  snapshot(range: Bounds): Promise<Snapshot>;
+  cache(options: Bounds & { onChange(): void; onError(error: Error): void }): Promise<Cache>;
 }
 
 /** Undefined stands for an absent key. */
@@ -22,6 +47,8 @@ export interface Update {
   readonly key: string;
   readonly expect: string | undefined;
   readonly update: string | undefined;
+  /** If set, it is checked instead of `expect`. */
+  readonly version?: string | null | undefined;
 }
 
 /** Runs one transaction. Returns the values of `gets`, or undefined if a check failed. */
@@ -31,8 +58,8 @@ export async function commit(
   gets: readonly string[],
 ): Promise<Values | undefined> {
   let txn = client.atomic();
-  for (const { key, expect, update } of updates) {
-    txn = txn.check(key, expect);
+  for (const { key, expect, update, version } of updates) {
+    txn = txn.check(key, version === undefined ? expect : { version });
     if (update !== expect) txn = update === undefined ? txn.delete(key) : txn.put(key, update);
   }
   for (const key of gets) txn = txn.get(key);

@@ -2,8 +2,9 @@
 import { RheaError, type Clock } from "@rhea/common";
 import { createHistory, type History } from "../record.js";
 import { checkBank } from "./bank.js";
-import { commit, type TransactionClient, type Values } from "./client.js";
+import { commit, type Bounds, type Cache, type TransactionClient, type Values } from "./client.js";
 import { checkListAppend, type ListResult, type Lists, type ListTransaction } from "./list-append.js";
+import { observeScan, observeSnapshot, rowsOf, type Observation } from "./range-reads.js";
 
 /** The procedure that the stores must have loaded. It returns the values from before its writes. */
 export const TRANSACTION_PROCEDURE = `export const name = "update", version = 1;
@@ -18,6 +19,7 @@ export function run(keys, args) {
   return JSON.stringify(before);
 }`;
 
+/** These work from feature level 8. */
 export const TRANSACTION_COMMANDS = [
   "atomicRead",
   "atomicAppend",
@@ -31,7 +33,16 @@ export const TRANSACTION_COMMANDS = [
   "scan",
   "merge",
 ] as const;
-type Command = (typeof TRANSACTION_COMMANDS)[number];
+/** Reads of several regions at one instant. They need feature level 9. */
+export const SNAPSHOT_COMMANDS = ["multiGet", "fullScan", "limitedScan", "snapshot"] as const;
+/** Writes that depend on versions. They need feature level 9. */
+export const VERSION_COMMANDS = ["versionAppend", "interactiveAppend"] as const;
+export type TransactionCommand = (
+  | typeof TRANSACTION_COMMANDS
+  | typeof SNAPSHOT_COMMANDS
+  | typeof VERSION_COMMANDS
+)[number];
+type Command = TransactionCommand;
 
 const OPENING_BALANCE = 5;
 /** Then the workload moves to new keys, which keeps the lists short and has transactions lock absent keys. */
@@ -40,7 +51,7 @@ const APPENDS_PER_GENERATION = 60;
 const UNEXPECTED_CODES = ["INVALID_ARGUMENT", "INTERNAL", "PROCEDURE_NOT_FOUND"];
 
 interface Options {
-  /** Each holds one account and one current list. Split regions between them. At least three. */
+  /** Each holds one account and one current list. Split regions between them. At least three, in key order. */
   readonly prefixes: readonly string[];
   readonly clock: Clock;
   /** Returns a whole number in [0, bound). */
@@ -63,17 +74,27 @@ function listsOf(keys: readonly string[], values: Values): Lists {
   return Object.fromEntries(keys.map((key, i) => [key, values[i] ? values[i].split(",").map(Number) : []]));
 }
 
+const appended = (list: string | undefined, element: number): string =>
+  list === undefined ? String(element) : `${list},${element}`;
+
 export class TransactionWorkload {
+  /** How many states of caches have been recorded. */
+  cacheSamples = 0;
   readonly #options: Options;
   readonly #accounts: readonly string[];
   readonly #history: History<ListTransaction, ListResult>;
   readonly #listKeys = new Set<string>();
+  readonly #range: Bounds;
+  /** By id, the reads that took effect while another operation ran, or at least not before it began. */
+  readonly #intervals = new Map<number, { readonly from: number; readonly to: number }>();
+  readonly #caches: Cache[] = [];
   #lastElement = 0;
   #anomaly: string | undefined;
 
   constructor(options: Options) {
     this.#options = options;
     this.#accounts = options.prefixes.map((prefix) => `${prefix}/account`);
+    this.#range = { start: `${options.prefixes[0] ?? ""}/`, end: `${options.prefixes.at(-1) ?? ""}0` };
     this.#history = createHistory(options.clock);
   }
 
@@ -85,9 +106,9 @@ export class TransactionWorkload {
     );
   }
 
-  /** Runs one random command and records it. Errors that faults can cause are reported, not thrown. */
-  async call(caller: Caller): Promise<CallReport> {
-    const command = TRANSACTION_COMMANDS[this.#options.choose(TRANSACTION_COMMANDS.length)] ?? "get";
+  /** Runs one of the commands and records it. Errors that faults can cause are reported, not thrown. */
+  async call(caller: Caller, commands: readonly Command[]): Promise<CallReport> {
+    const command = commands[this.#options.choose(commands.length)] ?? "get";
     const keys = this.#chooseKeys(command);
     try {
       return { command, keys, outcome: (await this.#run(caller, command, keys)) ? "ok" : "checkFailed" };
@@ -98,6 +119,37 @@ export class TransactionWorkload {
     }
   }
 
+  /**
+   * Opens a cache, which ends with its client, and records each of its states. A state must have existed since this
+   * call, and must not be older than the one before. Can be repeated if it rejects.
+   */
+  async openCache({ name, client }: Caller): Promise<void> {
+    const from = this.#invokeRead(name);
+    const state: { cache?: Cache; rows: Observation["rows"] } = { rows: new Map() };
+    const sample = (): void => {
+      if (state.cache === undefined) return;
+      const rows = rowsOf(state.cache.entries());
+      for (const [key, list] of state.rows)
+        if (this.#listKeys.has(key) && rows.get(key)?.startsWith(list) !== true)
+          this.#anomaly ??= `a cache went back from [${list}] to [${rows.get(key) ?? ""}] in ${key}`;
+      state.rows = rows;
+      const id = this.#invokeRead(`${name}'s cache`);
+      this.#intervals.set(id, { from, to: id });
+      this.#completeRead(id, "cache", { ...this.#range, rows });
+      this.cacheSamples++;
+    };
+    const onError = ({ message }: Error): void => void (this.#anomaly ??= `a cache failed: ${message}`);
+    state.cache = await client.cache({ ...this.#range, onChange: sample, onError });
+    this.#caches.push(state.cache);
+    sample();
+  }
+
+  /** Must become true once the writes have ended. */
+  async areCachesCurrent({ client }: Caller): Promise<boolean> {
+    const current = JSON.stringify([...rowsOf(await client.scan({ ...this.#range, readFrom: "leader" }))]);
+    return this.#caches.every((cache) => JSON.stringify([...rowsOf(cache.entries())]) === current);
+  }
+
   /** Reads every list and account after the faults have ended. Can be repeated if it rejects. */
   async readBack(caller: Caller): Promise<void> {
     await this.#readEach(caller, [...this.#listKeys]);
@@ -106,7 +158,12 @@ export class TransactionWorkload {
 
   /** Describes the first anomaly, or returns undefined. */
   check(): string | undefined {
-    return this.#anomaly ?? checkListAppend(this.#history.operations());
+    const operations = this.#history.operations().map((operation, id, all) => {
+      const { from = id, to = id } = this.#intervals.get(id) ?? {};
+      const [{ invokedAt, invokedMs }, { returnedAt, returnedMs }] = [all[from] ?? operation, all[to] ?? operation];
+      return { ...operation, invokedAt, invokedMs, returnedAt, returnedMs };
+    });
+    return this.#anomaly ?? checkListAppend(operations);
   }
 
   /** Checks a copy of all keys, such as a backup: it must hold the bank's total, and all appends of a transaction or none. */
@@ -124,15 +181,23 @@ export class TransactionWorkload {
     return checkBank(balances, OPENING_BALANCE * this.#accounts.length);
   }
 
+  get #generation(): number {
+    return Math.floor(this.#lastElement / APPENDS_PER_GENERATION);
+  }
+
+  #listsOfGeneration(generation: number): string[] {
+    return this.#options.prefixes.map((prefix) => `${prefix}/list/${generation}`);
+  }
+
   #chooseKeys(command: Command): readonly string[] {
-    const { prefixes, choose } = this.#options;
+    const { choose } = this.#options;
     const sample = (pool: string[], length: number) =>
       Array.from({ length }, () => pool.splice(choose(pool.length), 1)).flat();
     if (command === "atomicAudit") return this.#accounts;
     if (command.endsWith("Transfer")) return sample([...this.#accounts], 2);
-    const generation = Math.floor(this.#lastElement / APPENDS_PER_GENERATION);
-    const lists = prefixes.map((prefix) => `${prefix}/list/${generation}`);
+    const lists = this.#listsOfGeneration(this.#generation);
     for (const key of lists) this.#listKeys.add(key);
+    if (command === "multiGet") return sample(lists, 2 + choose(lists.length - 1));
     return sample(lists, ["get", "scan", "merge"].includes(command) ? 1 : 2 + choose(2));
   }
 
@@ -146,15 +211,27 @@ export class TransactionWorkload {
         return this.#readOne(caller, command, key);
       case "atomicRead":
         return this.#record(caller, { gets: keys }, () => commit(client, [], keys));
+      case "multiGet":
+        return this.#record(caller, { gets: keys }, async () =>
+          (await client.multiGet(keys, this.#chooseReplica())).map((value) => value?.toString()),
+        );
+      case "fullScan":
+      case "limitedScan":
+        return this.#scanRange(caller, command, key).then(() => true);
+      case "snapshot":
+        return this.#readSnapshot(caller, keys).then(() => true);
       case "merge":
         return this.#record(caller, { writes: keys }, (element) =>
           client.merge(key, String(element), {}).then(() => []),
         );
       case "executeAppend":
         return this.#record(caller, { gets: keys, writes: keys }, (element) => execute(client, keys, { element }));
+      case "interactiveAppend":
+        return this.#appendInteractively(caller, keys);
       case "atomicAppend":
       case "compareAndAppend":
-        return this.#append(caller, keys, command === "atomicAppend");
+      case "versionAppend":
+        return this.#append(caller, keys, command);
       case "atomicAudit": {
         const balances = await commit(client, [], keys);
         this.#anomaly ??= this.#checkBalances(balances ?? []);
@@ -168,8 +245,57 @@ export class TransactionWorkload {
     }
   }
 
+  #chooseReplica(): { readonly readFrom: "leader" | "any" } {
+    return { readFrom: this.#options.choose(2) === 0 ? "leader" : "any" };
+  }
+
+  #invokeRead(name: string): number {
+    return this.#history.invoke(name, { appends: {}, checks: {} });
+  }
+
+  /** Records only the last two generations of lists, or the history would grow quadratically. */
+  #completeRead(id: number, what: string, { start, end, rows }: Observation): void {
+    const isCovered = (key: string): boolean => start <= key && key < end;
+    const recent = [this.#generation - 1, this.#generation].flatMap((one) => this.#listsOfGeneration(one));
+    const keys = recent.filter((key) => this.#listKeys.has(key) && isCovered(key));
+    this.#history.complete(
+      id,
+      listsOf(
+        keys,
+        keys.map((key) => rows.get(key)),
+      ),
+    );
+    if (!this.#accounts.every(isCovered)) return;
+    const anomaly = this.#checkBalances(this.#accounts.map((key) => rows.get(key)));
+    this.#anomaly ??= anomaly && `${what}: ${anomaly}`;
+  }
+
+  /** A limited scan begins at `key`, and ends up to about five prefixes further. */
+  async #scanRange({ name, client }: Caller, command: Command, key: string): Promise<void> {
+    const { choose } = this.#options;
+    const isReverse = choose(2) === 0;
+    const limited = {
+      ...(isReverse ? { end: `${key}\0` } : { start: key }),
+      limit: 1 + choose(5 * (this.#generation + 2)),
+    };
+    const range = { ...this.#range, ...this.#chooseReplica(), ...(command === "limitedScan" ? limited : {}) };
+    const id = this.#invokeRead(name);
+    this.#completeRead(id, command, await observeScan(client, range, isReverse));
+  }
+
+  /** What a snapshot returns later must have held while it was being taken. */
+  async #readSnapshot({ name, client }: Caller, keys: readonly string[]): Promise<void> {
+    const taking = this.#invokeRead(name);
+    const snapshot = await client.snapshot(this.#range);
+    this.#history.complete(taking, {});
+    const rows = await observeSnapshot(snapshot, keys, 2 * (this.#generation + 2));
+    const id = this.#invokeRead(`${name}'s snapshot`);
+    this.#intervals.set(id, { from: taking, to: taking });
+    this.#completeRead(id, "snapshot", { ...this.#range, rows });
+  }
+
   #readOne(caller: Caller, command: "get" | "scan", key: string): Promise<boolean> {
-    const options = { readFrom: this.#options.choose(2) === 0 ? "leader" : "any" } as const;
+    const options = this.#chooseReplica();
     return this.#record(caller, { gets: [key] }, async () => {
       if (command === "get") return [(await caller.client.get(key, options))?.toString()];
       const entries = await caller.client.scan({ start: key, end: `${key}\0`, ...options });
@@ -177,29 +303,43 @@ export class TransactionWorkload {
     });
   }
 
-  /** `multiGet` is no snapshot across regions, so each key is an operation of its own. */
+  /** Below feature level 9 `multiGet` is no snapshot across regions, so each key is an operation of its own. */
   async #readEach({ name, client }: Caller, keys: readonly string[]): Promise<Values> {
-    const reads = keys.map((key) => ({ key, id: this.#history.invoke(name, { appends: {}, checks: {} }) }));
+    const reads = keys.map((key) => ({ key, id: this.#invokeRead(name) }));
     const values = (await client.multiGet(keys, { readFrom: "leader" })).map((value) => value?.toString());
     for (const [i, { key, id }] of reads.entries()) this.#history.complete(id, listsOf([key], [values[i]]));
     return values;
   }
 
-  async #append(caller: Caller, keys: readonly string[], usesBuilder: boolean): Promise<boolean> {
+  async #readEntry(
+    { name, client }: Caller,
+    key: string,
+  ): Promise<{ list: string | undefined; version: string | null }> {
+    const id = this.#invokeRead(name);
+    const entry = await client.getEntry(key);
+    const list = entry?.value.toString();
+    this.#history.complete(id, listsOf([key], [list]));
+    return { list, version: entry?.version ?? null };
+  }
+
+  async #append(caller: Caller, keys: readonly string[], command: Command): Promise<boolean> {
     const { choose } = this.#options;
+    const usesBuilder = command !== "compareAndAppend";
     // Keys that are only checked or only read expose write skew.
     const checked = keys.filter((_, i) => !usesBuilder || i === 0 || choose(4) > 0);
     const writes = checked.filter((_, i) => !usesBuilder || i === 0 || choose(3) > 0);
     const gets = usesBuilder ? keys : [];
-    const before = await this.#readEach(caller, checked);
+    const entries =
+      command === "versionAppend" ? await Promise.all(checked.map((key) => this.#readEntry(caller, key))) : undefined;
+    const before = entries?.map(({ list }) => list) ?? (await this.#readEach(caller, checked));
     const isCommitted = await this.#record(
       caller,
       { gets, writes, checks: listsOf(checked, before) },
       async (element) => {
         const updates = checked.map((key, i) => {
           const expect = before[i];
-          const appended = expect === undefined ? String(element) : `${expect},${element}`;
-          return { key, expect, update: writes.includes(key) ? appended : expect };
+          const update = writes.includes(key) ? appended(expect, element) : expect;
+          return { key, expect, update, ...(entries && { version: entries[i]?.version }) };
         });
         if (usesBuilder) return commit(caller.client, updates, gets);
         return (await caller.client.compareAndPutAll(updates, {})) ? [] : undefined;
@@ -208,6 +348,19 @@ export class TransactionWorkload {
     // The response can precede the writes in other regions, so a read right after it is the most likely to be stale.
     if (isCommitted) await this.#readOne(caller, choose(2) === 0 ? "get" : "scan", keys[0] ?? "");
     return isCommitted;
+  }
+
+  /** Reads the keys one by one, and appends to some of them. */
+  #appendInteractively(caller: Caller, keys: readonly string[]): Promise<boolean> {
+    const writes = keys.slice(0, 1 + this.#options.choose(keys.length));
+    return this.#record(caller, { gets: keys, writes }, (element) =>
+      caller.client.transaction(async (tx) => {
+        const before: (string | undefined)[] = [];
+        for (const key of keys) before.push((await tx.get(key))?.toString());
+        for (const [i, key] of writes.entries()) tx.put(key, appended(before[i], element));
+        return before;
+      }),
+    );
   }
 
   /** An account that becomes empty is deleted. */

@@ -1,5 +1,5 @@
-/** Runs many transaction simulations in this process: `transaction-campaign.ts FROM COUNT STEP`, a line of JSON per simulation on standard output. */
+/** Runs many transaction simulations in this process: `transaction-campaign.ts FROM COUNT STEP [short]`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
-import { runTransactionSimulation } from "../transactions/transaction-simulation.js";
+import { runTransactionSimulation, TRANSACTION_PROFILES } from "../transactions/transaction-simulation.js";
 
-await runCampaign([], runTransactionSimulation);
+await runCampaign(TRANSACTION_PROFILES, runTransactionSimulation);

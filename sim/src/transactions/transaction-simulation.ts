@@ -1,27 +1,37 @@
 /**
- * The transaction simulation: list appends and bank transfers run while regions split, merge and move, and stores, links and clients fail. The history
- * must be strictly serializable, no intent or transaction record may outlive the faults, and no backup may hold half a transaction.
+ * The transaction simulation: list appends, bank transfers, consistent reads and a cache run while regions split, merge
+ * and move, and stores, links and clients fail. The history must be strictly serializable, no intent or transaction
+ * record may outlive the faults, and no backup may hold half a transaction.
  */
 import { materializePoint, listPoints, resolvePoint, type Repository } from "@rhea/backup";
 import { InvariantError } from "@rhea/common";
-import { TRANSACTION_PROCEDURE, type TransactionWorkload } from "@rhea/history";
+import {
+  SNAPSHOT_COMMANDS,
+  TRANSACTION_COMMANDS,
+  TRANSACTION_PROCEDURE,
+  VERSION_COMMANDS,
+  type TransactionWorkload,
+} from "@rhea/history";
 import { compileProcedures } from "@rhea/store";
 import { Agents } from "../backups/agents.js";
 import { CutFaults } from "../backups/cut-faults.js";
 import { regionsOf, splitAt } from "../merges/merge-context.js";
-import { ADMIN_FAULTS } from "../world/admin-faults.js";
+import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
 import { createSimContext } from "../world/context.js";
 import { restartAll } from "../world/sim-cluster.js";
 import type { SimulationReport } from "../world/store-simulation.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { compareReplicas, isConverged } from "../world/invariants.js";
-import { TransactionClients } from "./clients.js";
+import { TransactionClients, type ClientOptions } from "./clients.js";
+import { ReadLockFaults } from "./read-lock-faults.js";
 import { StepFaults } from "./step-faults.js";
 
 /** The log is short, so that intents are also sent in snapshots. */
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 32 };
+const BORDERS = ["k07", "k16"];
 const CHAOS_MS = 2_500;
+const SHORT_CHAOS_MS = 1_000;
 const BACKUP_INTERVAL_MS = 900;
 /** The workload continues after the faults until this many more transactions have committed across regions. */
 const COMMITS_AFTER_HEALING = 5;
@@ -40,41 +50,61 @@ const CLUSTER_FAULTS = [
   "restartAll",
 ] as const;
 
+const WRITES = [...TRANSACTION_COMMANDS, ...VERSION_COMMANDS];
+const FULL_CLIENTS: ClientOptions = {
+  commands: [...Array.from({ length: 6 }, () => WRITES), SNAPSHOT_COMMANDS],
+  maxPauseMs: 120,
+};
+const SHORT_CLIENTS: ClientOptions = {
+  commands: [WRITES, ["atomicTransfer", ...VERSION_COMMANDS], ["merge"], SNAPSHOT_COMMANDS, SNAPSHOT_COMMANDS],
+  maxPauseMs: 50,
+};
+
+/** `short`: mostly consistent reads, through one fault and one split or merge, without backups. */
+export const TRANSACTION_PROFILES = ["short"] as const;
+export type TransactionProfile = (typeof TRANSACTION_PROFILES)[number];
+
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runTransactionSimulation(seed: number): Promise<SimulationReport> {
+export async function runTransactionSimulation(seed: number, profile?: TransactionProfile): Promise<SimulationReport> {
+  const isShort = profile === "short";
+  const readLocks = new ReadLockFaults();
   const steps = new StepFaults();
   const procedures = compileProcedures([{ file: "update.mjs", text: TRANSACTION_PROCEDURE }]);
   const cluster = await startSmallCluster(createSimContext(seed), {
-    storeCount: 4,
+    storeCount: isShort ? 3 : 4,
     raft: RAFT,
     flags: { "sessions.idle-ms": seed % 5 === 0 ? 2_000 : 120_000 },
     procedures: () => procedures,
-    overrides: (store, { env }) => ({ env: steps.wrap(store, env) }),
+    overrides: (store, { env }) => ({ env: steps.wrap(store, readLocks.wrap(env)) }),
   });
-  const { queue, random, violations, until } = cluster;
-  const clients = new TransactionClients(cluster);
+  const { queue, random, violations, until, counts } = cluster;
+  const clients = new TransactionClients(cluster, isShort ? SHORT_CLIENTS : FULL_CLIENTS);
   const { workload, auditor } = clients;
   await until("the accounts were not opened", () => workload.openAccounts(auditor).then(() => ""));
-  for (const key of ["k07", "k16"]) await splitAt(cluster, key);
+  for (const key of BORDERS) await splitAt(cluster, key);
   // After a split one store leads both halves, and its steps would not cross the network.
   for (let i = 0; i < 4; i++) ADMIN_FAULTS.transfer(cluster);
   const agents = new Agents(cluster, new CutFaults(cluster), BACKUP_INTERVAL_MS);
-  agents.start();
+  if (!isShort) agents.start();
   clients.start();
   steps.start(cluster);
-  queue.plan(random.between(600, 1_400), () => steps.plan(seed));
-  for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
-    await queue.runUntil(queue.nowMs + random.between(20, 400));
-    injectFault(cluster, clients);
-  }
+  readLocks.start(cluster);
+  if (!isShort) queue.plan(random.between(600, 1_400), () => steps.plan(seed));
+  await (isShort ? runShortChaos(cluster) : runChaos(cluster, clients));
   steps.stop();
+  readLocks.stop();
   cluster.heal();
-  await requireProgress(cluster);
+  if (!isShort) await requireProgress(cluster);
   agents.killAll();
   clients.stop();
   await until("calls did not end", () => (clients.running.size > 0 ? `${clients.running.size} go on` : ""));
   await until("transactions were not cleaned up", async () => isConverged(cluster.stores()) || findLeftovers(cluster));
-  await until("the last reads did not end", () => workload.readBack(auditor).then(() => ""));
+  await until("the last reads did not end", async () => {
+    await workload.readBack(auditor);
+    return clients.hasCache && (await workload.areCachesCurrent(auditor)) ? "" : "the cache differs from a scan";
+  });
+  counts["cacheSample"] = workload.cacheSamples;
+  counts["lockedCut"] = cluster.stores().reduce((sum, { engine }) => sum + (engine?.readCuts.counts.completed ?? 0), 0);
   const anomaly = workload.check() ?? (await checkBackups(cluster, agents.repository, workload).catch(String));
   if (anomaly !== undefined) violations.push(new InvariantError(anomaly));
   await until(
@@ -82,6 +112,37 @@ export async function runTransactionSimulation(seed: number): Promise<Simulation
     async () => isConverged(cluster.stores()) || compareReplicas(cluster.stores()).then(() => ""),
   );
   return cluster.end(clients);
+}
+
+async function runChaos(cluster: SmallCluster, clients: TransactionClients): Promise<void> {
+  const { queue, random, violations } = cluster;
+  for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
+    await queue.runUntil(queue.nowMs + random.between(20, 400));
+    injectFault(cluster, clients);
+  }
+}
+
+/** The fault comes before, during or after the split or merge, which is repeated until it has happened. */
+async function runShortChaos(cluster: SmallCluster): Promise<void> {
+  const { queue, random, later, count, admin, seed, until } = cluster;
+  const endMs = queue.nowMs + SHORT_CHAOS_MS;
+  later(200, 600, () => FAULTS[random.pick(["crash", "kill", "partition", "loss"] as const)](cluster));
+  queue.plan(SHORT_CHAOS_MS, cluster.heal);
+  const isSplit = seed % 2 === 0;
+  const key = random.pick(isSplit ? ["k04", "k11/b", "k19"] : BORDERS);
+  await until("the split or merge did not happen", () => {
+    const regions = regionsOf(cluster);
+    const left = regions.find(({ start, end }) => start < key && (end === "" || key <= end));
+    const right = regions.find(({ start }) => start === key);
+    if (left === undefined) return "no leader";
+    if ((left.end === key) === isSplit) return "";
+    const { regionId } = left;
+    if (isSplit) attempt(cluster, "splitRequest", admin.addOperation({ kind: "split", regionId, splitKey: key }));
+    else if (right !== undefined) attempt(cluster, "mergeRequest", admin.merge(right.regionId, { into: regionId }));
+    return `requested at ${key}`;
+  });
+  count(isSplit ? "split" : "regionMerge");
+  await queue.runUntil(Math.max(endMs, queue.nowMs));
 }
 
 function injectFault(cluster: SmallCluster, clients: TransactionClients): void {

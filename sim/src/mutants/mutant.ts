@@ -1,6 +1,7 @@
 /** A bug to plant in the product, as changes of its text: see `sim/scripts/mutant-loader.mjs`. */
 import type { ClusterScenario } from "../cluster/run-cluster-simulation.js";
 import type { Profile } from "../raft/profiles.js";
+import type { TransactionProfile } from "../transactions/transaction-simulation.js";
 import type { Focus } from "../world/focus.js";
 
 /** Other text in one file. */
@@ -28,8 +29,8 @@ export interface TestedMutant extends PlantedBug {
 
 /** One that simulations must notice. */
 export interface Mutant extends PlantedBug {
-  /** The kind of raft simulation, the focus of store simulations or the scenario of cluster simulations that it is looked for in. Transaction simulations have none. */
-  readonly profile?: Profile | Focus | ClusterScenario;
+  /** The profile, focus or scenario of the simulations that it is looked for in. */
+  readonly profile?: Profile | Focus | ClusterScenario | TransactionProfile;
   /** Seeds from 1 on, within which it must be caught. */
   readonly caughtWithin: number;
 }

@@ -1,7 +1,9 @@
-/** Mutants in two-phase commit, which the transaction simulation must catch. */
+/** Mutants in two-phase commit and consistent reads, which the transaction simulation must catch. */
 import type { Mutant } from "./mutant.js";
+import { SNAPSHOT_MUTANTS } from "./snapshot-mutants.js";
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
+  ...SNAPSHOT_MUTANTS,
   {
     name: "resolveIgnoresToken",
     file: "store/src/region/transactions/rules.ts",

@@ -47,8 +47,10 @@ export async function deleteRange(
   await region.runExclusive(async () => {
     const { keys, keyBytes } = await scan(() => overlay.clearRange(region.regionId, range, onSlice));
     region.load.wrote(keys, keyBytes);
+    region.isAheadOfRevision = true;
   });
   return () => {
+    region.isAheadOfRevision = false;
     region.revision++;
     region.changedKeys.begin(region.revision)?.addRange(range);
     region.load.deleteUncounted();

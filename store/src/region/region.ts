@@ -131,6 +131,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly watchWaits: WatchWaits = new WatchWaits(this);
   readonly intentWaits: IntentWaitQueue = new IntentWaitQueue(this);
   readonly recentWrites: RecentWrites = new RecentWrites(this);
+  isAheadOfRevision = false;
   readonly load: RegionLoad;
   /** For incremental backups, which rely on every change to a row raising `revision`. */
   readonly changedKeys: ChangedKeys;

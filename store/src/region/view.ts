@@ -61,6 +61,8 @@ export interface RegionView extends RangeHolder {
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: RegionTime;
   readonly revision: number;
+  /** Whether a range deletion has removed its rows, and is about to raise the revision. */
+  readonly isAheadOfRevision: boolean;
   readonly expiries: ExpiryHint;
   readonly recentWrites: RecentWrites;
   readonly sequenceFloor: number;

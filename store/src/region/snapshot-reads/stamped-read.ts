@@ -36,8 +36,7 @@ export function readWithStamp(
   const { read, sink, user = 0 } = pending;
   const { revision, context, time } = region;
   requireOwned(region, read);
-  if (region.changes.isAheadOfHead) {
-    // A range deletion has removed its rows, and is about to raise the revision.
+  if (region.isAheadOfRevision) {
     context.env.scheduler.nextTurn(() => region.reads.serveAgain(pending));
     return undefined;
   }

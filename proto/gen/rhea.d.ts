@@ -1119,6 +1119,7 @@ export interface ReadLockRequest {
   user: number;
   keepLocks: boolean;
   readers: number;
+  pinIds: number[];
 }
 export interface ReadLockRequestInit {
   readonly clusterId?: number | undefined;
@@ -1130,6 +1131,7 @@ export interface ReadLockRequestInit {
   readonly user?: number | undefined;
   readonly keepLocks?: boolean | undefined;
   readonly readers?: number | undefined;
+  readonly pinIds?: readonly number[] | undefined;
 }
 export declare const ReadLockRequest: MessageCodec<ReadLockRequest, ReadLockRequestInit>;
 export interface ReadLockResponse {

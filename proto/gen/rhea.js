@@ -1964,6 +1964,7 @@ function readReadLockRequest(r) {
   let $user = 0;
   let $keepLocks = false;
   let $readers = 0;
+  let $pinIds = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1976,12 +1977,14 @@ function readReadLockRequest(r) {
       case 56: $user = r.uint32(); break;
       case 64: $keepLocks = r.bool(); break;
       case 72: $readers = r.uint32(); break;
+      case 80: $pinIds.push(r.uint64()); break;
+      case 82: { const end = r.enter(); while (r.pos < r.len) $pinIds.push(r.uint64()); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks, readers: $readers };
+  return { clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks, readers: $readers, pinIds: $pinIds };
 }
-function writeReadLockRequest({ clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks, readers: $readers }, w = new Writer()) {
+function writeReadLockRequest({ clusterId: $clusterId, id: $id, step: $step, parts: $parts, leaseMs: $leaseMs, pin: $pin, user: $user, keepLocks: $keepLocks, readers: $readers, pinIds: $pinIds }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($step != null && $step !== 0) w.uint32(24).int32($step);
@@ -1991,6 +1994,7 @@ function writeReadLockRequest({ clusterId: $clusterId, id: $id, step: $step, par
   if ($user != null && $user !== 0) w.uint32(56).uint32($user);
   if ($keepLocks != null && $keepLocks !== false) w.uint32(64).bool($keepLocks);
   if ($readers != null && $readers !== 0) w.uint32(72).uint32($readers);
+  if ($pinIds != null && $pinIds.length > 0) { w.uint32(82).fork(); for (const v of $pinIds) w.uint64(v); w.ldelim(); }
   return w;
 }
 export const ReadLockRequest = { encode: writeReadLockRequest, decode: (bytes) => readReadLockRequest(readerOf(bytes)) };

@@ -89,10 +89,13 @@ export class CutCoordinator {
       [...((await send(storeId, request)).stamps ?? [])],
     ];
     const byStore = new Map(isLocked ? await Promise.all(stores.map(stampAt)) : []);
-    if (!isLocked || keepLocks) for (const storeId of stores) void send(storeId, { step: READ_LOCK_RELEASE });
-    const stamps = cut.parts.flatMap(({ storeId }) => byStore.get(storeId)?.shift() ?? []);
-    const isComplete = stamps.length === cut.parts.length && [...byStore.values()].every((rest) => rest.length === 0);
-    return isComplete ? stamps : undefined;
+    const isComplete = stores.every((id) => byStore.get(id)?.length === partsOn(id, cut.parts).length);
+    if (!isComplete || keepLocks)
+      for (const storeId of stores) {
+        const unused = isComplete ? [] : (byStore.get(storeId) ?? []);
+        void send(storeId, { step: READ_LOCK_RELEASE, pinIds: unused.map(({ pinId }) => pinId ?? 0) });
+      }
+    return isComplete ? cut.parts.flatMap(({ storeId }) => byStore.get(storeId)?.shift() ?? []) : undefined;
   }
 
   #newSender({ parts, pin }: ReadCut, user: number): Send {
@@ -109,6 +112,7 @@ export class CutCoordinator {
         user,
         step: READ_LOCK_TRY,
         parts: [],
+        pinIds: [],
         keepLocks: false,
         readers: 0,
         ...fields,
@@ -123,13 +127,11 @@ export class CutCoordinator {
 }
 
 const storesOf = (parts: readonly ReadCutPart[]): number[] => [...new Set(parts.map(({ storeId }) => storeId))];
+const partsOn = (id: number, parts: readonly ReadCutPart[]): ReadCutPart[] =>
+  parts.filter(({ storeId }) => storeId === id);
 
 function tryAll(send: Send, parts: readonly ReadCutPart[]): Promise<ReadLockResponseInit[]> {
-  return Promise.all(
-    storesOf(parts).map((id) =>
-      send(id, { step: READ_LOCK_TRY, parts: parts.filter(({ storeId }) => storeId === id) }),
-    ),
-  );
+  return Promise.all(storesOf(parts).map((id) => send(id, { step: READ_LOCK_TRY, parts: partsOn(id, parts) })));
 }
 
 /** Neighbours on one store share a request. */

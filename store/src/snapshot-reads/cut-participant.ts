@@ -47,6 +47,7 @@ export class CutParticipant {
     let response: ReadLockResponseInit = {};
     if (isLocking) response = await this.#lock(request);
     else if (step === ReadLockStep.READ_LOCK_STAMP) response = await this.#stamp(request);
+    else for (const pinId of request.pinIds) this.#pins.release(pinId, request.user, Infinity);
     if (response.ok !== true || !(isLocking || keepLocks)) this.#release(id);
     return response;
   }

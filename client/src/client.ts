@@ -128,7 +128,15 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const onStores = (): void => cached.save(router.addresses().values());
   const router: Router = new Router({ clock: env.clock, scheduler: env.scheduler, sources, onStores });
   const sender = new Sender(resolved, env, router, cluster);
-  const ctx: CallContext = { sender, router, clock: env.clock, scheduler: env.scheduler, cluster, options: resolved };
+  const ctx: CallContext = {
+    sender,
+    router,
+    clock: env.clock,
+    scheduler: env.scheduler,
+    cluster,
+    options: resolved,
+    openSnapshots: new Set(),
+  };
   const singleKey = createSingleKeyCalls(ctx);
   const locks = createLockCalls(ctx, env);
   const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
@@ -153,6 +161,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     stats: () => ({ ...sender.stats(), ...router.stats }),
     async close() {
       sender.close();
+      for (const snapshot of ctx.openSnapshots) void snapshot.close();
       storeRoutes.close();
       timestamps.close();
       pd.close();

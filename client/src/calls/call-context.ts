@@ -24,6 +24,8 @@ export interface CallContext {
   readonly scheduler: Scheduler;
   readonly cluster: KnownCluster;
   readonly options: ClientOptions;
+  /** Closed with the client, because their timers would keep the process alive. */
+  readonly openSnapshots: Set<{ close(): Promise<void> }>;
 }
 
 /** A command without the client id and sequence number that deduplicate it. */

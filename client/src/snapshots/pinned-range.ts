@@ -27,6 +27,7 @@ export class PinnedRange {
     this.#ctx = ctx;
     this.range = { start, end };
     this.parts = parts;
+    ctx.openSnapshots.add(this);
     this.#renewUntil(ctx.clock.monotonicMs() + maxAgeMs, `is older than its maxAgeMs of ${maxAgeMs}`);
   }
 
@@ -54,6 +55,7 @@ export class PinnedRange {
     if (this.#whyClosed !== undefined) return;
     this.#whyClosed = why;
     this.#timer?.cancel();
+    this.#ctx.openSnapshots.delete(this);
     await releasePins(this.#ctx, this.parts);
   }
 
@@ -70,6 +72,7 @@ export class PinnedRange {
   }
 
   #requireOpen({ name }: ReadCall): void {
+    if (this.#ctx.sender.isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
     if (this.#whyClosed !== undefined)
       throw new RheaError("SNAPSHOT_EXPIRED", `${name}: the snapshot ${this.#whyClosed}: take a new one`);
   }

@@ -15,6 +15,7 @@ const DEFAULT_BUF_SIZE = 256;
 export const MAX_BUF_SIZE = 10_000;
 
 export interface Page<T = KeyValue> {
+  /** They can exceed the limit, for which stores do not count the expired members of expiry groups. */
   readonly rows: readonly T[];
   /** What is left to scan; absent at the end. */
   readonly rest: Range | undefined;
@@ -109,7 +110,7 @@ export async function collectPages<T>(ctx: CallContext, plan: ScanPlan, readPage
   if (plan.limit !== Infinity) {
     for (let range: Range | undefined = plan; range !== undefined && all.length < plan.limit;) {
       const page: Page<T> = await readPage({ ...plan, ...range, limit: plan.limit - all.length });
-      for (const row of page.rows) all.push(row);
+      for (const row of page.rows.slice(0, plan.limit - all.length)) all.push(row);
       range = page.rest;
     }
     return all;
@@ -137,10 +138,11 @@ export async function* iteratePages<T>(
   let next: Promise<Page<T>> | undefined = fetch(plan);
   while (next !== undefined) {
     const page: Page<T> = await next;
-    left -= page.rows.length;
+    const rows = page.rows.slice(0, left);
+    left -= rows.length;
     next = page.rest !== undefined && left > 0 ? fetch(page.rest) : undefined;
     next?.catch(() => undefined); // seen by the await above, or by nobody if the caller stops here
-    yield* page.rows;
+    yield* rows;
   }
 }
 

@@ -169,6 +169,30 @@ describe("a read of several regions", () => {
     assert.deepEqual(results.map(keysOf), Array(2).fill(["a", "b"]));
   });
 
+  it("passes keys that have just expired together in one page, however small its limit @slow", async () => {
+    const sim = await filled(["az"]);
+    const entries = numbered(50).map((key) => ({ key, value: "t" }));
+    await sim.time.finish(sim.client.putAll(entries, { ttlMs: 1_000 }));
+    await pass(sim, 1_100);
+    const before = countOf(sim, SnapshotStep.SNAPSHOT_READ);
+    assert.deepEqual(keysOf(await sim.time.finish(sim.client.scan({ limit: 1 }))), ["az"]);
+    assert.equal(countOf(sim, SnapshotStep.SNAPSHOT_READ) - before, 1);
+  });
+
+  it("keeps to its limit among keys that have expired only in their own region @slow", async () => {
+    const sim = await filled([]);
+    const { client, time } = sim;
+    sim.stores.delayResolves(300);
+    await time.finish(
+      ["b", "d1", "d2"].reduce((txn, key) => txn.put(key, "t", { ttlMs: 3_000 }), client.atomic()).commit(),
+    );
+    await pass(sim, 3_050);
+    assert.equal(await time.finish(client.get("d1")), undefined);
+    const snapshot = await time.finish(client.snapshot());
+    assert.deepEqual(keysOf(await time.finish(snapshot.scan({ limit: 2 }))), ["b", "d1"]);
+    assert.deepEqual(keysOf(await time.finish(collect(snapshot.iterator({ limit: 2 })))), ["b", "d1"]);
+  });
+
   it("works as before below feature level 9, unless one instant is demanded", async () => {
     const { client, stores, time } = await makeSimulation(SPLITS, {}, 3, { featureLevel: 8 });
     await stores.write(KEYS);
@@ -191,7 +215,7 @@ describe("a read of several regions", () => {
   for (const name of ["multiGet", "scan", "snapshot"]) {
     it(`sees keys with one TTL expire together, though one region got them late (${name}) @slow`, async () => {
       const sim = await filled();
-      sim.stores.loseResolves(300);
+      sim.stores.delayResolves(300);
       await sim.time.finish(writeAll(sim.client, "t", 3_000));
       const counts = new Set<number>();
       while (!counts.has(0)) {
@@ -208,7 +232,7 @@ describe("a cache of keys with one TTL", () => {
     const sim = await filled();
     const { client, time } = sim;
     const watched = await time.finish(client.cache({ prefix: "" }));
-    sim.stores.loseResolves(300);
+    sim.stores.delayResolves(300);
     await time.finish(writeAll(client, "t", 3_000));
     const listed = await time.finish(client.cache({ prefix: "" }));
     await time.finish(client.put("c", "again", { ttlMs: 60_000 }));
@@ -257,6 +281,7 @@ describe("a snapshot", () => {
     const { code, message } = await rejection(old.get("a"));
     assert.deepEqual([code, message.includes("maxAgeMs of 500"), sim.stores.pins], ["SNAPSHOT_EXPIRED", true, 4]);
     await sim.client.close();
+    assert.equal(sim.timers.size, 0);
     await pass(sim, 61_000);
     assert.equal(sim.stores.pins, 0);
   });

@@ -181,14 +181,15 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
   const rows: Page["rows"] = [];
   /** The row examined last, if it had expired. */
   let expired: string | undefined;
-  let [bytes, workBytes, foundBytes] = [0, 0, 0];
+  // Rows that are marked as expired do not count for `maxRows`, or a small limit would take many pages to pass them.
+  let [liveRows, bytes, workBytes, foundBytes] = [0, 0, 0, 0];
   try {
     for (;;) {
-      const wanted = expired === undefined ? request.maxRows - rows.length + 1 : SLICE_ROWS;
+      const wanted = expired === undefined ? request.maxRows - liveRows + 1 : SLICE_ROWS;
       const slice = await iterator.next(Math.min(wanted, SLICE_ROWS));
       if (slice.length === 0) return { rows, workBytes, more: false };
       for (const { key, value } of slice) {
-        if (rows.length >= request.maxRows || (bytes >= request.maxBytes && bytes > 0))
+        if (liveRows >= request.maxRows || (bytes >= request.maxBytes && bytes > 0))
           return {
             rows,
             workBytes,
@@ -196,7 +197,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
             lastKey: expired === undefined ? undefined : fromLatin1(expired.slice(1)),
           };
         const row = openRow(key, value, expiryFilter, request);
-        expired = row === undefined ? key : undefined;
+        expired = row === undefined || row.expired === true ? key : undefined;
         if (row === undefined) {
           bytes += Math.max(EXPIRED_ROW_BYTES, key.length + value.length);
           continue;
@@ -206,7 +207,8 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
         rows.push(row);
         const isSmall = user.length <= SMALL_VALUE.bytes;
         const rowBytes = key.length + Math.floor(user.length * (isSmall && request.keysOnly ? SMALL_VALUE.ofPage : 1));
-        bytes += rowBytes;
+        if (expired === undefined) liveRows++;
+        bytes += expired === undefined ? rowBytes : Math.max(EXPIRED_ROW_BYTES, rowBytes);
         region.context.hotRanges.note(region, key, rowBytes);
         foundBytes += key.length - DATA.length + user.length;
         workBytes += rowBytes * (isSmall ? SMALL_VALUE.ofWork : 1);

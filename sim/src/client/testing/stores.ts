@@ -1,13 +1,13 @@
 /** Real store engines whose regions a test arranges as PD would. Every call lets time pass until it has taken effect, mostly none. */
 import assert from "node:assert/strict";
-import { fromLatin1, silentLogger, toLatin1, type Disk } from "@rhea/common";
+import { fromLatin1, silentLogger, sleep, toLatin1, type Disk, type Net } from "@rhea/common";
 import {
   Command,
   CommandKind,
   FEATURE_LEVEL,
   TransactionMethods,
   TxnStepKind,
-  TxnStepRequest,
+  type TxnStepRequest,
   type RegionRouteInit,
 } from "@rhea/proto";
 import {
@@ -42,6 +42,7 @@ export class Stores {
   readonly #time: VirtualTime;
   readonly #net: TestNet;
   readonly #engines: StoreEngine[] = [];
+  #resolvesAtMs = 0;
   #nextPeerId = 10_000;
 
   constructor(time: VirtualTime, net: TestNet, count: number) {
@@ -154,18 +155,27 @@ export class Stores {
     return this.#newest().map(({ appliedIndex }) => appliedIndex);
   }
 
-  /** Loses the steps by which store 1 resolves intents on other stores, for this long. */
-  loseResolves(forMs: number): void {
-    const untilMs = this.#time.nowMs + forMs;
-    const isResolve = (bytes: Uint8Array): boolean =>
-      Command.decode(TxnStepRequest.decode(bytes).command).txn?.kind === TxnStepKind.TXN_RESOLVE;
-    this.#net.sim.intercept = (path, from, _to, bytes) =>
-      this.#time.nowMs < untilMs &&
-      path === TransactionMethods.Step.path &&
-      from.startsWith("engine-1") &&
-      isResolve(bytes)
-        ? undefined
-        : bytes;
+  /** Holds back the steps by which a store resolves intents on other stores, until this much time has passed. */
+  delayResolves(forMs: number): void {
+    this.#resolvesAtMs = this.#time.nowMs + forMs;
+  }
+
+  #delayingResolves(net: Net): Net {
+    const connect: Net["connect"] = (...target) => {
+      const channel = net.connect(...target);
+      const unary = channel.unary.bind(channel);
+      channel.unary = (method, request, options) => {
+        const delayMs = this.#resolvesAtMs - this.#time.nowMs;
+        const isHeld =
+          delayMs > 0 &&
+          method.path === TransactionMethods.Step.path &&
+          Command.decode((request as TxnStepRequest).command).txn?.kind === TxnStepKind.TXN_RESOLVE;
+        const send = () => unary(method, request, options);
+        return isHeld ? sleep(this.#time.scheduler, delayMs).then(send) : send();
+      };
+      return channel;
+    };
+    return { ...net, connect };
   }
 
   #countingPins(kv: KvEngine): KvEngine {
@@ -201,7 +211,7 @@ export class Stores {
     const { clock, scheduler } = this.#time;
     const [disk, rng, net] = [this.makeDisk(), createRandom(storeId), this.#net.of(engineAddressOf(storeId))];
     const engine = await openStoreEngine({
-      env: { clock, scheduler, rng, disk, net, logger: silentLogger },
+      env: { clock, scheduler, rng, disk, net: this.#delayingResolves(net), logger: silentLogger },
       clusterId: 1,
       storeId,
       incarnation: 1,

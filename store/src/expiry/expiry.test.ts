@@ -90,6 +90,8 @@ describe("the sweep", () => {
     await env.time.advance(1_000);
     const stored = () =>
       ["da0", "da999", "da2999", "klock", "dlater", "dstays"].filter((key) => isStored(subject, key));
+    assert.deepEqual(stored(), ["da0", "da999", "da2999", "dlater", "dstays"], "an expiry group has a grace period");
+    await env.time.advance(3_000);
     assert.deepEqual(stored(), ["dlater", "dstays"]);
     await env.time.advance(20_000);
     assert.deepEqual(stored(), ["dstays"]);

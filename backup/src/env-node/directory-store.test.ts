@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
 import { describeObjectStore, listNames } from "../objects/object-store-suite.js";
 import { directoryObjectStore } from "./directory-store.js";
@@ -21,6 +21,14 @@ describe("the directory store", () => {
       ["repo", "repo/a", "repo/a/b"].map((path) => statSync(at(path)).mode & 0o777),
       [0o700, 0o700, 0o600],
     );
+  });
+
+  it("does not list a location behind a broken link as empty", async () => {
+    symlinkSync(at("volume"), at("repo"));
+    const stores = [open(), directoryObjectStore(at("repo/a/b"))];
+    for (const store of stores) await assert.rejects(listNames(store), /repo is a broken symbolic link/);
+    mkdirSync(at("volume"));
+    for (const store of stores) assert.deepEqual(await listNames(store), []);
   });
 
   it("hides partial files, and removes only old ones", async () => {

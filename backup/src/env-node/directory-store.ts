@@ -1,6 +1,6 @@
 /** Objects as files that only their owner can read. A file is written in `.partial`, synced, and then renamed into place. */
 import { randomUUID } from "node:crypto";
-import { mkdir, readFile, readdir, rename, rm, rmdir, stat, unlink, writeFile } from "node:fs/promises";
+import { lstat, mkdir, readFile, readdir, rename, rm, rmdir, stat, unlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { RheaError, type ErrorCode } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
@@ -88,6 +88,14 @@ async function* walk(root: string, directory: string, prefix: string): AsyncGene
   }
 }
 
+/** A link to a volume that is not mounted must not look like an empty location, from which a cluster starts empty. */
+async function refuseBrokenLink(path: string): Promise<void> {
+  const entry = await ifExists(lstat(path));
+  if (entry === undefined) return refuseBrokenLink(dirname(path));
+  if (entry.isSymbolicLink() && (await ifExists(stat(path))) === undefined)
+    throw new RheaError("DISK_FAILED", `${path} is a broken symbolic link: mount or create its target`);
+}
+
 /** `root` is an absolute path. The first `put` creates it, so reading needs no write permission. */
 export function directoryObjectStore(root: string): ObjectStore {
   async function withPath<T>(verb: string, name: string, operation: (path: string) => Promise<T>): Promise<T> {
@@ -118,6 +126,7 @@ export function directoryObjectStore(root: string): ObjectStore {
     get: (name) => withPath("read", name, (path) => ifExists(readFile(path))),
     async *list(prefix) {
       try {
+        await refuseBrokenLink(root);
         yield* walk(root, "", prefix);
       } catch (cause) {
         throw diskError(`list ${root}`, cause);

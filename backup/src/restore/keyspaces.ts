@@ -19,20 +19,25 @@ export const MIN_REVISION_STEP = 2;
 /** How far before the chosen point a copy looks for earlier keyspaces of its name. The search reads every manifest. */
 const COPY_LOOKBACK_MS = 24 * 3_600_000;
 
+export interface KeyspaceCreation {
+  readonly contents: KeyspaceContents;
+  readonly settings: KeyspaceSettingsInit;
+  readonly owner: string;
+  /** The cluster can replace a keyspace in one step. */
+  readonly isAtomic: boolean;
+}
+
 export interface KeyspaceStep {
   readonly name: string;
-  readonly action: "create" | "replace" | "delete";
+  readonly action: "create" | "replace" | "delete" | "close";
   readonly live: KeyspaceInfo | undefined;
-  readonly load?: {
-    readonly contents: KeyspaceContents;
-    readonly settings: KeyspaceSettingsInit;
-    readonly owner: string;
+  /** For `close`: an empty keyspace that holds the name and refuses clients. */
+  readonly placeholder?: KeyspaceCreation;
+  readonly load?: KeyspaceCreation & {
     /** The time of the point that its users and roles come from. */
     readonly authTimeMs: number;
     /** The first revision that it serves, unless the keyspace that it replaces passes that meanwhile. */
     readonly revision: number;
-    /** The cluster can replace a keyspace in one step. */
-    readonly isAtomic: boolean;
   };
 }
 
@@ -152,6 +157,22 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
 }
 
 /**
+ * For a keyspace whose rollback was unfinished at the point. If it were left out, the operator or a client would create
+ * it again, empty and without authentication.
+ */
+async function planClose(context: PlanContext, { name, archived, live }: Candidate): Promise<KeyspaceStep> {
+  context.warnings.push(
+    `keyspace ${name} stays closed, because it was being rolled back at this point: roll it back again, to a point from rheactl backup history --keyspace ${name}`,
+  );
+  // The restore that finishes the rollback keeps these client CAs, so they must be the newest.
+  const newest = await readKeyspace(context.source.newest, name);
+  const successor = newest !== undefined && originOf(newest) === originOf(archived) ? newest : undefined;
+  const settings = (wasInUse(live) ? live : successor)?.settings ?? {};
+  const placeholder = { contents: archived, settings, owner: archived.owner, isAtomic: canReplace(context) };
+  return { name, action: "close", live, placeholder };
+}
+
+/**
  * Changes nothing, but adds to `context.warnings`. Throws NOT_FOUND for a keyspace that the point lacks, and
  * OPERATION_REFUSED for one that would lose its authentication.
  */
@@ -162,19 +183,22 @@ export async function planKeyspaces(context: PlanContext): Promise<KeyspaceStep[
   const { point } = source.chosen;
   const names = point.ranges.flatMap(({ start, end }) => keyspaceAt(start, end) ?? []);
   const candidates: Candidate[] = [];
+  const closed: KeyspaceStep[] = [];
   for (const from of scope.kind === "keyspace" ? [scope.from] : names) {
     const archived = await readKeyspace(source.chosen, from);
     const name = scope.kind === "keyspace" ? scope.to : from;
-    if (archived?.state === KeyspaceState.KEYSPACE_SERVING)
-      candidates.push({ from, name, archived, live: target.keyspaces.find((each) => each.name === name) });
+    const live = target.keyspaces.find((each) => each.name === name);
+    if (archived?.state === KeyspaceState.KEYSPACE_SERVING) candidates.push({ from, name, archived, live });
     else if (scope.kind === "keyspace") throw await missingKeyspace(dependencies, point, from);
+    else if (archived?.state === KeyspaceState.KEYSPACE_LOADING && archived.replaced !== null)
+      closed.push(await planClose(context, { from, name, archived, live }));
     else if (archived?.state === KeyspaceState.KEYSPACE_LOADING)
       warnings.push(
         `keyspace ${from} is skipped, because it was still loading at this point: see rheactl backup history --keyspace ${from}`,
       );
   }
   const incarnations = await findIncarnations(context, candidates);
-  const steps = candidates.map((candidate) => planLoad(context, candidate, incarnations));
+  const steps = [...closed, ...candidates.map((candidate) => planLoad(context, candidate, incarnations))];
   if (request.onConflict !== "replace") return steps;
   const surplus = target.keyspaces.filter((live) => !steps.some(({ name }) => name === live.name));
   return [...surplus.map((live): KeyspaceStep => ({ name: live.name, action: "delete", live })), ...steps];

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { fillKeyspace } from "@rhea/etcd/files";
 import { DEFAULT_KEYSPACE, KEYSPACE_SETTINGS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
-import { MIN_REVISION_STEP, type KeyspaceStep } from "./keyspaces.js";
+import { MIN_REVISION_STEP, type KeyspaceCreation, type KeyspaceStep } from "./keyspaces.js";
 import type { RestoreDependencies } from "./request.js";
 import { hasData } from "./target.js";
 
@@ -19,7 +19,14 @@ export async function restoreKeyspaces(
 ): Promise<void> {
   const loaded: { info: KeyspaceInfo; revision: number }[] = [];
   for (const step of steps) {
-    const { load } = step;
+    const { load, placeholder } = step;
+    if (placeholder !== undefined) {
+      const live = await createForLoading(dependencies, step, placeholder);
+      // Clients and later restores recognize an unfinished rollback by its having replaced a keyspace.
+      if (live.replaced === null && placeholder.isAtomic)
+        await createForLoading(dependencies, { ...step, live }, placeholder);
+      continue;
+    }
     if (load === undefined) {
       await deleteAndWait(dependencies, await describeExisting(dependencies, step));
       continue;
@@ -65,7 +72,7 @@ async function waitUntilCleared(dependencies: RestoreDependencies, { name, id, b
   throw new RheaError("DEADLINE_EXCEEDED", `keyspace ${name} is still being deleted`);
 }
 
-async function createForLoading(dependencies: RestoreDependencies, step: KeyspaceStep, load: Load) {
+async function createForLoading(dependencies: RestoreDependencies, step: KeyspaceStep, load: KeyspaceCreation) {
   const { contents, owner, isAtomic } = load;
   // A keyspace may have been over its quota, so the quota applies only once it is loaded.
   const settings = { ...load.settings, quotaBytes: KEYSPACE_SETTINGS.quotaBytes.max };

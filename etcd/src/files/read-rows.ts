@@ -11,7 +11,7 @@ import type { LoadSource } from "./load-keyspace.js";
 
 /** Complete only if `state` is serving. It is both a source for `loadKeyspace` and an image for `snapshotFile`. */
 export interface KeyspaceContents
-  extends LoadSource, Image, Pick<KeyspaceRecord, "state" | "id" | "originId" | "owner" | "settings"> {
+  extends LoadSource, Image, Pick<KeyspaceRecord, "state" | "id" | "originId" | "owner" | "settings" | "replaced"> {
   readonly auth: ImageAuth;
   readonly leases: readonly ImageLease[];
 }
@@ -51,7 +51,7 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
   }
   if (lastKey === "") return undefined;
   if (record === undefined) throw corrupt("its record is missing");
-  const { state, id, originId, owner, settings, compactedRevision } = record;
+  const { state, id, originId, owner, settings, replaced, compactedRevision } = record;
   const [revision, current] = [Math.max(newest, compactedRevision), live.finish()];
   return {
     state,
@@ -59,6 +59,7 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
     originId,
     owner,
     settings,
+    replaced,
     revision,
     compactedRevision,
     leases,

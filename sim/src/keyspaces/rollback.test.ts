@@ -36,7 +36,7 @@ async function startWorld(seed: number) {
   const { queue, random, net, pd } = cluster;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const env = { ...time, net: net.processNet("c", time).net, rng: random };
-  const client = createClient({ pd }, env);
+  const client = createClient({ pd, forRestore: true }, env);
   const repository = { store: memoryObjectStore(), codec: objectCodec() };
   const readMetadata = async () => ({ timeMs: env.clock.wallMs(), featureLevel: 9, config: {}, timestamp: "1" });
   const archiving = { repository, cuts: cutSource({ admin: client.admin, env }), env, readMetadata };
@@ -207,6 +207,25 @@ class Model {
     assert.equal((await ask("Range", ALL)).kvs?.[0]?.value, hasAuth ? undefined : this.#value);
   }
 
+  /** A cluster restore from a point in the middle of a rollback, twice, with the keyspace lost each time. */
+  async loseDuringRollback(): Promise<void> {
+    const { dependencies, ask } = this.#world;
+    const { client } = dependencies;
+    await this.restore(failingAfter(client, 2, true, false));
+    assert.equal(this.#phase, "closed");
+    for (let loss = 0; loss < 2; loss++) {
+      await this.archive();
+      await this.delete();
+      while ((await this.#describe()) !== undefined) await dependencies.sleep(50);
+      const request = { selector: {}, scope: { kind: "cluster" }, onConflict: "refuse" } as const;
+      const plan = await planRestore(dependencies, request, await inspectTarget(client, request.scope));
+      await applyRestore(dependencies, plan);
+      assert.equal((await this.#describe())?.state, KeyspaceState.KEYSPACE_LOADING);
+      assert.match((await ask("Range", ALL)).error ?? "", /restore/);
+      assert.match(plan.warnings.join(), /keyspace default stays closed/);
+    }
+  }
+
   /** `backup scan` and `backup history` show what was written. */
   async checkArchive(): Promise<void> {
     const { dependencies } = this.#world;
@@ -247,6 +266,23 @@ async function runSequence(seed: number): Promise<void> {
 
 describe("a keyspace that is rolled back again and again", function () {
   this.timeout(600_000);
+
+  it("stays closed after a cluster restore until its interrupted rollback is finished @slow", async () => {
+    const world = await startWorld(1);
+    const model = new Model(world);
+    const run = async () => {
+      await model.start();
+      await model.loseDuringRollback();
+      await world.dependencies.sleep(5_000);
+      await model.restore();
+    };
+    const running = run();
+    let hasEnded = false;
+    const end = () => (hasEnded = true);
+    running.then(end, end);
+    assert.ok(await waitFor(world.cluster, 300_000, () => hasEnded));
+    await running;
+  });
 
   for (const [numRuns, tag] of [
     [3, "@slow"],

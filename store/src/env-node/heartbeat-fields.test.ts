@@ -170,10 +170,13 @@ for (const kind of ["leveldb", "memory"] as const) {
         [{ kind: ReadKind.READ_LOCK, key: b("lock") }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
         [{ ...watch, changes: { from } }, 3, 30],
       ];
-      // READ_SNAPSHOT reads no keys.
-      const kinds = Object.values(ReadKind).filter(
-        (each) => each !== ReadKind.READ_NONE && each !== ReadKind.READ_SNAPSHOT,
-      );
+      const withoutRows: number[] = [
+        ReadKind.READ_NONE,
+        ReadKind.READ_SNAPSHOT,
+        ReadKind.READ_RESERVE,
+        ReadKind.READ_RESERVED_KEYS,
+      ];
+      const kinds = Object.values(ReadKind).filter((each) => !withoutRows.includes(each));
       assert.deepEqual(new Set(reads.map(([read]) => read.kind)), new Set(kinds), "a kind of read is not tried");
       await measure();
       report();

@@ -37,7 +37,8 @@ async function attemptCut(call: ReadCall, range: Range, pin: boolean): Promise<P
 
 /** Waits after a failed attempt at a cut. Throws DEADLINE_EXCEEDED. */
 export function backOff(call: ReadCall, attempt: number): Promise<void> {
-  const why = "its regions could not be read at one instant, because their leaders changed or did not respond";
+  const why =
+    "its regions could not be read at one instant: leaders changed or did not respond, or too many snapshots are open";
   return call.pause(Math.min(BACKOFF_MS.first * 2 ** attempt, BACKOFF_MS.max), why);
 }
 

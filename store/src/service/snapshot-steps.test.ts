@@ -38,7 +38,8 @@ describe("the snapshot steps that a store serves", () => {
       send(toBytes(ReadCut, { parts: parts.map((part) => ({ ...region, ...part })) }));
     assert.equal(await cut(range("x1", "x2")), "0");
     assert.equal(await cut(range("x1", "x2"), { keys: [bytes("y")] }), "PERMISSION_DENIED");
-    assert.equal(await cut(range("x3", "x4"), range("x1", "x2")), "INVALID_ARGUMENT");
+    assert.equal(await cut(range("x3", "x4"), { ...range("x1", "x2"), regionId: 99 }), "INVALID_ARGUMENT");
+    assert.equal(await cut(range("x1", "x2"), range("x3", "x4")), "INVALID_ARGUMENT");
     assert.equal(await send(Buffer.from([10, 200])), "INVALID_ARGUMENT");
   });
 });

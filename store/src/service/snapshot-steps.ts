@@ -75,6 +75,9 @@ function admitCut(bytes: Uint8Array, { refusalOf }: Request): ReadCut {
       throw new RheaError("INVALID_ARGUMENT", "the parts of a cut overlap, or are not in key order");
     previousEnd = end;
   }
+  // Otherwise thousands of parts in two regions could prolong the first lock.
+  if (new Set(cut.parts.map(({ regionId }) => regionId)).size < cut.parts.length)
+    throw new RheaError("INVALID_ARGUMENT", "a cut has several parts in one region");
   return cut;
 }
 

@@ -1077,10 +1077,12 @@ export declare const ReadStamp: MessageCodec<ReadStamp, ReadStampInit>;
 export interface ReadCut {
   parts: ReadCutPart[];
   pin: boolean;
+  isRetry: boolean;
 }
 export interface ReadCutInit {
   readonly parts?: readonly ReadCutPartInit[] | undefined;
   readonly pin?: boolean | undefined;
+  readonly isRetry?: boolean | undefined;
 }
 export declare const ReadCut: MessageCodec<ReadCut, ReadCutInit>;
 export interface ReadCutPart {

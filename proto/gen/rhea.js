@@ -1900,19 +1900,22 @@ export const ReadStamp = { encode: writeReadStamp, decode: (bytes) => readReadSt
 function readReadCut(r) {
   let $parts = [];
   let $pin = false;
+  let $isRetry = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: { const end = r.enter(); $parts.push(readReadCutPart(r)); r.leave(end); break; }
       case 16: $pin = r.bool(); break;
+      case 24: $isRetry = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { parts: $parts, pin: $pin };
+  return { parts: $parts, pin: $pin, isRetry: $isRetry };
 }
-function writeReadCut({ parts: $parts, pin: $pin }, w = new Writer()) {
+function writeReadCut({ parts: $parts, pin: $pin, isRetry: $isRetry }, w = new Writer()) {
   if ($parts != null) for (let i = 0; i < $parts.length; i++) writeReadCutPart($parts[i], w.uint32(10).fork()).ldelim();
   if ($pin != null && $pin !== false) w.uint32(16).bool($pin);
+  if ($isRetry != null && $isRetry !== false) w.uint32(24).bool($isRetry);
   return w;
 }
 export const ReadCut = { encode: writeReadCut, decode: (bytes) => readReadCut(readerOf(bytes)) };

@@ -17,13 +17,13 @@ const BACKOFF_MS = { first: 2, max: 100 } as const;
 /** Returns the parts of a range in key order. With `pin`, the caller must release them. */
 export async function takeCut(call: ReadCall, range: Range, pin: boolean): Promise<readonly Part[]> {
   for (let attempt = 0; ; attempt++) {
-    const parts = await attemptCut(call, range, pin);
+    const parts = await attemptCut(call, range, pin, attempt > 0);
     if (parts !== undefined) return parts;
     await backOff(call, attempt);
   }
 }
 
-async function attemptCut(call: ReadCall, range: Range, pin: boolean): Promise<Part[] | undefined> {
+async function attemptCut(call: ReadCall, range: Range, pin: boolean, isRetry: boolean): Promise<Part[] | undefined> {
   const stamped: Part[] = [];
   let isValid = false;
   try {
@@ -32,13 +32,13 @@ async function attemptCut(call: ReadCall, range: Range, pin: boolean): Promise<P
   } finally {
     if (!isValid) void releasePins(call.ctx, stamped);
   }
-  return isValid ? inKeyOrder(stamped) : lockedCut(call, stamped, pin);
+  return isValid ? inKeyOrder(stamped) : lockedCut(call, stamped, { pin, isRetry });
 }
 
 /** Waits after a failed attempt at a cut. Throws DEADLINE_EXCEEDED. */
 export function backOff(call: ReadCall, attempt: number): Promise<void> {
   const why =
-    "its regions could not be read at one instant: leaders changed or did not respond, or too many snapshots are open";
+    "its regions could not be read at one instant: leaders changed or were too slow, or too many snapshots are open";
   return call.pause(Math.min(BACKOFF_MS.first * 2 ** attempt, BACKOFF_MS.max), why);
 }
 
@@ -83,12 +83,16 @@ async function stampRange(call: ReadCall, range: Range, pin: boolean, parts: Par
 }
 
 /** Has a store lock the parts and stamp them again. Undefined if a leader or range has changed since they were read. */
-export async function lockedCut(call: ReadCall, read: readonly Part[], pin: boolean): Promise<Part[] | undefined> {
+export async function lockedCut(
+  call: ReadCall,
+  read: readonly Part[],
+  options: Pick<ReadCut, "pin" | "isRetry">,
+): Promise<Part[] | undefined> {
   const parts = onePerRegion(read);
   const first = parts?.[0];
   if (parts === undefined || first === undefined) return undefined;
   const hasManyKeys = parts.reduce((sum, { keys }) => sum + (keys?.length ?? 0), 0) > LIMITS.readKeys;
-  const cut = toBytes(ReadCut, { pin, parts: parts.map((part) => toWire(part, hasManyKeys)) });
+  const cut = toBytes(ReadCut, { ...options, parts: parts.map((part) => toWire(part, hasManyKeys)) });
   const response = await call
     .send({
       routeKey: first.start,

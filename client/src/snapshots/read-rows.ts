@@ -101,7 +101,7 @@ async function readFound(
       return [found, false];
     }
     if (await (endFirstRound ? areUnchanged : areOneInstant)(call, parts)) return [found, true];
-    const cut = await lockedCut(call, parts, true);
+    const cut = await lockedCut(call, parts, { pin: true, isRetry: attempt > 0 });
     const pinned = cut && (await withPins(call, cut, () => readKeysAt(call, cut, keys)));
     if (pinned !== undefined) return [pinned, true];
     await backOff(call, attempt);

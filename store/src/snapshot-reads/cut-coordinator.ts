@@ -11,8 +11,11 @@ import { StoreCalls } from "../merge/store-calls.js";
 import type { CutParticipant } from "./cut-participant.js";
 
 const { READ_LOCK_TRY, READ_LOCK_WAIT, READ_LOCK_STAMP, READ_LOCK_RELEASE } = ReadLockStep;
-/** Locks last at most this long. It matters only if a store fails during the cut. */
-const LEASE_MS = { base: 1_000, perRegion: 10 } as const;
+/**
+ * Locks last at most this long, which bounds the writers' delay if a store fails during the cut. Where commits are
+ * slow, the first lock can end before the last is granted, so a retry gets more time to lock in key order.
+ */
+const LEASE_MS = { base: 1_000, baseOfRetry: 4_000, perRegion: 10 } as const;
 
 type Send = (storeId: number, fields: Partial<ReadLockRequest>) => Promise<ReadLockResponseInit>;
 
@@ -77,7 +80,8 @@ export class CutCoordinator {
   }
 
   async #attempt(cut: ReadCut, readers: Readers, lock: typeof tryAll): Promise<ReadStampInit[] | undefined> {
-    const send = this.#newSender(cut, readers.user);
+    const baseMs = cut.isRetry && lock === lockInOrder ? LEASE_MS.baseOfRetry : LEASE_MS.base;
+    const send = this.#newSender(cut, readers.user, baseMs + LEASE_MS.perRegion * cut.parts.length);
     const stores = storesOf(cut.parts);
     const locks = await lock(send, cut.parts);
     const isLocked = locks.every(({ ok }) => ok === true);
@@ -98,10 +102,9 @@ export class CutCoordinator {
     return isComplete ? cut.parts.flatMap(({ storeId }) => byStore.get(storeId)?.shift() ?? []) : undefined;
   }
 
-  #newSender({ parts, pin }: ReadCut, user: number): Send {
+  #newSender({ pin }: ReadCut, user: number, leaseMs: number): Send {
     const { clusterId, storeId: ownId, incarnation } = this.#options;
     const id = `${ownId}.${incarnation}.${++this.#started}`;
-    const leaseMs = LEASE_MS.base + LEASE_MS.perRegion * parts.length;
     return async (storeId, fields) => {
       if (this.#isClosed) return {};
       const request = {

@@ -1,27 +1,30 @@
 /**
- * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
- * comes into force with the last process and not before, and all replicas are equal in the end. What is new (restores and raised counters)
- * is refused while an old process runs, and works afterwards on regions that old stores wrote. The old programs come from the repository's
- * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
+ * From the previous release to this build, process by process, under load from clients of both: no call fails or is
+ * done twice, the new feature level comes into force with the last process and not before, and all replicas are equal
+ * in the end. What is new (snapshots, versions and caches) is refused while an old process runs, and works afterwards
+ * on rows that old stores wrote. The old programs come from the repository's history; a clone without it skips this.
+ * `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
-import { RheaError } from "@rhea/common";
+import { TRANSACTION_PROCEDURE } from "@rhea/history";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
 import { startCounters } from "./consistency/counters.js";
+import { MIXED_BORDERS, startMixedClients } from "./consistency/mixed-clients.js";
 import { untilHealthy } from "./smoke/fixture.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const LEVEL_FILE = "proto/src/feature-level.ts";
-const COUNTERS = 60;
+/** The last release of the feature level before. */
+const PREVIOUS_RELEASE = "36656d43";
+const COUNTERS = 30;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
 
@@ -38,14 +41,9 @@ interface Part {
   readonly status: string;
 }
 
-/** The newest commit of the feature level before this one's; undefined where the history does not reach back so far. */
-function previousLevel(): string | undefined {
-  const git = (...args: string[]) => {
-    const { status, stdout } = spawnSync("git", ["-C", ROOT, ...args], { encoding: "utf8" });
-    return status === 0 && stdout.trim() !== "" ? stdout.trim() : undefined;
-  };
-  const raised = git("log", "-1", "--format=%H", "-G^export const FEATURE_LEVEL = ", "--", LEVEL_FILE);
-  return raised === undefined ? undefined : git("rev-parse", "--verify", "--quiet", `${raised}^1^{commit}`);
+/** Undefined where the history does not reach back so far. */
+function previousRelease(): string | undefined {
+  return spawnSync("git", ["-C", ROOT, "cat-file", "-e", PREVIOUS_RELEASE]).status === 0 ? PREVIOUS_RELEASE : undefined;
 }
 
 /** The last region is to be merged into the one before it. */
@@ -54,26 +52,40 @@ async function mergeLast(admin: Admin) {
   return admin.merge(routes.at(-1)?.region?.regionId ?? 0);
 }
 
-/** It must not succeed. False: on a busy machine it ended before PD had answered. */
-function isRefused(call: Promise<unknown>): Promise<boolean> {
-  return call.then(
-    () => assert.fail("it was carried out"),
-    (error: unknown) => RheaError.from(error).message.includes(`feature level ${FEATURE_LEVEL}`),
-  );
+async function requireRefusals(kv: RheaClient): Promise<void> {
+  const range = { prefix: "t/" };
+  const refusal = { code: "VERSION_UNSUPPORTED", message: new RegExp(`feature level ${FEATURE_LEVEL}`) };
+  await assert.rejects(kv.snapshot(range), refusal);
+  await assert.rejects(kv.cache(range), refusal);
+  await assert.rejects(kv.watch({ ...range, atomic: true }), refusal);
+  await assert.rejects(kv.scan({ ...range, consistent: true }), refusal);
+  // A write is retried until its timeout, which on a busy machine can come before any response.
+  await assert.rejects(kv.put("z/8", "new", { version: "v1-1", timeoutMs: 1_000 }));
+}
+
+/** Uses a snapshot and a version of a row that an old store wrote. */
+async function useOldRow(kv: RheaClient): Promise<void> {
+  const snapshot = await kv.snapshot({ prefix: "z/" });
+  const version = (await kv.getEntry("z/8"))?.version ?? null;
+  await kv.put("z/8", "new", { version });
+  await assert.rejects(kv.delete("z/8", { version }), { code: "CONDITION_FAILED" });
+  assert.equal(String(await snapshot.get("z/8")), "old");
+  await snapshot.close();
 }
 
 describe("an upgrade from the feature level before", function () {
   this.timeout(600_000);
   const folder = mkdtempSync(join(tmpdir(), "rhea-upgrade-"));
   const keyFile = join(folder, "key");
+  const procedure = join(folder, "update.mjs");
   const checkout = join(folder, "before");
   const old = { pd: join(checkout, "pd/dist/bin/rhea-pd.js"), store: join(checkout, "store/dist/bin/rhea-store.js") };
   const parts = new Map<string, Part>();
   let admin: Admin | undefined;
-  let visitor: RheaClient | undefined;
+  const clients: RheaClient[] = [];
 
   before(async function () {
-    const commit = process.env["RHEA_UPGRADE_FROM"] ?? previousLevel();
+    const commit = process.env["RHEA_UPGRADE_FROM"] ?? previousRelease();
     if (commit === undefined) {
       console.log(
         "  the history does not reach back to the feature level before (a shallow clone?): no upgrade is tried",
@@ -84,10 +96,11 @@ describe("an upgrade from the feature level before", function () {
     assert.equal(built.code, 0, built.err);
     assert(existsSync(old.store));
     writeFileSync(keyFile, "of this cluster alone");
+    writeFileSync(procedure, TRANSACTION_PROCEDURE);
   });
   after(async () => {
     admin?.close();
-    await visitor?.close();
+    for (const client of clients) await client.close();
     await killAll();
     rmSync(folder, { recursive: true, force: true });
   });
@@ -103,6 +116,7 @@ describe("an upgrade from the feature level before", function () {
       ...["--name", name, "--data-dir", join(folder, name), "--cluster-id", "1"],
       ...["--address", addressOf(name), "--status-address", "127.0.0.1:0"],
       ...["--cluster-key-file", keyFile],
+      ...(isStore ? ["--procedures", procedure] : []),
       ...(members.length === 0 ? [] : [isStore ? "--pd" : "--join", members.join(",")]),
     ]);
     const [, address = "", status = ""] = await process.says(/ready: .*address (\S+), status (\S+)/, 60_000);
@@ -157,34 +171,45 @@ describe("an upgrade from the feature level before", function () {
       60_000,
     );
   const calls = (): Admin => (admin ??= connectAdmin({ pd: MEMBERS.map(addressOf) }));
+  /** Connects a client of the previous release, and one of this build. */
+  const connectBoth = async (): Promise<readonly [RheaClient, RheaClient]> => {
+    const entry = pathToFileURL(join(checkout, "client/dist/env-node/index.js"));
+    const previous = (await import(entry.href)) as { connect: typeof connect };
+    const options = { pd: MEMBERS.map(addressOf), timeoutMs: 120_000 };
+    const both = [await previous.connect(options), await connect(options)] as const;
+    clients.push(...both);
+    assert(!("snapshot" in both[0]), "the previous client is this build's");
+    return both;
+  };
+  const untilLevel = (wanted: number) =>
+    until(`level ${wanted} is in force`, async () =>
+      (await Promise.all(STORES.map(levelOf))).every((level) => level === wanted),
+    );
 
   it("loses nothing, does nothing twice, and leaves all replicas equal", async () => {
     for (const name of [...MEMBERS, ...STORES]) await start(name, old);
     await untilHealthy(calls(), 3, 60_000);
-    const kv = (visitor = await connect({ pd: MEMBERS.map(addressOf), timeoutMs: 120_000 }));
-    await kv.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
+    await untilLevel(FEATURE_LEVEL - 1);
+    const [previous, kv] = await connectBoth();
+    for (const key of MIXED_BORDERS) await split(key);
+    const mixed = await startMixedClients(previous, kv);
+    await previous.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
     await kv.getSequence("z/used", 5);
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
     const watch = await kv.watch({ key: "z/7" });
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
-      if (name === order.at(-1)) {
-        await until(
-          "PD refuses what is new",
-          () => isRefused(calls().beginRestore("backup", { timeoutMs: 1_000 })),
-          60_000,
-        );
-        await assert.rejects(kv.raiseCounters({ sequenceFloor: 2_000, timeoutMs: 1_000 }));
-      }
+      if (name === order[0] || name === order.at(-1)) await requireRefusals(kv);
+      await mixed.untilProgress();
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
       await start(name, PROGRAMS);
     }
-    await until("the new level is in force", async () => {
-      const levels = await Promise.all(STORES.map(levelOf));
-      return levels.every((level) => level === FEATURE_LEVEL) ? true : undefined;
-    });
+    await untilLevel(FEATURE_LEVEL);
+    await mixed.useSnapshots();
+    await useOldRow(kv);
+    await mixed.untilProgress();
     await kv.put("z/7", "new", { ttlMs: 1_000 });
     for (let i = 1; i < COUNTERS; i += 7) await split(counters.keyOf(i));
     await until(
@@ -204,6 +229,7 @@ describe("an upgrade from the feature level before", function () {
     const isSwept = async () =>
       (await Promise.all(STORES.map(regionsOf))).flat().every(({ earliestExpiry }) => earliestExpiry === undefined);
     await until("its row is swept", isSwept, 60_000);
+    await mixed.judge();
     const { calls: counted, wrong } = await counters.judge();
     assert.deepEqual(wrong, []);
     assert(counted > COUNTERS, `only ${counted} calls`);

@@ -1,0 +1,99 @@
+/** The same programs with the same assertions, however their keys are divided into regions. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { RheaClient } from "@rhea/client";
+import { embed } from "@rhea/embedded";
+import { FEATURE_LEVEL } from "@rhea/proto";
+import { createRandom } from "@rhea/testkit";
+import { regionsOf, setBorder } from "../harness/borders.js";
+import { freeAddresses, HandCluster } from "../harness/hand-cluster.js";
+import { until } from "../harness/process.js";
+import { APPLICATIONS, type Program, type Step } from "./programs.js";
+
+const MIN_ROUNDS = 10;
+/** Between a worker's steps. It bounds the CPU time. */
+const MAX_PAUSE_MS = 40;
+
+/** `reshape` is repeated for as long as the program's workers run, and they run until it has finished. */
+async function runProgram({ run }: Program, kv: RheaClient, reshape?: () => Promise<void>): Promise<void> {
+  const random = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1));
+  const repeat = async (...steps: Step[]): Promise<void> => {
+    const state = { unfinished: steps.length, isReshaping: true, errors: [] as unknown[] };
+    const work = async (step: Step): Promise<void> => {
+      for (let round = 1; state.errors.length === 0 && (state.unfinished > 0 || state.isReshaping); round++) {
+        await step(round);
+        if (round === MIN_ROUNDS) state.unfinished--;
+        await sleep(random.int(MAX_PAUSE_MS));
+      }
+    };
+    const keepReshaping = async (): Promise<void> => {
+      if (reshape !== undefined) while (state.errors.length === 0 && state.unfinished > 0) await reshape();
+      state.isReshaping = false;
+    };
+    const tasks = [...steps.map(work), keepReshaping()];
+    await Promise.all(tasks.map((task) => task.catch((error: unknown) => state.errors.push(error))));
+    assert.ifError(state.errors[0]);
+  };
+  await kv.deleteRange(undefined, undefined);
+  await run({ kv, choose: random.int, repeat });
+}
+
+describe("applications", function () {
+  this.timeout(240_000);
+  let folder: string;
+  before(() => (folder = mkdtempSync(join(tmpdir(), "rhea-applications-"))));
+  after(() => rmSync(folder, { recursive: true, force: true }));
+
+  describe("on a cluster", () => {
+    let cluster: HandCluster;
+    let kv: RheaClient;
+
+    before(async () => {
+      cluster = new HandCluster(folder, "apps", 1);
+      const addresses = await freeAddresses(cluster.members.length);
+      await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
+      await cluster.checkWhole();
+      kv = await cluster.client();
+      const isActive = async () => (await kv.admin.clusterInfo()).featureLevel === FEATURE_LEVEL;
+      await until("the feature level is active", isActive, 60_000);
+    });
+    after(async () => {
+      await cluster.close();
+      await cluster.stop(cluster.members, "SIGKILL");
+    });
+
+    // A failed test can leave borders behind.
+    beforeEach(async () => {
+      for (const { start } of (await regionsOf(kv.admin)).slice(1)) await setBorder(kv.admin, start, false);
+    });
+
+    for (const program of APPLICATIONS) {
+      it(`in one region, ${program.title}`, () => runProgram(program, kv));
+
+      it(`under constant splits and merges, ${program.title}`, () =>
+        runProgram(program, kv, async () => {
+          for (const isWanted of [true, false])
+            for (const key of program.borders) await setBorder(kv.admin, key, isWanted);
+        }));
+    }
+  });
+
+  describe("on an embedded node", () => {
+    let kv: RheaClient;
+
+    before(async () => {
+      kv = await embed({
+        storeEngineOptions: { rocksDBOptions: { dbPath: join(folder, "embedded") }, serverAddress: { port: 0 } },
+        splitKeys: APPLICATIONS.flatMap(({ borders }) => borders),
+        logLevel: "error",
+        client: { timeoutMs: 30_000 },
+      });
+    });
+    after(() => kv.close());
+
+    for (const program of APPLICATIONS) it(`in three regions, ${program.title}`, () => runProgram(program, kv));
+  });
+});

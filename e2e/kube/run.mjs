@@ -17,7 +17,7 @@ const CLUSTERS = join(
   process.env.KUBE_E2E_CACHE ?? join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "kube-e2e"),
   "clusters",
 );
-const STORY_LIMIT_MS = 20 * 60_000;
+const STORY_LIMIT_MS = 30 * 60_000;
 const TEST_LIMIT_MS = 5 * 60_000;
 /** The previous release. */
 const UPGRADE_FROM = process.env["RHEA_UPGRADE_FROM"] ?? "36656d43";
@@ -253,6 +253,7 @@ async function runAll() {
   if (given === undefined) {
     await removeLeftovers();
     await step("Kubernetes: build", [CLUSTER, "build"]);
+    if (alone.some((file) => file.includes("flux"))) await step("Flux: build", ["bash", ".ci/install", "flux"]);
     isUp = true;
     await step(`Kubernetes: start ${options.nodes} nodes`, [CLUSTER, "up", "--nodes", String(options.nodes)]);
     if (options.cluster !== undefined) await removeKept();

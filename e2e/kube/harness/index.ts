@@ -36,6 +36,8 @@ export {
 } from "./operator.js";
 export { brokenImage, image, previousChart, previousImage } from "./images.js";
 export { enforcePlatformAdmission, FIRST_UID, SIDECAR } from "./admission.js";
+export { startFlux, type Flux } from "./flux.js";
+export { startGitServer, type GitServer } from "./git-server.js";
 export { note } from "./notes.js";
 export { connectEtcd, etcdEnableAuth, etcdGet, etcdPut, keyspaceFiles } from "./keyspace.js";
 export type { KeyspaceFiles } from "./keyspace.js";

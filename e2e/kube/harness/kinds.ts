@@ -94,6 +94,7 @@ const KINDS = {
   ClusterRoleBinding: group("rbac.authorization.k8s.io/v1", "clusterrolebindings", false),
   StorageClass: group("storage.k8s.io/v1", "storageclasses", false),
   CustomResourceDefinition: group("apiextensions.k8s.io/v1", "customresourcedefinitions", false),
+  Kustomization: group("kustomize.toolkit.fluxcd.io/v1", "kustomizations"),
   RheaBackup: group("rheakv.io/v1alpha1", "rheabackups"),
   RheaCluster: group("rheakv.io/v1alpha1", "rheaclusters"),
   RheaData: group("rheakv.io/v1alpha1", "rheadata"),

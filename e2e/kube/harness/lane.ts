@@ -26,6 +26,8 @@ export const RESTRICTED = {
 export interface LaneOptions {
   /** Whether the spec needs the operator; default false. */
   readonly operator?: boolean;
+  /** A fixed name for the namespace, which must not exist yet. Only for specs that run alone. */
+  readonly namespace?: string;
   /** Labels of the namespace. By default it enforces the restricted pod security profile. */
   readonly labels?: Readonly<Record<string, string>>;
 }
@@ -54,9 +56,9 @@ export class Lane {
 
   /** Makes the namespace. Called by {@link useLane}. */
   async open(name: string, options: LaneOptions): Promise<void> {
-    this.#namespace = name;
     const labels = { ...STORY, ...(options.labels ?? { "pod-security.kubernetes.io/enforce": "restricted" }) };
     await api.createObject("Namespace", "", { metadata: { name, labels } });
+    this.#namespace = name; // only now, so that close() never deletes a namespace that was already there
     if (options.operator === true) await installOperator();
   }
 
@@ -224,7 +226,7 @@ export function useLane(options: LaneOptions = {}): Lane {
   let hasFailed = false;
   before(async function () {
     this.timeout(SETUP_MS);
-    const name = `e2e-${story.slice(0, 40)}-${randomBytes(2).toString("hex")}`;
+    const name = options.namespace ?? `e2e-${story.slice(0, 40)}-${randomBytes(2).toString("hex")}`;
     try {
       await lane.open(name, options);
     } catch (error) {

@@ -223,18 +223,21 @@ describe("first minutes", () => {
     }
   });
 
-  it("deleting the cluster keeps its volumes, and a cluster of the same name has its data back", async () => {
+  it("deleting the cluster keeps its volumes and its CA, and a cluster of the same name has its data back", async () => {
     const claims = async () =>
       (await lane.list<KubeObject>("PersistentVolumeClaim", "rheakv.io/cluster=demo")).map(
         ({ metadata }) => metadata.uid,
       );
     const before = await claims();
+    const ca = await lane.get("Secret", "demo-ca");
+    assert.ok(ca);
     await demo().remove();
     assert.deepEqual(await claims(), before);
     const { seconds } = await timed(async () => {
       await lane.kubectl(["apply", "-f", EXAMPLE]);
       await demo().untilReady(90_000);
     });
+    assert.deepEqual(await lane.get("Secret", "demo-ca"), ca);
     note("adopting the volumes to Ready", `${seconds} s`);
     assert.equal((await plugin("get", "demo", "from")).out, "outside\n");
   });
@@ -248,5 +251,6 @@ describe("first minutes", () => {
       async () => (await lane.list("PersistentVolumeClaim", "rheakv.io/cluster=demo")).length === 0,
       60_000,
     );
+    await until("the CA is gone", async () => (await lane.get("Secret", "demo-ca")) === undefined, 30_000);
   });
 });

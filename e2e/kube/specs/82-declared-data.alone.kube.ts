@@ -11,7 +11,6 @@ import {
   etcdEnableAuth,
   etcdGet,
   etcdPut,
-  image,
   keyspaceFiles,
   mustRun,
   note,
@@ -20,7 +19,6 @@ import {
   until,
   useLane,
   type KubeObject,
-  type Secret,
 } from "../harness/index.js";
 
 const pathOf = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
@@ -60,7 +58,6 @@ describe("declared data", () => {
       regions: { merge: { limit: 0 } },
       etcd: { enabled: true, allowedNamespaces: [team.namespace] },
       dataGrants: [{ namespace: team.namespace, prefix: "billing/" }],
-      users: [{ name: "billing", grants: [{ prefix: "billing/config/", access: "read" }] }],
     });
     await demo.untilReady(180_000);
     await team.apply(object("RheaKeyspace", "orders", {}));
@@ -162,22 +159,13 @@ describe("declared data", () => {
     assert.deepEqual(await etcdGet(files, key), []);
   });
 
-  it("the application of examples/gitops sees a change and its revert", async () => {
-    const secret = await lane.get<Secret>("Secret", "demo-user-billing");
-    await team.apply({ ...secret, metadata: { name: "demo-user-billing" } });
-    const original = (await mustRun("kubectl", ["kustomize", pathOf("examples/gitops/billing")]))
-      .replaceAll("namespace: billing", `namespace: ${team.namespace}`)
-      .replace("clusterNamespace: rhea", `clusterNamespace: ${lane.namespace}`)
-      .replace(/image: .*/, `image: ${image()}`);
-    const changed = original
-      .replace("EUR", "USD")
-      .replace('"10"', '"12"')
-      .replaceAll("name: prices-", "name: changed-");
-    const log = async () => (await team.kubectl(["logs", "deployment/billing"])).match(/^basic \d+ \w+/gm) ?? [];
-    for (const [index, input] of [original, changed, original].entries()) {
-      await team.kubectl(["apply", "-f", "-"], { input });
-      await until("the application has reloaded", async () => (await log()).length > index, 60_000);
-    }
-    assert.deepEqual(await log(), ["basic 10 EUR", "basic 12 USD", "basic 10 EUR"]);
-  });
+  for (const cascade of ["background", "foreground"]) {
+    it(`an object that is deleted with its keyspace, in the ${cascade}, still deletes its keys`, async () => {
+      await team.apply(data("pruned", { keyspaceName: "orders", data: { a: "1" }, deletionPolicy: "Delete" }));
+      await applied("pruned");
+      await team.kubectl(["delete", `--cascade=${cascade}`, "rheakeyspace/orders", "rheadata/pruned"]);
+      await team.apply(object("RheaKeyspace", "orders", {}));
+      assert.deepEqual(await etcdGet(await keyspaceFiles(team, "orders"), "billing/pruned/a"), []);
+    });
+  }
 });

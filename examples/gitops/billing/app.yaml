@@ -33,6 +33,12 @@ spec:
             - { name: program, mountPath: /opt/rhea/app, readOnly: true }
       volumes:
         - name: client
-          secret: { secretName: demo-user-billing }
+          secret:
+            secretName: demo-user-billing
+            items: # the pod waits until the operator has written these
+              - { key: cluster.json, path: cluster.json }
+              - { key: ca.crt, path: ca.crt }
+              - { key: tls.crt, path: tls.crt }
+              - { key: tls.key, path: tls.key }
         - name: program
           configMap: { name: app }

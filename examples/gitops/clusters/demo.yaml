@@ -10,7 +10,9 @@ metadata:
 spec:
   stores:
     replicas: 3
-  # Create the Secret demo-bucket outside git, or encrypt it. See docs/operating/backup.md.
+  etcd: { enabled: true, allowedNamespaces: [billing] }
+  # The Secrets demo-issuer and demo-bucket must come back with the namespace. See ../README.md.
+  tls: { issuerSecret: demo-issuer }
   backup:
     destination:
       s3:
@@ -24,5 +26,6 @@ spec:
     - { namespace: billing, prefix: billing/config/ }
   users:
     - name: billing
+      secretNamespaces: [billing]
       grants:
         - { prefix: billing/config/, access: read }

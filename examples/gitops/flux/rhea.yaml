@@ -34,36 +34,21 @@ metadata:
   name: rhea-clusters
   namespace: flux-system
 spec:
-  interval: 10m
-  path: examples/gitops/clusters
+  interval: 1m # how soon a deleted namespace comes back
+  path: examples/gitops/flux/clusters
   sourceRef: { kind: GitRepository, name: rhea }
-  targetNamespace: rhea
+  postBuild:
+    substituteFrom: [{ kind: Secret, name: demo-credentials }]
   prune: false # removing a file by mistake deletes no cluster
   wait: true
-  timeout: 10m
-  # The conditions follow kstatus, so `wait` works on its own. These expressions also treat a suspended cluster as current.
+  timeout: 2m # Flux applies nothing while it waits
+  # Optional: without these expressions, Flux waits for a suspended cluster to resume.
   healthCheckExprs:
     - apiVersion: rheakv.io/v1alpha1
       kind: RheaCluster
       inProgress: "!has(status.conditions) || status.observedGeneration != metadata.generation"
       failed: "status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')"
       current: "status.conditions.exists(c, c.type == 'Ready' && (c.status == 'True' || c.reason == 'Suspended'))"
-    - apiVersion: rheakv.io/v1alpha1
-      kind: RheaKeyspace
-      inProgress: "!has(status.conditions) || status.observedGeneration != metadata.generation"
-      failed: "status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')"
-      current: "status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')"
-    - apiVersion: rheakv.io/v1alpha1
-      kind: RheaBackup
-      inProgress: "!has(status.phase)"
-      failed: "status.phase == 'Failed'"
-      current: "status.phase == 'Completed'"
-    # The operator creates the stores, so Flux checks one only if it is in git, or under `healthChecks` with `wait` off.
-    - apiVersion: rheakv.io/v1alpha1
-      kind: RheaStore
-      inProgress: "!has(status.state)"
-      failed: "status.state in ['Down', 'Dead']"
-      current: "status.state == 'Up' && has(status.ready) && status.ready"
 ---
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
@@ -71,16 +56,10 @@ metadata:
   name: billing
   namespace: flux-system
 spec:
-  interval: 10m
+  interval: 1m
   path: examples/gitops/billing
   sourceRef: { kind: GitRepository, name: rhea }
   dependsOn: [{ name: rhea-clusters }]
   prune: true # removes old ConfigMaps; a pruned RheaData keeps its keys
   wait: true
   timeout: 2m
-  healthCheckExprs:
-    - apiVersion: rheakv.io/v1alpha1
-      kind: RheaData
-      inProgress: "!has(status.conditions) || status.observedGeneration != metadata.generation"
-      failed: "status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')"
-      current: "status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')"

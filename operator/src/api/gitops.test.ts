@@ -165,7 +165,7 @@ function fluxHealth(kind: string, object: unknown): string {
   );
 }
 
-describe("health in both Argo CD and Flux", () => {
+describe("health in Argo CD, and for a RheaCluster in Flux", () => {
   const object = (ready: string, stalled: string, reason: string, observedGeneration = 2) => ({
     metadata: { generation: 2 },
     spec: { suspend: reason === "Suspended" },
@@ -178,34 +178,34 @@ describe("health in both Argo CD and Flux", () => {
     },
   });
   const store = (state: string, ready?: true) => ({ status: { state, ...(ready && { ready }) } });
-  const rows: readonly (readonly [kind: string, what: string, object: unknown, argo: string, flux: string])[] = [
+  const rows: readonly (readonly [kind: string, what: string, object: unknown, argo: string, flux?: string])[] = [
     ["RheaCluster", "ready on one node", cluster({}, { Ready: "True", ReplicasSpread: "False" }), "Healthy", "current"],
     ["RheaCluster", "settling", object("False", "False", "NotSettled"), "Progressing", "inProgress"],
     ["RheaCluster", "stalled", object("False", "True", "NotSettled"), "Degraded", "failed"],
     ["RheaCluster", "suspended", object("False", "False", "Suspended"), "Suspended", "current"],
-    ["RheaKeyspace", "ready", object("True", "False", "Ready"), "Healthy: Ready", "current"],
-    ["RheaKeyspace", "changed", object("True", "False", "Ready", 1), "Progressing", "inProgress"],
-    ["RheaKeyspace", "loading", object("False", "False", "Loading"), "Progressing: Loading", "inProgress"],
-    ["RheaKeyspace", "unreachable", object("Unknown", "False", "NoAnswer"), "Progressing", "inProgress"],
-    ["RheaKeyspace", "paused", object("False", "False", "ClusterPaused"), "Suspended", "inProgress"],
-    ["RheaKeyspace", "full", object("False", "True", "OutOfSpace"), "Degraded: OutOfSpace", "failed"],
-    ["RheaData", "applied", object("True", "False", "Applied"), "Healthy", "current"],
-    ["RheaData", "changed", object("True", "False", "Applied", 1), "Progressing", "inProgress"],
-    ["RheaData", "without its source", object("False", "False", "SourceMissing"), "Progressing", "inProgress"],
-    ["RheaData", "blocked", object("False", "True", "Blocked"), "Degraded: Blocked", "failed"],
-    ["RheaBackup", "running", { status: { phase: "Running" } }, "Progressing", "inProgress"],
-    ["RheaBackup", "completed", { status: { phase: "Completed", id: "p1" } }, "Healthy: p1", "current"],
-    ["RheaBackup", "failed", { status: { phase: "Failed", error: "denied" } }, "Degraded: denied", "failed"],
-    ["RheaStore", "ready", store("Up", true), "Healthy", "current"],
-    ["RheaStore", "up but not ready", store("Up"), "Progressing", "inProgress"],
-    ["RheaStore", "draining", store("Draining", true), "Progressing", "inProgress"],
-    ["RheaStore", "down", store("Down"), "Degraded", "failed"],
-    ["RheaStore", "dead", store("Dead"), "Degraded", "failed"],
+    ["RheaKeyspace", "ready", object("True", "False", "Ready"), "Healthy: Ready"],
+    ["RheaKeyspace", "changed", object("True", "False", "Ready", 1), "Progressing"],
+    ["RheaKeyspace", "loading", object("False", "False", "Loading"), "Progressing: Loading"],
+    ["RheaKeyspace", "unreachable", object("Unknown", "False", "NoAnswer"), "Progressing"],
+    ["RheaKeyspace", "paused", object("False", "False", "ClusterPaused"), "Suspended"],
+    ["RheaKeyspace", "full", object("False", "True", "OutOfSpace"), "Degraded: OutOfSpace"],
+    ["RheaData", "applied", object("True", "False", "Applied"), "Healthy"],
+    ["RheaData", "changed", object("True", "False", "Applied", 1), "Progressing"],
+    ["RheaData", "without its source", object("False", "False", "SourceMissing"), "Progressing"],
+    ["RheaData", "blocked", object("False", "True", "Blocked"), "Degraded: Blocked"],
+    ["RheaBackup", "running", { status: { phase: "Running" } }, "Progressing"],
+    ["RheaBackup", "completed", { status: { phase: "Completed", id: "p1" } }, "Healthy: p1"],
+    ["RheaBackup", "failed", { status: { phase: "Failed", error: "denied" } }, "Degraded: denied"],
+    ["RheaStore", "ready", store("Up", true), "Healthy"],
+    ["RheaStore", "up but not ready", store("Up"), "Progressing"],
+    ["RheaStore", "draining", store("Draining", true), "Progressing"],
+    ["RheaStore", "down", store("Down"), "Degraded"],
+    ["RheaStore", "dead", store("Dead"), "Degraded"],
   ];
   for (const [kind, what, value, argo, flux] of rows) {
-    it(`a ${kind} that is ${what} is ${argo} and ${flux}`, () => {
+    it(`a ${kind} that is ${what} is ${argo}`, () => {
       assert.ok(health(kind, value).startsWith(argo), health(kind, value));
-      assert.equal(fluxHealth(kind, value), flux);
+      if (flux !== undefined) assert.equal(fluxHealth(kind, value), flux);
     });
   }
 
@@ -213,8 +213,10 @@ describe("health in both Argo CD and Flux", () => {
     for (const file of readdirSync(new URL("../../crds/", GITOPS)).filter((name) => name.endsWith(".yaml"))) {
       const { kind } = (parse(read(`../../crds/${file}`)) as { spec: { names: { kind: string } } }).spec.names;
       assert.match(health(kind, cluster({}, undefined, -1)), /^Progressing/);
-      assert.equal(fluxHealth(kind, cluster({}, undefined, -1)), "inProgress");
+      // To kstatus, an object without any status is current.
+      assert.match(read(`../../crds/${file}`), /default: \{.* observedGeneration: -1 \}/);
     }
+    assert.equal(fluxHealth("RheaCluster", cluster({}, undefined, -1)), "inProgress");
   });
 });
 

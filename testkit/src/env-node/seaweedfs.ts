@@ -18,6 +18,9 @@ export interface SeaweedFs {
   readonly env: Readonly<
     Record<"AWS_ACCESS_KEY_ID" | "AWS_SECRET_ACCESS_KEY" | "AWS_REGION" | "AWS_ENDPOINT_URL", string>
   >;
+  /** Freezes the server, so that requests hang until `resume`. */
+  pause(): void;
+  resume(): void;
   /** Stops the server and deletes its data. */
   close(): Promise<void>;
 }
@@ -131,5 +134,12 @@ export async function startSeaweedFs({ host = "127.0.0.1" }: { host?: string } =
     AWS_REGION: "us-east-1",
     AWS_ENDPOINT_URL: endpoint,
   };
-  return { endpoint, bucket: BUCKET, env, close };
+  return {
+    endpoint,
+    bucket: BUCKET,
+    env,
+    close,
+    pause: () => void server.kill("SIGSTOP"),
+    resume: () => void server.kill("SIGCONT"),
+  };
 }

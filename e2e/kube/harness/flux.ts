@@ -1,0 +1,58 @@
+/** Flux's source-controller and kustomize-controller, as processes beside the test cluster's control plane. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePort } from "@rhea/testkit";
+import { mustRun } from "./command.js";
+
+export interface Flux {
+  /** Stops the controllers, and removes their CRDs and objects. What they have applied stays. */
+  close(): Promise<void>;
+}
+
+/** The controllers watch `namespace`, and log to the folder of the report. */
+export async function startFlux(namespace: string): Promise<Flux> {
+  const { FLUX_DIR, KUBECONFIG, RHEA_KUBE_REPORT } = process.env;
+  if (FLUX_DIR === undefined) throw new Error("FLUX_DIR is not set: run specs with `npm run test:kube`");
+  const kubectl = (...args: readonly string[]) => mustRun("kubectl", ["--namespace", namespace, ...args]);
+  const crds = `--filename=${join(FLUX_DIR, "crds")}`;
+  await kubectl("apply", "--server-side", crds);
+  await kubectl("wait", "--for=condition=Established", crds);
+  const folder = mkdtempSync(join(tmpdir(), "rhea-flux-"));
+  const start = (name: string, ...flags: readonly string[]) => {
+    const log = openSync(join(RHEA_KUBE_REPORT ?? folder, `${name}.log`), "w");
+    const common = ["--metrics-addr=0", "--health-addr=0", "--watch-all-namespaces=false", "--requeue-dependency=5s"];
+    const child = spawn(join(FLUX_DIR, "bin", name), [...common, ...flags], {
+      env: { KUBECONFIG, HOME: folder, TMPDIR: folder, RUNTIME_NAMESPACE: namespace },
+      stdio: ["ignore", log, log],
+    });
+    closeSync(log);
+    const closed = once(child, "close");
+    process.once("exit", () => child.kill("SIGKILL"));
+    return async () => {
+      child.kill("SIGKILL");
+      await closed;
+    };
+  };
+  const address = `127.0.0.1:${await freePort()}`;
+  const stops = [
+    start(
+      "source-controller",
+      `--storage-path=${folder}`,
+      `--storage-addr=${address}`,
+      `--storage-adv-addr=${address}`,
+    ),
+    start("kustomize-controller"),
+  ];
+  return {
+    async close() {
+      await Promise.all(stops.map((stop) => stop()));
+      rmSync(folder, { recursive: true, force: true });
+      for (const object of (await kubectl("get", "kustomizations,gitrepositories", "-o", "name")).match(/\S+/g) ?? [])
+        await kubectl("patch", object, "--type=merge", '--patch={"metadata":{"finalizers":null}}');
+      await kubectl("delete", crds);
+    },
+  };
+}

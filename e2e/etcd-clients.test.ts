@@ -58,7 +58,7 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
     }
   });
 
-  it("Patroni keeps its primary through a rolling restart and a revoked token, then fails over (needs PostgreSQL)", async function () {
+  it("Patroni keeps its primary through a rolling restart and a revoked token, then fails over (needs PostgreSQL) @long", async function () {
     if (!hasPostgres) this.skip();
     const asRoot = await enableAuth();
     const pg = (patroni = new PatroniCluster({

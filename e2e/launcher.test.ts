@@ -98,7 +98,7 @@ describe("rhea", function () {
     });
   }
 
-  it("moves all ports of a stopped cluster to --port-base, and refuses to move a running one", async () => {
+  it("moves all ports of a stopped cluster to --port-base, and refuses to move a running one @long", async () => {
     const offsetsAfterStart = async (base: number, ...args: string[]) => {
       const { out } = await rhea(file, "--once", ...args);
       return [...new Set([...out.matchAll(/127\.0\.0\.1:(\d+)/g)].map(([, port]) => Number(port) - base))];
@@ -116,7 +116,7 @@ describe("rhea", function () {
     assert.equal((await rheactl("get", "a")).out, "1\n");
   });
 
-  it("restarts PD and then each store, one at a time, when their programs were replaced in place", async () => {
+  it("restarts PD and then each store, one at a time, when their programs were replaced in place @long", async () => {
     const programs = { pd: join(folder, "rhea-pd.js"), store: join(folder, "rhea-store.js") };
     for (const role of ["pd", "store"] as const)
       writeFileSync(programs[role], `import(${JSON.stringify(pathToFileURL(PROGRAMS[role]))});\n`);

@@ -224,7 +224,7 @@ describe("a site whose stores all restart", function () {
     await check("first", "second");
   });
 
-  it("waits for PD or a person where one store is gone too, and says for whom", async () => {
+  it("waits for PD or a person where one store is gone too, and says for whom @long", async () => {
     const [a, b, c] = stores as [Part, Part, Part];
     await kill(pd, ...stores);
     await Promise.all([start(a), start(b)]);

@@ -106,7 +106,7 @@ describe("npm run packages", function () {
     assert.match(rheactl("offline", "procedures", "../embedded/move.mjs"), /^move +1 /m);
   }
 
-  it("writes tarballs that work alone on Node 20, 22 and 24, with their types (skipped if no registry answers)", async function () {
+  it("writes tarballs that work alone on Node 20, 22 and 24, with their types (skipped if no registry answers) @long", async function () {
     const tarballs = prebuiltRelease() ?? pack();
     for (const name of [...Object.keys(PROGRAMS), "rheactl"]) {
       mkdirSync(at(name));

@@ -1,6 +1,6 @@
 /** Faults on the calls that carry the steps of two-phase commit between stores. Random faults seldom hit those few milliseconds. */
 import { RheaError, sleep, toLatin1, type Environment, type RpcChannel } from "@rhea/common";
-import { Command, TransactionMethods, TxnStepKind, type TxnStepRequest } from "@rhea/proto";
+import { Command, TransactionMethods, TxnOp, TxnStepKind, type TxnStepRequest } from "@rhea/proto";
 import { regionsOf } from "../merges/merge-context.js";
 import { attempt } from "../world/admin-faults.js";
 import { mayTakeDown } from "../world/sim-cluster.js";
@@ -63,14 +63,19 @@ export class StepFaults {
   async #deliver<T>(
     sender: SimStore,
     { scheduler }: Environment,
-    { txn }: Command,
+    { txn, entries }: Command,
     send: () => Promise<T>,
   ): Promise<T> {
     const cluster = this.#cluster;
     if (cluster === undefined || txn === null) return send();
     const { random, count } = cluster;
+    // After a long stall, checks would fail. A procedure has none, and still commits.
+    const isOfProcedure = !txn.sharesReads && entries.every(({ ops }) => ops === TxnOp.TXN_GET);
+    const isSuitable = this.#planned !== "slowPrepare" || isOfProcedure;
     const fault =
-      this.#planned && STEP_FAULTS[this.#planned] === txn.kind && mayTakeDown(cluster) ? this.#planned : undefined;
+      this.#planned && STEP_FAULTS[this.#planned] === txn.kind && isSuitable && mayTakeDown(cluster)
+        ? this.#planned
+        : undefined;
     if (fault !== undefined) {
       this.#planned = undefined;
       count(fault);

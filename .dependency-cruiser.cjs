@@ -157,9 +157,9 @@ module.exports = {
     {
       name: "testkit-is-for-tests",
       comment:
-        "No program contains the testkit: only tests, their support in folders named testing, and the simulator import it.",
+        "No program contains the testkit: only tests, their support in e2e and in folders named testing, and the simulator import it.",
       severity: "error",
-      from: { pathNot: ["^(?:testkit|sim)/", "/testing/", "(?:\\.test|\\.kube|-suite)\\.ts$"] },
+      from: { pathNot: ["^(?:e2e|testkit|sim)/", "/testing/", "(?:\\.test|\\.kube|-suite)\\.ts$"] },
       to: { path: "^testkit/" },
     },
     {

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { IteratorOptions } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { fakeClient } from "../testing/fake-client.js";
+import { rheactl } from "../testing/command-run.js";
+
+/** Returns the exit code, and whether each pass asked for one instant. `failure` ends the first pass. */
+async function passesOf(line: string, failure?: "VERSION_UNSUPPORTED" | "SNAPSHOT_EXPIRED", cwd = ".") {
+  const passes: boolean[] = [];
+  async function* iterator(options?: IteratorOptions) {
+    const code = passes.push(options?.consistent === true) === 1 ? failure : undefined;
+    if (code !== "VERSION_UNSUPPORTED") yield { key: Buffer.from("a"), value: Buffer.from(String(passes.length)) };
+    if (code !== undefined) throw new RheaError(code, "scripted");
+  }
+  const { code } = await rheactl(line, { cwd, connect: async () => ({ ...fakeClient(new Map()), iterator }) });
+  return [code, passes];
+}
+
+describe("the entries of scan and export", () => {
+  for (const line of ["scan", "export --no-sequences"]) {
+    it(`are of one instant, unless the user opts out or the cluster is too old (${line})`, async () => {
+      assert.deepEqual(await passesOf(line), [0, [true]]);
+      assert.deepEqual(await passesOf(`${line} --no-consistent`), [0, [false]]);
+      assert.deepEqual(await passesOf(line, "VERSION_UNSUPPORTED"), [0, [true, false]]);
+    });
+  }
+
+  it("start again in a file when the snapshot is lost, and fail on standard output", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "rhea-export-"));
+    try {
+      assert.deepEqual(await passesOf("export out --no-sequences", "SNAPSHOT_EXPIRED", folder), [0, [true, true]]);
+      assert.deepEqual(JSON.parse(readFileSync(join(folder, "out"), "utf8")), { key: "a", value: "2" });
+      assert.deepEqual(await passesOf("export --no-sequences", "SNAPSHOT_EXPIRED"), [10, [true]]);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  });
+});

@@ -2,7 +2,7 @@
 export type { Call, CallListener, Authenticator, Session, Status } from "./call.js";
 export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, RowIterator, Rows } from "./host.js";
 export { Keyspaces } from "./keyspaces.js";
-export type { Replica } from "./serve/replica.js";
+export type { Replica } from "./replica/replica.js";
 export { ROW } from "./state/rows.js";
 export type { LiveMemory } from "./memory-pressure.js";
 export { SLAB_BYTES } from "./unpooled.js";

@@ -1,5 +1,5 @@
 /** Maps the URLs of the JSON gateway to gRPC methods and their messages. */
-import type { MethodName } from "../serve/methods.js";
+import type { MethodName } from "../replica/methods.js";
 import { schemaOf, type MessageName, type Schema } from "./schema.js";
 
 export interface JsonRoute {

@@ -4,9 +4,9 @@ import { histogramFamily, type Durations } from "@rhea/common";
 import type { StatusResponse } from "@rhea/proto/etcd";
 import type { Call, CallListener } from "../call.js";
 import type { RoutingContext } from "../routing/routed-call.js";
-import { METHODS } from "../serve/methods.js";
-import type { Replica } from "../serve/replica.js";
-import { SERVICE_METHODS } from "../services/methods.js";
+import { METHODS } from "../replica/methods.js";
+import type { Replica } from "../replica/replica.js";
+import { SERVICE_METHODS } from "../local-services/methods.js";
 import { CountedCall, MethodStats } from "./call-stats.js";
 
 /** gRPC's status codes, as Go spells them. */

@@ -5,8 +5,8 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { StatusResponse } from "@rhea/proto/etcd";
 import { PREFIX_BYTES, type CallListener, type Session, type Page, type Pages } from "../call.js";
-import { VERSION } from "../serve/maintenance-service.js";
-import { PROBE } from "../serve/methods.js";
+import { VERSION } from "../replica/maintenance-service.js";
+import { PROBE } from "../replica/methods.js";
 import { internalCall } from "./internal-calls.js";
 
 /** The timeout of one probe. An endpoint makes at most two. */

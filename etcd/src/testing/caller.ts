@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { VirtualTime } from "@rhea/testkit";
 import type { Call, CallListener, Session, Status } from "../call.js";
-import { Passwords } from "../serve/passwords.js";
+import { Passwords } from "../replica/passwords.js";
 import { answerOf, encodeRequest, pathOf, type Answer, type Name, type Request } from "./api.js";
 
 interface Manner {

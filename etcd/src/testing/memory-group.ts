@@ -4,7 +4,7 @@ import { FEATURE_LEVEL } from "@rhea/proto";
 import type { VirtualTime } from "@rhea/testkit";
 import type { Committed, Group, GroupMember, Proposer, RowIterator, Rows } from "../host.js";
 import type { Keyspaces } from "../keyspaces.js";
-import type { Replica } from "../serve/replica.js";
+import type { Replica } from "../replica/replica.js";
 
 const READ_LIMIT_MS = 1_000;
 

@@ -63,7 +63,7 @@ const arrows = PACKAGES.map((name) => ({
 const STORE_FOLDERS = [
   ["kv", "format", "overlay", "base"],
   ["sessions", "procedures", "changelog", "key-tracking", "region"],
-  ["retention", "peers", "merge", "transactions", "snapshot-reads", "expiry", "verify", "maintenance"],
+  ["retention", "peers", "transactions", "snapshot-reads", "merge", "expiry", "verify", "maintenance"],
   ["service", "keyspaces", "backup"],
   ["engine", "pd-client", "recovery", "process", "status", "inspect", "env-node", "offline", "bin"],
 ].flat();

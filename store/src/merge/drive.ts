@@ -7,7 +7,7 @@ import type { Region } from "../region/region.js";
 import { handleStep } from "./merge-service.js";
 import { propose, type MergeStore } from "./merge-store.js";
 import { isInAttempt, nextStep } from "../region/merge/rules.js";
-import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
+import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 
 /** An attempt that is not committed after this long is rolled back. */
 const TIMEOUT_MS = 2_500;

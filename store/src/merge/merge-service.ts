@@ -17,7 +17,7 @@ import { attemptFromProto, readMergeTombstone } from "../format/merge-record.js"
 import type { Region } from "../region/region.js";
 import { propose, type MergeStore } from "./merge-store.js";
 import { isPastAttempt, isInAttempt, wasForced } from "../region/merge/rules.js";
-import { CALL_TIMEOUT } from "./store-calls.js";
+import { CALL_TIMEOUT } from "../base/store-calls.js";
 
 /** Regions per `Fates` request, at most. */
 export const MAX_STATUS_REGIONS = 256;

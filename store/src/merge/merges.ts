@@ -14,7 +14,7 @@ import { StaleReplicas } from "./stale-replicas.js";
 import { addMergeService, handleRegionStatuses } from "./merge-service.js";
 import { propose, type MergeStore } from "./merge-store.js";
 import { isInAttempt, isSameEpoch, whyNotMergeable } from "../region/merge/rules.js";
-import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
+import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 
 /** Regions that the error for a merged one names, at most. */
 const MAX_SUCCESSORS = 16;

@@ -9,7 +9,7 @@ import type { MergeTombstone } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
 import { MAX_STATUS_REGIONS } from "./merge-service.js";
 import type { MergeStore } from "./merge-store.js";
-import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
+import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 
 /** How long a replica is suspect before other stores are queried. A learner never notices that its leader is gone. */
 const TIMEOUT_MS = { likely: 1_000, leaderless: 10_000, learner: 600_000 } as const;

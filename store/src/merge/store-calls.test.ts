@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Environment, RpcChannel } from "@rhea/common";
 import { createRandom, createSimNet, EventQueue } from "@rhea/testkit";
-import { StoreCalls } from "./store-calls.js";
+import { StoreCalls } from "../base/store-calls.js";
 
 describe("calls to other stores", () => {
   it("keep their channel after a failure, and replace it when the store has moved", async () => {

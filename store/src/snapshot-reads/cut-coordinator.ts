@@ -7,7 +7,7 @@ import { ReadCut, ReadLockStep, TransactionMethods, toBytes } from "@rhea/proto"
 import type { ReadCutPart, ReadLockRequest, ReadLockResponseInit, ReadStampInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import { requireCluster } from "../base/protocol.js";
-import { StoreCalls } from "../merge/store-calls.js";
+import { StoreCalls } from "../base/store-calls.js";
 import type { CutParticipant } from "./cut-participant.js";
 
 const { READ_LOCK_TRY, READ_LOCK_WAIT, READ_LOCK_STAMP, READ_LOCK_RELEASE } = ReadLockStep;

@@ -5,7 +5,7 @@ import type { KeyValueInit, TxnStepInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { RangeIndex } from "../base/range-index.js";
 import { descriptorToProto, overlaps, type KeyRange } from "../format/descriptor.js";
-import { CALL_TIMEOUT, StoreCalls } from "../merge/store-calls.js";
+import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 import type { Region } from "../region/region.js";
 import { requireCluster } from "../base/protocol.js";
 

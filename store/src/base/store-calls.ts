@@ -1,6 +1,6 @@
 /** Calls to other stores for merges and transactions, over one channel per store. A timeout or error yields undefined. */
 import type { RpcChannel } from "@rhea/common";
-import type { StoreEngineOptions } from "../base/api.js";
+import type { StoreEngineOptions } from "./api.js";
 
 export const CALL_TIMEOUT = { timeoutMs: 1_000 } as const;
 

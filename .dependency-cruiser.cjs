@@ -151,7 +151,7 @@ module.exports = {
       comment:
         "A package lists what it imports in its own package.json. Tests and their support may use the root's tools.",
       severity: "error",
-      from: { path: `^${anyOf(PACKAGES)}/src/`, pathNot: ["/testing/", "(?:\\.test|-suite)\\.ts$"] },
+      from: { path: `^${anyOf(PACKAGES)}/src/`, pathNot: ["/testing/", "\\.test\\.ts$"] },
       to: { dependencyTypes: ["npm-no-pkg", "npm-unknown"] },
     },
     {
@@ -159,8 +159,15 @@ module.exports = {
       comment:
         "No program contains the testkit: only tests, their support in e2e and in folders named testing, and the simulator import it.",
       severity: "error",
-      from: { pathNot: ["^(?:e2e|testkit|sim)/", "/testing/", "(?:\\.test|\\.kube|-suite)\\.ts$"] },
+      from: { pathNot: ["^(?:e2e|testkit|sim)/", "/testing/", "(?:\\.test|\\.kube)\\.ts$"] },
       to: { path: "^testkit/" },
+    },
+    {
+      name: "testing-is-for-tests",
+      comment: "Test support lives in folders named testing, which are not shipped. Product code does not import it.",
+      severity: "error",
+      from: { path: `^${anyOf(PACKAGES)}/`, pathNot: ["^(?:testkit|sim)/", "/testing/", "\\.test\\.ts$"] },
+      to: { path: `^${anyOf(PACKAGES)}/.*/testing/` },
     },
     {
       name: "tests-are-leaves",

@@ -17,7 +17,7 @@ const PURE = [
 ];
 const EDGES = ["*/src/env-node/**"];
 /** Mains and test runners may read files and print; clocks, timers and randomness are injected there too. */
-const MAINS = ["*/src/bin/**", "raft/src/conformance/**"];
+const MAINS = ["*/src/bin/**", "raft/src/testing/conformance/**"];
 /** Tests, and test suites that several tests run (`engine-suite.ts`). */
 const TESTS = ["**/*.test.ts", "**/*-suite.ts"];
 

@@ -15,7 +15,7 @@ RUN npm ci --ignore-scripts --no-audit --no-fund && npm run build
 RUN npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
  && rm -rf embedded node_modules/@rhea/embedded sim testkit e2e bench examples docs scripts images charts crds .cache .ci node_modules/@rhea/sim node_modules/@rhea/testkit \
  && rm -rf api .github operator/dist/bin/rhea.js cli/dist/bin/kubectl-rhea.js \
- && find . -type d \( -name src -o -name testing -o -name conformance \) -not -path '*/node_modules/*' -prune -exec rm -rf {} + \
+ && find . -type d \( -name src -o -name testing \) -not -path '*/node_modules/*' -prune -exec rm -rf {} + \
  && find . -type f \( -name '*.ts' -o -name '*.map' -o -name '*.md' -o -name '*.tsbuildinfo' -o -name '*.test.js' \) -delete \
  && find node_modules/classic-level/prebuilds -mindepth 1 -maxdepth 1 -not -name "linux-$(node -p process.arch)" -exec rm -rf {} + \
  && rm -rf node_modules/classic-level/deps

@@ -15,7 +15,7 @@ const PROGRAMS = [
   { name: "rheactl", folder: "cli", main: "bin/rheactl" },
 ];
 /** Below `dist` of our packages: what only tests and developers run. */
-const DEVELOPMENT = /(?:^|\/)(?:testing|conformance)\/|\.test\.js$|-suite\.js$/;
+const DEVELOPMENT = /(?:^|\/)testing\/|\.test\.js$/;
 /** Bundles of the programs that run on a user's machine, never in a pod. */
 const UNUSED_BUNDLES = ["bin/rhea.js", "bin/kubectl-rhea.js"];
 /** The page of `rheactl dashboard`. */

@@ -27,7 +27,7 @@ const LIBRARIES = [
 /** Bundled too: proto turns off its 64-bit objects, which must not reach an application that uses the same version. */
 const PRIVATE = "protobufjs";
 /** What only tests, developers and the processes of a cluster run. */
-const LEFT_OUT = /(?:^|\/)(?:testing|conformance|bin)\/|(?:\.test|-suite)\.ts$/;
+const LEFT_OUT = /(?:^|\/)(?:testing|bin)\/|\.test\.ts$/;
 
 const read = (/** @type {string[]} */ ...path) => readFileSync(join(ROOT, ...path));
 const json = (/** @type {unknown} */ value) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);

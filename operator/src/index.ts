@@ -2,7 +2,6 @@
  * operator: keeps Rhea clusters as their RheaCluster objects describe them. Here is what tools, the simulator and the end-to-end tests share with it:
  * the objects' types, the cases of their rules, certificates, the RheaData planner. `@rhea/operator/env-node` runs clusters of local processes.
  */
-export { RULE_CASES } from "./api/index.js";
 export type {
   Condition,
   RheaCluster,

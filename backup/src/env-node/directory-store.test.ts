@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
-import { describeObjectStore, listNames } from "../objects/object-store-suite.js";
+import { describeObjectStore, listNames } from "../testing/object-store-suite.js";
 import { directoryObjectStore } from "./directory-store.js";
 
 describe("the directory store", () => {

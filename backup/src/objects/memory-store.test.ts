@@ -1,4 +1,4 @@
 import { memoryObjectStore } from "./memory-store.js";
-import { describeObjectStore } from "./object-store-suite.js";
+import { describeObjectStore } from "../testing/object-store-suite.js";
 
 describe("the memory store", () => describeObjectStore(memoryObjectStore));

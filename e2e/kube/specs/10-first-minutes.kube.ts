@@ -1,7 +1,7 @@
 /** What a newcomer does in the first ten minutes, and what the API answers to mistakes. */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { RULE_CASES } from "@rhea/operator";
+import { RULE_CASES } from "@rhea/operator/testing";
 import { checkDashboard } from "../../harness/dashboard.js";
 import {
   conditionOf,

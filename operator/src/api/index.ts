@@ -38,7 +38,6 @@ export type {
 export { KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
 export type { RheaKeyspace, RheaKeyspaceSpec, RheaKeyspaceStatus } from "./gen/rhea-keyspace.js";
 export { quantityBytes } from "./quantity.js";
-export { RULE_CASES } from "./rule-cases.js";
 export type { RheaStore, RheaStoreSpec, RheaStoreStatus } from "./gen/rhea-store.js";
 export {
   clusterNamespaceOf,

@@ -4,7 +4,7 @@ import { CEL_RULES, type CelRule } from "./gen/rhea-cluster.js";
 import { DATA_CEL_RULES, DATA_KIND } from "./gen/rhea-data.js";
 import { KEYSPACE_CEL_RULES, KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
 import { STORE_CEL_RULES, STORE_KIND } from "./gen/rhea-store.js";
-import { RULE_CASES, type RuleCase } from "./rule-cases.js";
+import { RULE_CASES, type RuleCase } from "../testing/rule-cases.js";
 import { brokenRules } from "./rules.js";
 import { dataSchemaIssues, keyspaceSchemaIssues, schemaIssues, storeSchemaIssues } from "./schema-check.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { TestDisk } from "@rhea/testkit";
 import type { LogOptions, RaftLog } from "./api.js";
-import { describeRaftLog, type OpenLog } from "./log-suite.js";
+import { describeRaftLog, type OpenLog } from "./testing/log-suite.js";
 import { openMemoryLog } from "./memory-log.js";
 import { newTestLog, openTestLog } from "./testing/test-log.js";
 

@@ -3,7 +3,7 @@ import type { Disk } from "@rhea/common";
 import { createRandom, createSimDisk, TestDisk, VirtualTime } from "@rhea/testkit";
 import { fileSnapshotStorage } from "./file-snapshots.js";
 import { memorySnapshotStorage } from "./memory-snapshots.js";
-import { describeSnapshotStorage, readSnapshot, saveSnapshot } from "./snapshot-storage-suite.js";
+import { describeSnapshotStorage, readSnapshot, saveSnapshot } from "../testing/snapshot-storage-suite.js";
 
 const OWNER = { groupId: 7, peerId: 11 };
 

@@ -6,7 +6,7 @@ import { readdirSync, rmSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
-import { describeKvEngine } from "../kv/engine-suite.js";
+import { describeKvEngine } from "../testing/engine-suite.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openLevelKv } from "./leveldb-engine.js";
 

@@ -46,7 +46,7 @@ export interface KvSnapshot {
 
 /**
  * An ordered, durable key-value engine. Batches are atomic and durable in the order of the calls of {@link KvEngine.write}: after a
- * crash the state is that of a prefix of them which contains every resolved one. Every engine passes `engine-suite.ts`.
+ * crash the state is that of a prefix of them which contains every resolved one. Every engine passes `../testing/engine-suite.ts`.
  */
 export interface KvEngine {
   /** Reads a key, blocking. Callers must not change the result. */

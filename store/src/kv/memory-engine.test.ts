@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync, readdirSync, writeFileSync } from "node:f
 import { nodeDisk } from "@rhea/common/env-node";
 import { RheaError } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
-import { describeKvEngine } from "./engine-suite.js";
+import { describeKvEngine } from "../testing/engine-suite.js";
 import { openMemoryKv } from "./memory-engine.js";
 
 describeKvEngine("memory", (directory) => openMemoryKv({ disk: nodeDisk, directory, rewriteBytes: 4_096 }));

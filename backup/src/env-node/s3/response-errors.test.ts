@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { folderPerTest } from "@rhea/testkit";
-import { listNames } from "../../objects/object-store-suite.js";
+import { listNames } from "../../testing/object-store-suite.js";
 import { openObjectStore } from "../open-object-store.js";
 import type { S3Options } from "./s3-store.js";
 import { errorXml, reply, serversPerTest } from "./testing/servers.js";

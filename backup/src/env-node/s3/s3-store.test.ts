@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "@rhea/testkit";
 import { createObject } from "../../objects/create-object.js";
-import { describeObjectStore, listNames } from "../../objects/object-store-suite.js";
+import { describeObjectStore, listNames } from "../../testing/object-store-suite.js";
 import { openObjectStore } from "../open-object-store.js";
 import type { S3Options } from "./s3-store.js";
 import { signedSender } from "./signed-sender.js";

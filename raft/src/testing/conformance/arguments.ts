@@ -1,5 +1,5 @@
 import { TranscriptError, type DirectiveArg } from "./datadriven.js";
-import type { PeerId } from "../core/index.js";
+import type { PeerId } from "../../core/index.js";
 
 /** An error that a command returns as its answer: its text is part of the transcript, unlike a `TranscriptError`. */
 export class CommandError extends Error {}

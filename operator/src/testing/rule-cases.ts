@@ -1,7 +1,7 @@
-import { API_VERSION, KIND, type RheaCluster, type RheaClusterSpec } from "./gen/rhea-cluster.js";
-import { DATA_KIND, type RheaData } from "./gen/rhea-data.js";
-import { KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
-import { STORE_KIND, type RheaStore, type RheaStoreSpec } from "./gen/rhea-store.js";
+import { API_VERSION, KIND, type RheaCluster, type RheaClusterSpec } from "../api/gen/rhea-cluster.js";
+import { DATA_KIND, type RheaData } from "../api/gen/rhea-data.js";
+import { KEYSPACE_KIND, type RheaKeyspace } from "../api/gen/rhea-keyspace.js";
+import { STORE_KIND, type RheaStore, type RheaStoreSpec } from "../api/gen/rhea-store.js";
 
 /**
  * A test case for CRD validation: a create or an update, with its expected result. Unit tests evaluate it with the CEL library, and end-to-end tests

@@ -1,5 +1,5 @@
 import { RheaError } from "@rhea/common";
-import { isVoter, makeMessage, ProposalDroppedError, StorageCompactedError } from "../core/index.js";
+import { isVoter, makeMessage, ProposalDroppedError, StorageCompactedError } from "../../core/index.js";
 import {
   CommandError,
   firstNumber,
@@ -14,7 +14,7 @@ import { EMPTY_SNAPSHOT, InteractionEnv, type NodeOptions, type Recipient } from
 import { messageTypeNamed, renderMessage, renderProgress, stateName } from "./render.js";
 import { parseChanges } from "./parse-changes.js";
 import { parseDirective, TranscriptError, type Directive } from "./datadriven.js";
-import type { ConfChangeTransition, ConfState, MessageType, PeerId } from "../core/index.js";
+import type { ConfChangeTransition, ConfState, MessageType, PeerId } from "../../core/index.js";
 
 const TRANSITIONS: ReadonlyMap<string, ConfChangeTransition> = new Map([
   ["auto", "auto"],

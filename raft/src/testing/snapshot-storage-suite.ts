@@ -1,7 +1,7 @@
 /** The suite that every snapshot storage passes. Called by the test files of its implementations. */
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import type { SavedSnapshot, SnapshotStorage, StoredSnapshot } from "./api.js";
-import { snapshotFiles, snapshotWriter } from "./snapshot-files.js";
+import type { SavedSnapshot, SnapshotStorage, StoredSnapshot } from "../snapshot/api.js";
+import { snapshotFiles, snapshotWriter } from "../snapshot/snapshot-files.js";
 
 const OWNER = { groupId: 7, peerId: 11 };
 

@@ -1,6 +1,6 @@
 import { RheaError } from "@rhea/common";
-import { enterJoint, leaveJoint, simpleChange, type ChangedMembership } from "../core/conf-change.js";
-import { EMPTY_CONF_STATE } from "../core/index.js";
+import { enterJoint, leaveJoint, simpleChange, type ChangedMembership } from "../../core/conf-change.js";
+import { EMPTY_CONF_STATE } from "../../core/index.js";
 import { CommandError, parseBool, strictly, type Args } from "./arguments.js";
 import { TranscriptError, type Directive } from "./datadriven.js";
 import { parseChanges } from "./parse-changes.js";

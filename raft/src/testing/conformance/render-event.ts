@@ -8,7 +8,7 @@ import type {
   LogPosition,
   PeerId,
   RaftEvent,
-} from "../core/index.js";
+} from "../../core/index.js";
 
 /** Prints an event as the log line the transcripts show for it, without its level. */
 export function renderEvent(e: RaftEvent): string {

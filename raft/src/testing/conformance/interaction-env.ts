@@ -7,7 +7,7 @@ import {
   MemoryStorage,
   raftEventLevel,
   RawNode,
-} from "../core/index.js";
+} from "../../core/index.js";
 import { CommandError } from "./arguments.js";
 import { TranscriptError } from "./datadriven.js";
 import { TranscriptOutput } from "./output.js";
@@ -22,7 +22,7 @@ import type {
   RaftConfig,
   Snapshot,
   StepResult,
-} from "../core/index.js";
+} from "../../core/index.js";
 
 /** The options that new peers start with. */
 export type NodeOptions = Omit<RaftConfig, "id" | "storage" | "onEvent" | "random">;

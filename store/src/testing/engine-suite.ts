@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { folderPerTest } from "@rhea/testkit";
-import { inSlices, type KvEngine, type KvEntry, type KvIterator, type KvRange } from "./engine.js";
+import { inSlices, type KvEngine, type KvEntry, type KvIterator, type KvRange } from "../kv/engine.js";
 
 /** Declares the tests. `open` opens the engine in a directory, also again after a close. */
 export function describeKvEngine(name: string, open: (directory: string) => Promise<KvEngine>): void {

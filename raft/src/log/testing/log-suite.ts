@@ -1,10 +1,10 @@
 /** The suite that every `RaftLog` must pass. Called by a mocha test of the log; not a test by itself. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { StorageCompactedError, StorageUnavailableError } from "../core/errors.js";
-import type { ConfState } from "../core/types.js";
-import type { GroupLog, LogRecord, RaftLog } from "./api.js";
-import { created, dumpLog, entries, entry, hardState, truncate } from "./testing/test-log.js";
+import { StorageCompactedError, StorageUnavailableError } from "../../core/errors.js";
+import type { ConfState } from "../../core/types.js";
+import type { GroupLog, LogRecord, RaftLog } from "../api.js";
+import { created, dumpLog, entries, entry, hardState, truncate } from "./test-log.js";
 
 /** Opens the log of one place again, after a close or without one as after a crash of the process. */
 export type OpenLog = (options?: { readonly incarnation?: number }) => Promise<RaftLog>;

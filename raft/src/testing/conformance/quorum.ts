@@ -6,11 +6,11 @@ import {
   majorityVoteResult,
   type AckedIndexer,
   type VoteResult,
-} from "../core/quorum.js";
+} from "../../core/quorum.js";
 import { parseUint, strictly } from "./arguments.js";
 import { TranscriptError, type Directive } from "./datadriven.js";
 import { hex } from "./render.js";
-import type { PeerId } from "../core/index.js";
+import type { PeerId } from "../../core/index.js";
 
 const RESULTS: Record<VoteResult, string> = { pending: "VotePending", lost: "VoteLost", won: "VoteWon" };
 /**

@@ -1,5 +1,5 @@
 import { CommandError } from "./arguments.js";
-import type { RaftEventLevel } from "../core/index.js";
+import type { RaftEventLevel } from "../../core/index.js";
 
 const LEVELS = ["DEBUG", "INFO", "WARN", "ERROR", "FATAL", "NONE"];
 const NONE = LEVELS.length - 1;

@@ -1,7 +1,7 @@
 /** The tests that every ObjectStore must pass. */
 import assert from "node:assert/strict";
 import { rejection } from "@rhea/testkit";
-import type { ObjectStore } from "./object-store.js";
+import type { ObjectStore } from "../objects/object-store.js";
 
 export async function listNames(store: ObjectStore, prefix = ""): Promise<string[]> {
   const names: string[] = [];

@@ -1,5 +1,5 @@
 import { CommandError, parseUint } from "./arguments.js";
-import type { ConfChangeSingle, ConfChangeType } from "../core/index.js";
+import type { ConfChangeSingle, ConfChangeType } from "../../core/index.js";
 
 const TYPES: ReadonlyMap<string, ConfChangeType> = new Map([
   ["v", "addNode"],

@@ -1,4 +1,4 @@
-import { confChangeOfEntry, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NO_PEER } from "../core/index.js";
+import { confChangeOfEntry, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NO_PEER } from "../../core/index.js";
 import type {
   ConfChangeSingle,
   ConfChangeType,
@@ -14,7 +14,7 @@ import type {
   RaftStateType,
   Ready,
   Snapshot,
-} from "../core/index.js";
+} from "../../core/index.js";
 
 const MESSAGE_NAMES: Record<MessageType, string> = {
   hup: "MsgHup",

@@ -50,7 +50,7 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
     const change = isSplit
       ? admin.addOperation({ kind: "split", regionId, splitKey: key }, { timeoutMs: 5_000 })
       : admin.addOperation({ kind: "transfer-leader", regionId, storeId }, { timeoutMs: 5_000 });
-    const asked = change.catch(() => undefined); // refused where the key is a border already
+    const asked = change.catch(() => undefined); // refused where the key is a boundary already
     await pause(choose(25));
     if (leader !== undefined) await stall(leader.name, 90);
     await asked;

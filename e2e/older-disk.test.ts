@@ -202,7 +202,7 @@ describe("a site whose stores all restart", function () {
     assert.deepEqual(ends, Array(3).fill(ends[0]));
   });
 
-  it("takes the newest disk after starts in vain that PD has heard of @long", async () => {
+  it("takes the newest disk after inactive boots that PD has heard of @long", async () => {
     const [a, b] = stores as [Part, Part, Part];
     await kill(...stores);
     for (let times = 0; times < 2; times++) {

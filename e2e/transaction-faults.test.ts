@@ -18,15 +18,15 @@ import {
 } from "@rhea/history";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
-import { regionsOf, setBorder } from "./harness/borders.js";
+import { regionsOf, setBoundary } from "./harness/boundaries.js";
 import { freeAddresses, HandCluster } from "./harness/hand-cluster.js";
 import { until } from "./harness/process.js";
 
 const SECONDS = Number(process.env["RHEA_TRANSACTION_SECONDS"] ?? 20);
 assert(SECONDS > 0, "RHEA_TRANSACTION_SECONDS must be a positive number");
 const PREFIXES = ["a", "b", "c", "d", "e", "f", "g", "h"];
-/** This region border is never merged away, so a call with keys on both sides is known to span regions. */
-const BORDER = "e";
+/** This region boundary is never merged away, so a call with keys on both sides is known to span regions. */
+const BOUNDARY = "e";
 const CALLERS = 8;
 /** So many of the callers only make consistent reads. */
 const READERS = 2;
@@ -34,7 +34,7 @@ const COMMITS_BETWEEN_KILLS = 20;
 const WAIT_MS = 120_000;
 
 /** Asks PD to split at `key`, or to merge the two regions that meet there. PD may refuse while it has other operations. */
-async function toggleBorder(admin: Admin, key: string): Promise<void> {
+async function toggleBoundary(admin: Admin, key: string): Promise<void> {
   const regions = await regionsOf(admin);
   const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;
   const right = regions.find(({ start }) => start === key);
@@ -71,7 +71,7 @@ describe("transactions on processes that are killed", function () {
       async () => (await admin.clusterInfo()).featureLevel === FEATURE_LEVEL,
       WAIT_MS,
     );
-    await setBorder(admin, BORDER, true);
+    await setBoundary(admin, BOUNDARY, true);
   });
 
   after(async () => {
@@ -88,7 +88,7 @@ describe("transactions on processes that are killed", function () {
     const hasty = await connect({ pd, timeoutMs: 3_000, attemptTimeoutMs: 100 });
     await workload.openAccounts(main);
     await workload.openCache(main);
-    const counts = { consistentReads: 0, crossRegionCommits: 0, kills: 0, borderChanges: 0 };
+    const counts = { consistentReads: 0, crossRegionCommits: 0, kills: 0, boundaryChanges: 0 };
     const outcomes: Record<string, number> = {};
     const stop = new AbortController();
     const callers = Array.from({ length: CALLERS }, async (_, i) => {
@@ -98,7 +98,7 @@ describe("transactions on processes that are killed", function () {
         const { keys, outcome } = await workload.call(caller, commands);
         outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
         if (outcome === "ok" && i < READERS) counts.consistentReads++;
-        else if (outcome === "ok" && new Set(keys.map((key) => key < BORDER)).size === 2) counts.crossRegionCommits++;
+        else if (outcome === "ok" && new Set(keys.map((key) => key < BOUNDARY)).size === 2) counts.crossRegionCommits++;
         await sleep(random.int(20));
       }
     });
@@ -111,8 +111,8 @@ describe("transactions on processes that are killed", function () {
       for (let round = 0; round < 2 || performance.now() < endMs; round++) {
         for (let change = 0; change < 2; change++) {
           await untilProgress();
-          const key = random.pick(PREFIXES.filter((prefix) => prefix !== BORDER));
-          if (await succeeds(toggleBorder(main.client.admin, key))) counts.borderChanges++;
+          const key = random.pick(PREFIXES.filter((prefix) => prefix !== BOUNDARY));
+          if (await succeeds(toggleBoundary(main.client.admin, key))) counts.boundaryChanges++;
         }
         const victims = round % 4 === 1 ? cluster.members : [random.pick(cluster.part("store"))];
         await cluster.stop(victims, "SIGKILL");

@@ -18,7 +18,7 @@ import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
 import { startCounters } from "./consistency/counters.js";
-import { MIXED_BORDERS, startMixedClients } from "./consistency/mixed-clients.js";
+import { MIXED_BOUNDARIES, startMixedClients } from "./consistency/mixed-clients.js";
 import { untilHealthy } from "./smoke/fixture.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
@@ -191,7 +191,7 @@ describe("an upgrade from the feature level before", function () {
     await untilHealthy(calls(), 3, 60_000);
     await untilLevel(FEATURE_LEVEL - 1);
     const [previous, kv] = await connectBoth();
-    for (const key of MIXED_BORDERS) await split(key);
+    for (const key of MIXED_BOUNDARIES) await split(key);
     const mixed = await startMixedClients(previous, kv);
     await previous.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
     await kv.getSequence("z/used", 5);

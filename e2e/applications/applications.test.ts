@@ -8,7 +8,7 @@ import type { RheaClient } from "@rhea/client";
 import { embed } from "@rhea/embedded";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
-import { regionsOf, setBorder } from "../harness/borders.js";
+import { regionsOf, setBoundary } from "../harness/boundaries.js";
 import { freeAddresses, HandCluster } from "../harness/hand-cluster.js";
 import { until } from "../harness/process.js";
 import { APPLICATIONS, type Program, type Step } from "./programs.js";
@@ -65,9 +65,9 @@ describe("applications", function () {
       await cluster.stop(cluster.members, "SIGKILL");
     });
 
-    // A failed test can leave borders behind.
+    // A failed test can leave boundaries behind.
     beforeEach(async () => {
-      for (const { start } of (await regionsOf(kv.admin)).slice(1)) await setBorder(kv.admin, start, false);
+      for (const { start } of (await regionsOf(kv.admin)).slice(1)) await setBoundary(kv.admin, start, false);
     });
 
     for (const program of APPLICATIONS) {
@@ -76,7 +76,7 @@ describe("applications", function () {
       it(`under constant splits and merges, ${program.title}`, () =>
         runProgram(program, kv, async () => {
           for (const isWanted of [true, false])
-            for (const key of program.borders) await setBorder(kv.admin, key, isWanted);
+            for (const key of program.boundaries) await setBoundary(kv.admin, key, isWanted);
         }));
     }
   });
@@ -87,7 +87,7 @@ describe("applications", function () {
     before(async () => {
       kv = await embed({
         storeEngineOptions: { rocksDBOptions: { dbPath: join(folder, "embedded") }, serverAddress: { port: 0 } },
-        splitKeys: APPLICATIONS.flatMap(({ borders }) => borders),
+        splitKeys: APPLICATIONS.flatMap(({ boundaries }) => boundaries),
         logLevel: "error",
         client: { timeoutMs: 30_000 },
       });

@@ -17,7 +17,7 @@ export interface Scene {
 export interface Program {
   readonly title: string;
   /** Keys that separate what its transactions change together. */
-  readonly borders: readonly string[];
+  readonly boundaries: readonly string[];
   readonly run: (scene: Scene) => Promise<void>;
 }
 
@@ -188,8 +188,8 @@ async function settings({ kv, repeat }: Scene): Promise<void> {
 }
 
 export const APPLICATIONS: readonly Program[] = [
-  { title: "a bank keeps its total and books each transfer once", borders: ["bank/2", "bank/4"], run: bank },
-  { title: "a catalog always agrees with its index", borders: ["catalog/color/h", "catalog/item/"], run: catalog },
-  { title: "a queue delivers each job once, in order", borders: ["queue/job/000005", "queue/tail"], run: queue },
-  { title: "a cache shows whole generations, in order", borders: ["settings/b", "settings/d"], run: settings },
+  { title: "a bank keeps its total and books each transfer once", boundaries: ["bank/2", "bank/4"], run: bank },
+  { title: "a catalog always agrees with its index", boundaries: ["catalog/color/h", "catalog/item/"], run: catalog },
+  { title: "a queue delivers each job once, in order", boundaries: ["queue/job/000005", "queue/tail"], run: queue },
+  { title: "a cache shows whole generations, in order", boundaries: ["settings/b", "settings/d"], run: settings },
 ];

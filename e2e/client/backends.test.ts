@@ -60,7 +60,7 @@ describeClient("three embedded nodes on LevelDB", (splitKeys) =>
   }),
 );
 
-describeClient("processes with PD", (borders) =>
+describeClient("processes with PD", (boundaries) =>
   real(async (folder, closers) => {
     closers.add(killAll);
     const cluster = closers.keep(new HandCluster(folder, "a", 1));
@@ -69,7 +69,7 @@ describeClient("processes with PD", (borders) =>
     await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
     const kv = await cluster.client();
     await untilReplicated(kv);
-    for (const splitKey of borders) {
+    for (const splitKey of boundaries) {
       const isSplit = async () => {
         const { routes } = await kv.admin.regions();
         if (routes.some(({ region }) => String(region?.startKey) === splitKey)) return true;
@@ -86,8 +86,8 @@ describeClient("processes with PD", (borders) =>
   }),
 );
 
-describeClient("the simulator", async (borders) => {
-  const { time, connect: newClient } = await openClientSimulation(borders, readProcedures(procedures));
+describeClient("the simulator", async (boundaries) => {
+  const { time, connect: newClient } = await openClientSimulation(boundaries, readProcedures(procedures));
   const { clock, scheduler } = time;
   return {
     clients: [newClient(), newClient()],

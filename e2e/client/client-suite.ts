@@ -26,7 +26,7 @@ interface Scene {
 }
 
 /** Three regions. */
-const BORDERS = ["g", "p"];
+const BOUNDARIES = ["g", "p"];
 const ALPHABET = Array.from("abcdefghijklmnopqrstuvwxyz");
 const MIB = 1 << 20;
 
@@ -43,13 +43,13 @@ async function take(watch: Watch, count: number): Promise<string[]> {
     .map(({ kind, key, value, previous }) => [kind, key, value ?? "-", previous ?? "-"].join(" "));
 }
 
-/** `open` starts a cluster whose regions meet at `borders`; all cases share it. */
-export function describeClient(name: string, open: (borders: readonly string[]) => Promise<Backend>): void {
+/** `open` starts a cluster whose regions meet at `boundaries`; all cases share it. */
+export function describeClient(name: string, open: (boundaries: readonly string[]) => Promise<Backend>): void {
   describe(`the client on ${name}`, function () {
     this.timeout(120_000);
     let backend: Backend | undefined;
 
-    before(async () => (backend = await open(BORDERS)));
+    before(async () => (backend = await open(BOUNDARIES)));
     after(async () => {
       for (const client of backend?.clients ?? []) await backend?.run(client.close());
       await backend?.close();

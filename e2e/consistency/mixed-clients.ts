@@ -18,7 +18,7 @@ import { until } from "../harness/process.js";
 const COMMANDS = TRANSACTION_COMMANDS.filter((command) => command !== "executeTransfer");
 const RANGE = { prefix: "t/" };
 const PREFIXES = ["t/a", "t/b", "t/c", "t/d"];
-export const MIXED_BORDERS = ["t/b", "t/d"];
+export const MIXED_BOUNDARIES = ["t/b", "t/d"];
 const PAUSE_MS = 40;
 const WAIT_MS = 120_000;
 

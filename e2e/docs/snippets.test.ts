@@ -20,14 +20,14 @@ const TSC = inClone("node_modules/@typescript/native/bin/tsc");
 const STRICT = ["--strict", "--noUncheckedIndexedAccess", "--skipLibCheck", "--ignoreConfig"];
 const FOR_NODE = ["--module", "nodenext", "--target", "es2023", "--lib", "es2023", "--types", "node"];
 /** Printed before each snippet. */
-const BORDER = "--- line ";
+const SEPARATOR = "--- line ";
 
 /** Runs the snippets one after the other. It exits by force, so that a snippet need not close all that it opens. */
 const mainOf = (snippets: readonly Block[], pd: string): string => `
   const { connect } = await import("@rhea/client/env-node");
   globalThis.kv = await connect({ pd: ["${pd}"], timeoutMs: 60_000 });
   for (const line of [${snippets.map(({ line }) => line).join()}]) {
-    console.log("${BORDER}" + line);
+    console.log("${SEPARATOR}" + line);
     await import("./" + line + ".mjs");
   }
   process.stdout.write("", () => process.exit(0));`;
@@ -78,7 +78,7 @@ describe("the snippets of", function () {
       assert.equal(compiled.code, 0, `${page}:\n${compiled.out}`);
       const { code, out, err } = await run(main, [], { timeoutMs: 120_000 });
       assert.equal(code, 0, `${page}:\n${out}${err}`);
-      const outputs = out.split(new RegExp(`^${BORDER}\\d+\n`, "m")).slice(1);
+      const outputs = out.split(new RegExp(`^${SEPARATOR}\\d+\n`, "m")).slice(1);
       assert.equal(outputs.length, snippets.length, out);
       for (const [i, snippet] of snippets.entries())
         assert.match(outputs[i]!, claimOf(snippet), `${page}:${snippet.line} printed:\n${outputs[i]}`);

@@ -17,7 +17,7 @@ const SOMETIMES = [
   ...["crash", "kill", "killLeader", "powerFailure", "restartAll", "addressChange", "pause", "clockJump", "straggler"],
   ...["partition", "halves", "oneWay", "partialPartition", "reset", "loss", "newLeaderCut"],
   ...["slowDisk", "diskError", "failedSync", "failStop", "tornTailRecovered", "flipBit", "loseDisk", "oldImage"],
-  ...["refused DISK_LOST", "refused STALE_IDENTITY", "groupCondemned", "condemnedReplaced", "storeReplaced"],
+  ...["refused DISK_LOST", "refused STALE_IDENTITY", "groupMarkedCorrupt", "corruptReplaced", "storeReplaced"],
   ...["learnerAdded", "promoted", "promotedWhileDivided", "removed", "changePeers", "peerDestroyed"],
   ...["jointEntered", "leaderStruckInJoint", "snapshotLoaded", "snapshotResumed", "transfer", "transferAborted"],
   ...["readRefused", "figureEight4", "cutAtOldCommit"],

@@ -2,16 +2,16 @@ import { strict as assert } from "node:assert";
 import fc from "fast-check";
 import { PinTable, withPin } from "./pins.js";
 
-const BORDERS = ["", "b", "c", "d", "e", "f", "g"];
-const range = (from: number, to: number) => ({ startKey: BORDERS[from]!, endKey: BORDERS[to] ?? "" });
+const BOUNDARIES = ["", "b", "c", "d", "e", "f", "g"];
+const range = (from: number, to: number) => ({ startKey: BOUNDARIES[from]!, endKey: BOUNDARIES[to] ?? "" });
 
 describe("pinned ranges", () => {
   it("cover exactly what was pinned and not let go since, in as few pieces as can be", () => {
-    const place = fc.nat(BORDERS.length - 1);
+    const place = fc.nat(BOUNDARIES.length - 1);
     fc.assert(
       fc.property(fc.array(fc.tuple(place, place, fc.boolean())), (changes) => {
         const table = new PinTable();
-        const cells = BORDERS.map(() => false);
+        const cells = BOUNDARIES.map(() => false);
         for (const [a, b, isPinned] of changes) {
           const [from, to] = [Math.min(a, b), Math.max(a, b) + 1];
           table.set(1, withPin(table.of(1), range(from, to), isPinned));

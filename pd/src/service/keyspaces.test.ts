@@ -96,7 +96,7 @@ describe("placing a keyspace", function () {
     await assert.rejects(askOnce(sim, "a"), { code: "VERSION_UNSUPPORTED", message: /level 7, the cluster is at 6/ });
   });
 
-  it("is refused where a border lies inside its range, until the advice is followed", async () => {
+  it("is refused where a boundary lies inside its range, until the advice is followed", async () => {
     const { sim, first } = await start();
     const steps = [
       { kind: "split", splitKey: `${keyspaceRange("a").start}x`, childRegionId: 0, childPeerIds: [] },

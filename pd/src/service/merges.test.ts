@@ -254,7 +254,7 @@ describe("merges by PD", () => {
     assert.equal(sim.stepCount, steps);
   });
 
-  it("wait after a change of PD's leader, and twice as long at a border that someone asked for", async () => {
+  it("wait after a change of PD's leader, and twice as long at a boundary that someone asked for", async () => {
     const { sim, right, act } = await threeRegions({ mergeAfterMs: 2 * MINUTE });
     await sim.restartPd();
     const furtherSplitKeys = [Buffer.from("p")];

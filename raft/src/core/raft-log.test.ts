@@ -24,7 +24,7 @@ function logOf(stored: number, last: number, maxApplyingBytes = NO_LIMIT): { log
 }
 
 describe("RaftLog", () => {
-  it("reads across the border between storage and the unstable tail, within a size limit", () => {
+  it("reads across the boundary between storage and the unstable tail, within a size limit", () => {
     const { log } = logOf(3, 6);
     const one = entriesSize([entry(1, 1)]);
     assert.deepEqual(indexes(log.slice(2, 7, NO_LIMIT)), [2, 3, 4, 5, 6]);

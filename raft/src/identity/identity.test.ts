@@ -65,13 +65,13 @@ describe("identity", () => {
   });
 
   it("is known for an image that was taken while it waited: a boot that it has as inactive cannot have written more", async () => {
-    const [vain, active, last] = [
+    const [inactive, active, last] = [
       await boot("a", 20, "none"),
       await boot("b", 20, "some"),
       await boot("c", 99, "none"),
     ];
     assert.deepEqual(
-      [isRefused(last, vain, 20), isRefused(last, vain, 21), isRefused(last, active, 99)],
+      [isRefused(last, inactive, 20), isRefused(last, inactive, 21), isRefused(last, active, 99)],
       [false, true, false],
     );
   });

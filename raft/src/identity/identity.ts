@@ -95,18 +95,18 @@ export async function createIdentity(
 export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uint8Array): Promise<ClaimedIdentity> {
   const found = await readIdentity(places);
   if (found === undefined) throw lost(`${places.logDirectory} and ${places.dataDirectory} have no ${FILE}`);
-  const { vainBoots, unproven, ...identity } = found.log;
+  const { vainBoots: inactiveBoots, unproven, ...identity } = found.log;
   const previousIncarnation = found.data.incarnation;
   const filesAgree = identity.incarnation === previousIncarnation;
   // An interrupted start has not opened the log. If the data's file lists no boots, its writer did not record them.
   const hasRun =
     found.data.vainBoots?.incarnation === previousIncarnation &&
-    (vainBoots === undefined || vainBoots.frame !== undefined);
+    (inactiveBoots === undefined || inactiveBoots.frame !== undefined);
   if (!filesAgree && hasRun)
     throw lost(
       `the log has run in incarnation ${identity.incarnation}, the data is from ${previousIncarnation}: it is stale`,
     );
-  const earlierBoots = filesAgree && bootNonce !== undefined ? marksOf(previousIncarnation, vainBoots) : [];
+  const earlierBoots = filesAgree && bootNonce !== undefined ? marksOf(previousIncarnation, inactiveBoots) : [];
   const incarnation = earlierBoots.length > 0 ? previousIncarnation : previousIncarnation + 1;
   const claimed: Identity = {
     ...identity,
@@ -114,7 +114,7 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
     ...(unproven?.to === incarnation - 1 ? { unproven } : {}),
     ...(bootNonce === undefined
       ? {}
-      : { vainBoots: addBoot(incarnation, earlierBoots.length > 0 ? vainBoots : undefined, bootNonce) }),
+      : { vainBoots: addBoot(incarnation, earlierBoots.length > 0 ? inactiveBoots : undefined, bootNonce) }),
   };
   await writeBoth(places, claimed);
   return { ...claimed, previousIncarnation, earlierBoots: listedBoots(earlierBoots, claimed.unproven) };
@@ -125,10 +125,10 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
  * frames too, and if those counted, restarts alone could make a stale log look current. Throws DISK_FULL, DISK_FAILED.
  */
 export async function noteFoundFrame(places: IdentityDirectories, identity: Identity, frame: number): Promise<number> {
-  const { vainBoots, unproven } = identity;
-  if (vainBoots === undefined) return frame;
-  if (vainBoots.frame !== undefined) return Math.min(vainBoots.frame, frame);
-  await recordBoots(places, identity, { vainBoots: { ...vainBoots, frame }, ...(unproven && { unproven }) });
+  const { vainBoots: inactiveBoots, unproven } = identity;
+  if (inactiveBoots === undefined) return frame;
+  if (inactiveBoots.frame !== undefined) return Math.min(inactiveBoots.frame, frame);
+  await recordBoots(places, identity, { vainBoots: { ...inactiveBoots, frame }, ...(unproven && { unproven }) });
   return frame;
 }
 

@@ -56,7 +56,7 @@ async function judge(
     assert.ok(details.file !== undefined && details.offset !== undefined, `${label}: ${message}`);
     return "store refused";
   }
-  const condemned: number[] = [];
+  const corrupt: number[] = [];
   let possible = fixture.states.map((_, i) => i);
   for (const groupId of GROUPS) {
     const group = log.group(groupId);
@@ -65,33 +65,33 @@ async function judge(
       assert.ok(concerned.includes(groupId), `${label}: group ${groupId} is refused without need`);
       assert.match(group.lifecycle.reason, /offset \d+|in no segment/);
       assert.equal(group.lifecycle.peerId, groupId * 10);
-      condemned.push(groupId);
+      corrupt.push(groupId);
       continue;
     }
     const found = JSON.stringify(dumpGroup(group));
     possible = possible.filter((i) => JSON.stringify(fixture.states[i]?.[groupId - 1]) === found);
     assert.ok(possible.length > 0, `${label}: group ${groupId} is none of what it was: ${found}`);
   }
-  if (isFirst) await assertStaysCondemned(disk, log, condemned, label);
-  if (condemned.length > 0) return "groups refused";
+  if (isFirst) await assertStaysCorrupt(disk, log, corrupt, label);
+  if (corrupt.length > 0) return "groups refused";
   return possible.includes(fixture.states.length - 1) ? "right" : "cut";
 }
 
 /** A marked corrupt group is refused by every later process, also when all segments of the damage are purged or rewritten. */
-async function assertStaysCondemned(
+async function assertStaysCorrupt(
   disk: TestDisk,
   opened: RaftLog,
-  condemned: readonly number[],
+  corrupt: readonly number[],
   label: string,
 ): Promise<void> {
   let log = opened;
-  const reasons = condemned.map((groupId) => JSON.stringify(log.group(groupId)?.lifecycle));
+  const reasons = corrupt.map((groupId) => JSON.stringify(log.group(groupId)?.lifecycle));
   const check = (): void => {
-    const now = condemned.map((groupId) => JSON.stringify(log.group(groupId)?.lifecycle));
+    const now = corrupt.map((groupId) => JSON.stringify(log.group(groupId)?.lifecycle));
     assert.deepEqual(now, reasons, label);
   };
-  const [busy] = GROUPS.filter((groupId) => !condemned.includes(groupId));
-  if (condemned.length === 0 || busy === undefined) return;
+  const [busy] = GROUPS.filter((groupId) => !corrupt.includes(groupId));
+  if (corrupt.length === 0 || busy === undefined) return;
   const rest = disk.clone();
   ({ log } = await openTestLog(rest, { segmentBytes: SEGMENT_BYTES }));
   check();

@@ -22,7 +22,7 @@ const BOUNDS = {
 const TICK_MS = 75;
 const KEYS = Array.from({ length: 256 }, (_, i) => `key-${String(i).padStart(3, "0")}`);
 const VALUE = "v".repeat(100);
-const BORDERS = Array.from({ length: 23 }, (_, i) => KEYS[Math.floor(((i + 1) * KEYS.length) / 24)] ?? "");
+const BOUNDARIES = Array.from({ length: 23 }, (_, i) => KEYS[Math.floor(((i + 1) * KEYS.length) / 24)] ?? "");
 
 const putAll = ({ client }: Simulation) => Promise.all(KEYS.map((key) => client.put(key, VALUE)));
 
@@ -36,7 +36,7 @@ async function putForASecond({ client, time }: Simulation): Promise<void> {
 const CASES: readonly [keyof typeof BOUNDS, (sim: Simulation) => Promise<unknown>, splitKeys?: string[]][] = [
   ["1 put", ({ client }) => client.put("key-000", VALUE)],
   ["256 puts", putAll],
-  ["256 puts, 24 regions", putAll, BORDERS],
+  ["256 puts, 24 regions", putAll, BOUNDARIES],
   ["1 get", ({ client }) => client.get("key-000")],
   ["256 gets", ({ client }) => Promise.all(KEYS.map((key) => client.get(key)))],
   ["1 s of puts", putForASecond],

@@ -51,7 +51,7 @@ export class RaftProcess extends SimProcess<Running> {
   readonly storeId: number;
   readonly durability: DurabilityChecker;
   /** Groups that are marked corrupt (`condemned` in the log's API), and may not start here. */
-  condemned = new Set<number>();
+  corruptGroups = new Set<number>();
   /** Frames synced by the running process, and the size of its newest segment then; oldest first. */
   syncedSizes: { readonly syncs: number; readonly path: string; readonly bytes: number }[] = [];
   /** Its disk was damaged, replaced or rolled back on purpose: it may fail to start, but must not serve wrong data. */
@@ -91,7 +91,7 @@ export class RaftProcess extends SimProcess<Running> {
     const { boot, host, machines } = this.running;
     const view = this.disk.view();
     machines.delete(groupId);
-    this.condemned.delete(groupId);
+    this.corruptGroups.delete(groupId);
     host
       .destroyGroup(groupId, { confVer: membershipIndex, version: 1 })
       .then(() => removeState(view, groupId))
@@ -116,7 +116,7 @@ export class RaftProcess extends SimProcess<Running> {
     if (boot.isOver()) return;
     if (this.disk.files().some((name) => name.endsWith(".cut"))) this.#context.count("tornTailRecovered");
     if (!this.hasStaleDisk) this.durability.open(opened, this.isDamaged);
-    this.condemned = this.#findCorrupt(opened);
+    this.corruptGroups = this.#findCorrupt(opened);
     const running = (this.running = this.#createHost(boot, opened, incarnation));
     this.#recordSize(opened);
     for (const { groupId, lifecycle } of opened.groups()) {
@@ -130,8 +130,8 @@ export class RaftProcess extends SimProcess<Running> {
         this.#startGroup(running, groupId, state);
       } catch (error) {
         if (!this.isDamaged || RheaError.from(error).code !== "CORRUPTION") throw error;
-        this.condemned.add(groupId);
-        this.#context.count("groupCondemned");
+        this.corruptGroups.add(groupId);
+        this.#context.count("groupMarkedCorrupt");
       }
     }
     for (const { groupId, peers } of this.#context.initialGroups) {
@@ -180,10 +180,10 @@ export class RaftProcess extends SimProcess<Running> {
       if (lifecycle.state !== "condemned") continue;
       if (!this.isDamaged)
         throw new InvariantError(
-          `store ${this.storeId}: group ${groupId} is condemned on a disk that nobody harmed: ${lifecycle.reason}`,
+          `store ${this.storeId}: group ${groupId} is marked corrupt on a disk that nobody harmed: ${lifecycle.reason}`,
         );
       found.add(groupId);
-      this.#context.count("groupCondemned");
+      this.#context.count("groupMarkedCorrupt");
     }
     return found;
   }

@@ -65,7 +65,7 @@ export class Repairer {
 
   /** Whether nothing is lost, corrupt or half replaced. */
   get isRepaired(): boolean {
-    if (this.#context.stores().some((store) => store.isLost || store.hasStaleDisk || store.condemned.size > 0))
+    if (this.#context.stores().some((store) => store.isLost || store.hasStaleDisk || store.corruptGroups.size > 0))
       return false;
     return this.#context.groups.every((groupId) => {
       const members = this.#known.get(groupId);
@@ -77,12 +77,12 @@ export class Repairer {
   /** Describes the repairs that are still outstanding, for a failure message. */
   describe(): string {
     return JSON.stringify({
-      stores: this.#context.stores().map(({ storeId, isLost, hasStaleDisk, isUp, condemned }) => ({
+      stores: this.#context.stores().map(({ storeId, isLost, hasStaleDisk, isUp, corruptGroups }) => ({
         storeId,
         isLost,
         hasStaleDisk,
         isUp,
-        condemned: [...condemned],
+        corruptGroups: [...corruptGroups],
       })),
       groups: this.#context.groups.map((groupId) => ({
         peers: this.#context.stores().flatMap(({ host }) => host?.group(groupId)?.status() ?? []),
@@ -104,7 +104,7 @@ export class Repairer {
   /** Whether a member can never participate again. */
   #isGone(groupId: number, { storeId }: PeerInfo): boolean {
     const store = this.#context.stores().find((each) => each.storeId === storeId);
-    return store === undefined || store.isLost || store.condemned.has(groupId);
+    return store === undefined || store.isLost || store.corruptGroups.has(groupId);
   }
 
   #attempt(groupId: number, name: string, call: Promise<void>): void {
@@ -148,7 +148,7 @@ export class Repairer {
           (store) =>
             store.host !== undefined &&
             !store.isLost &&
-            !store.condemned.has(groupId) &&
+            !store.corruptGroups.has(groupId) &&
             peers.every(({ storeId }) => storeId !== store.storeId),
         );
       if (free === undefined) return;
@@ -190,7 +190,7 @@ export class Repairer {
           : [...conf.voters, ...conf.votersOutgoing, ...conf.learners].includes(lifecycle.peerId);
       if (isMember || peers.some(({ peerId }) => peerId === lifecycle.peerId) || !this.#isSettled(groupId, members))
         continue;
-      if (lifecycle.state === "condemned") this.#context.count("condemnedReplaced");
+      if (lifecycle.state === "condemned") this.#context.count("corruptReplaced");
       this.#context.count("peerDestroyed");
       store.destroyPeer(groupId, index);
     }

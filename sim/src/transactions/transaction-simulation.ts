@@ -29,7 +29,7 @@ import { StepFaults } from "./step-faults.js";
 
 /** The log is short, so that intents are also sent in snapshots. */
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 32 };
-const BORDERS = ["k07", "k16"];
+const BOUNDARIES = ["k07", "k16"];
 const CHAOS_MS = 2_500;
 const SHORT_CHAOS_MS = 1_000;
 const BACKUP_INTERVAL_MS = 900;
@@ -81,7 +81,7 @@ export async function runTransactionSimulation(seed: number, profile?: Transacti
   const clients = new TransactionClients(cluster, isShort ? SHORT_CLIENTS : FULL_CLIENTS);
   const { workload, auditor } = clients;
   await until("the accounts were not opened", () => workload.openAccounts(auditor).then(() => ""));
-  for (const key of BORDERS) await splitAt(cluster, key);
+  for (const key of BOUNDARIES) await splitAt(cluster, key);
   // After a split one store leads both halves, and its steps would not cross the network.
   for (let i = 0; i < 4; i++) ADMIN_FAULTS.transfer(cluster);
   const agents = new Agents(cluster, new CutFaults(cluster), BACKUP_INTERVAL_MS);
@@ -129,7 +129,7 @@ async function runShortChaos(cluster: SmallCluster): Promise<void> {
   later(200, 600, () => FAULTS[random.pick(["crash", "kill", "partition", "loss"] as const)](cluster));
   queue.plan(SHORT_CHAOS_MS, cluster.heal);
   const isSplit = seed % 2 === 0;
-  const key = random.pick(isSplit ? ["k04", "k11/b", "k19"] : BORDERS);
+  const key = random.pick(isSplit ? ["k04", "k11/b", "k19"] : BOUNDARIES);
   await until("the split or merge did not happen", () => {
     const regions = regionsOf(cluster);
     const left = regions.find(({ start, end }) => start < key && (end === "" || key <= end));

@@ -18,12 +18,12 @@ for (const kind of [CommandKind.CMD_COMPARE_AND_PUT_ALL, CommandKind.CMD_COMPARE
       sessions.absorb({ start: "", end: "m" }, right, 0);
     });
 
-    it("is known on both sides of the old border, for its parts after the next split", () => {
+    it("is known on both sides of the old boundary, for its parts after the next split", () => {
       sessions.record(part("a", "n"), Buffer.from("done"), ORIGIN, 0);
       assert.equal(sessions.copy().lookup(part("n")).kind, "duplicate");
     });
 
-    it("is not taken for done because another part of it is, once the border is given up", () => {
+    it("is not taken for done because another part of it is, once the boundary is given up", () => {
       sessions.expire({ start: "", end: "" }, 1_000, 2_000);
       sessions.record(part("a"), Buffer.from("done"), ORIGIN, 2_000);
       assert.equal(sessions.lookup(part("n")).kind, "divided");

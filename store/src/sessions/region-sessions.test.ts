@@ -54,7 +54,7 @@ describe("the sessions of a merged region", () => {
     }
   });
 
-  it("remember a list over the border on both sides, for its parts after the next split", () => {
+  it("remember a list over the boundary on both sides, for its parts after the next split", () => {
     const sessions = merged(having(900), having(900));
     sessions.record(list(1, "a", "n"), RESULT, ORIGIN, 1_000);
     assert.deepEqual(kinds(sessions.copy(), list(1, "a"), list(1, "n")), ["duplicate", "duplicate"]);

@@ -12,10 +12,10 @@ import { emptySession, encodeSession, type SessionRecord } from "../format/sessi
 import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
 import { shifted, mergeTables } from "./merge-tables.js";
 
-/** Beyond this many tables, the two at the oldest border are merged. Changing it needs a feature level. */
+/** Beyond this many tables, the two at the oldest boundary are merged. Changing it needs a feature level. */
 const MAX_TABLES = 16;
-/** What a border takes of memory, about. */
-const BORDER_BYTES = 512;
+/** Estimated memory overhead of each boundary between two tables. */
+const BOUNDARY_BYTES = 512;
 /** A merged region's records have ids that are longer than any client's: the table's position in this many digits, a colon, then the id within the table. */
 const POSITION_DIGITS = 16;
 
@@ -32,7 +32,7 @@ const DIVISIBLE: ReadonlySet<CommandKind> = new Set([
 interface Part {
   readonly table: SessionTable;
   readonly start: string;
-  /** Region time of the merge that made `start` a border. */
+  /** Region time of the merge that made `start` a boundary. */
   readonly since: number;
   readonly isMerged: boolean;
 }
@@ -65,7 +65,7 @@ export class RegionSessions {
 
   /** What they take of memory, about. */
   get bytes(): number {
-    return this.#plain?.bytes ?? this.#sum(({ bytes }) => bytes + BORDER_BYTES) - BORDER_BYTES;
+    return this.#plain?.bytes ?? this.#sum(({ bytes }) => bytes + BOUNDARY_BYTES) - BOUNDARY_BYTES;
   }
 
   /** See {@link SessionTable.overdrawnBytes}. */
@@ -73,7 +73,7 @@ export class RegionSessions {
     return this.#plain?.overdrawnBytes ?? this.#sum(({ overdrawnBytes }) => overdrawnBytes);
   }
 
-  /** Region time since which the oldest session has not been used, or the oldest border stands; Infinity without any. */
+  /** Region time since which the oldest session has not been used, or the oldest boundary stands; Infinity without any. */
   get idleSince(): number {
     return Math.min(...this.#parts.map(({ table, since }, at) => Math.min(table.idleSince, at > 0 ? since : Infinity)));
   }
@@ -105,7 +105,7 @@ export class RegionSessions {
     return !cached.includes(false);
   }
 
-  /** See {@link SessionTable.expire}. Borders go when they are as old, and tables that splits have left outside of `range` at once. */
+  /** See {@link SessionTable.expire}. Boundaries go when they are as old, and tables that splits have left outside of `range` at once. */
   expire(range: KeyRange, idleMs: number, timestamp: number, issuedBefore = Infinity): void {
     for (const { table } of this.#parts) table.expire(idleMs, timestamp, issuedBefore);
     if (this.#parts.length === 1) return;

@@ -10,7 +10,7 @@ export async function regionsOf(admin: Admin): Promise<{ regionId: number; start
 }
 
 /** Splits at `key`, or merges the two regions that meet there. Resolves when PD shows the result. */
-export async function setBorder(admin: Admin, key: string, isWanted: boolean): Promise<void> {
+export async function setBoundary(admin: Admin, key: string, isWanted: boolean): Promise<void> {
   const isDone = async (): Promise<boolean> => {
     const regions = await regionsOf(admin);
     const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;

@@ -20,7 +20,7 @@ RUN npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
  && find node_modules/classic-level/prebuilds -mindepth 1 -maxdepth 1 -not -name "linux-$(node -p process.arch)" -exec rm -rf {} + \
  && rm -rf node_modules/classic-level/deps
 RUN mkdir -p /out/bin /out/data/rhea /out/data/rhea-log \
- && for program in store:rhea-store pd:rhea-pd operator:rhea-operator cli:rheactl; do \
+ && for program in store:rhea-store pd:rhea-pd gateway:rhea-gateway operator:rhea-operator cli:rheactl; do \
       main="/opt/rhea/${program%%:*}/dist/bin/${program#*:}.js"; test -f "$main" || exit 1; \
       { echo '#!/usr/local/bin/node'; \
         echo 'for (const signal of ["SIGTERM", "SIGINT"]) {'; \

@@ -11,6 +11,7 @@ export const APP = "opt/rhea";
 const PROGRAMS = [
   { name: "rhea-store", folder: "store", main: "bin/rhea-store" },
   { name: "rhea-pd", folder: "pd", main: "bin/rhea-pd" },
+  { name: "rhea-gateway", folder: "gateway", main: "bin/rhea-gateway" },
   { name: "rhea-operator", folder: "operator", main: "bin/rhea-operator" },
   { name: "rheactl", folder: "cli", main: "bin/rheactl" },
 ];
@@ -33,7 +34,7 @@ export function appLayers(root) {
   const lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
   const programs = PROGRAMS.filter(({ folder, main }) => existsSync(join(root, folder, "src", `${main}.ts`)));
   for (const { name } of PROGRAMS.filter((program) => !programs.includes(program))) {
-    if (name !== "rhea-operator")
+    if (name !== "rhea-operator" && name !== "rhea-gateway")
       throw new Error(`${root} has no source of ${name}: it is no checkout of this project`);
     process.stderr.write(`note: this version has no ${name}: the image has none\n`);
   }

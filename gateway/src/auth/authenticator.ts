@@ -1,0 +1,26 @@
+/** What the HTTP server needs from a way to log in. */
+import type { IncomingMessage, RequestListener, Server, ServerOptions } from "node:http";
+import type { RheaClient } from "@rhea/client";
+
+/** The caller of a request. */
+export interface Login {
+  /** Empty without TLS. */
+  readonly user: string;
+  /** A client with this user's rights, shared by the user's requests. */
+  readonly kv: RheaClient;
+}
+
+export interface Authenticator {
+  readonly scheme: "http" | "https";
+  /** Makes the server, which does not listen yet. `options` has the limits for slow clients. */
+  createServer(options: ServerOptions, listener: RequestListener): Server;
+  /**
+   * Called before the body is read, and again at each heartbeat of an open watch, which ends if this rejects or gives
+   * another client. Rejects with a `Problem` or a RheaError.
+   */
+  authenticate(request: IncomingMessage): Promise<Login>;
+  /** For `/readyz`: rejects with the reason while requests cannot be served. */
+  ready(): Promise<void>;
+  /** Closes the clients. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,51 @@
+/** Without TLS nobody logs in, so the gateway keeps out other machines, and web pages in a browser on this one. */
+import { createServer, type IncomingMessage } from "node:http";
+import { connect } from "@rhea/client/env-node";
+import { RheaError } from "@rhea/common";
+import { Problem } from "../http/problem.js";
+import type { GatewayConfig } from "../process/config.js";
+import type { Authenticator, Login } from "./authenticator.js";
+
+const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
+
+/** A foreign Host is how DNS rebinding looks. Browsers leave Origin out of some requests, but not Sec-Fetch-Site. */
+function refuseForeign({ headers }: IncomingMessage, allowsAnyHost: boolean): void {
+  const { host = "", origin, "sec-fetch-site": site = "none" } = headers;
+  if (!allowsAnyHost && !LOOPBACK.test(host))
+    throw new Problem("PERMISSION_DENIED", `the Host "${host}" is refused without TLS: use localhost or 127.0.0.1`);
+  if ((origin !== undefined && origin !== `http://${host}`) || (site !== "none" && site !== "same-origin"))
+    throw new Problem("PERMISSION_DENIED", `requests from web pages of another origin (${origin ?? site}) are refused`);
+}
+
+/** Throws INVALID_CONFIG for an address that is not loopback, unless `insecure` is set. */
+export function plainTextAuthenticator(config: GatewayConfig): Authenticator {
+  const { address, insecure, pd, stores, clusterId, timeoutMs } = config;
+  if (!insecure && !LOOPBACK.test(address)) {
+    const advice = "set the TLS files, listen on 127.0.0.1, or pass --insecure";
+    throw new RheaError("INVALID_CONFIG", `without TLS, anyone who can reach ${address} has full access: ${advice}`);
+  }
+  let connecting: Promise<Login> | undefined;
+  const login = (): Promise<Login> =>
+    (connecting ??= connect({ pd, stores, clusterId, timeoutMs }).then(
+      (kv) => ({ user: "", kv }),
+      (error: unknown) => {
+        connecting = undefined;
+        throw error;
+      },
+    ));
+  return {
+    scheme: "http",
+    createServer,
+    async authenticate(request) {
+      refuseForeign(request, insecure);
+      return login();
+    },
+    async ready() {
+      await login();
+    },
+    async close() {
+      const connected = await connecting?.catch(() => undefined); // its callers have had the error
+      await connected?.kv.close();
+    },
+  };
+}

@@ -1,0 +1,15 @@
+/** The process `rhea-gateway`: `rhea-gateway --pd HOST:PORT`, every key also by file and environment. */
+import type { LogLevel } from "@rhea/common";
+import { createLogger, readProcessConfig, runMain } from "@rhea/common/env-node";
+import { GATEWAY_CONFIG, startGateway } from "../index.js";
+
+runMain("rhea-gateway", async (context) => {
+  const config = await readProcessConfig(GATEWAY_CONFIG, context);
+  if (config === undefined) return;
+  const logger = createLogger({ name: config.name, level: config.logLevel as LogLevel });
+  const gateway = await startGateway(config, logger);
+  console.log(`rhea-gateway ${config.name} ready: url ${gateway.url}, status ${gateway.statusAddress}`);
+  const reason = await context.shutdown;
+  logger.log("info", "stops", { reason });
+  await gateway.close();
+});

@@ -1,0 +1,67 @@
+/** Errors as the HTTP API reports them (RFC 9457). */
+import { RheaError, type ErrorCode } from "@rhea/common";
+
+/** The status of each code that has its own. The first group exists only in the HTTP API. */
+const STATUSES = {
+  UNAUTHENTICATED: 401,
+  UNKNOWN_PATH: 404,
+  METHOD_NOT_ALLOWED: 405,
+  REQUEST_TIMEOUT: 408,
+  BODY_TOO_LARGE: 413,
+  UNSUPPORTED_ENCODING: 415,
+  HEADERS_TOO_LARGE: 431,
+
+  INVALID_ARGUMENT: 400,
+  KEY_TOO_LARGE: 400,
+  PERMISSION_DENIED: 403,
+  NOT_FOUND: 404,
+  LOCK_HELD: 409,
+  LOCK_LOST: 409,
+  COMPACTED: 410,
+  SNAPSHOT_EXPIRED: 410,
+  CONDITION_FAILED: 412,
+  VALUE_TOO_LARGE: 413,
+  BATCH_TOO_LARGE: 413,
+  SERVER_BUSY: 429,
+  INTERNAL: 500,
+  VERSION_UNSUPPORTED: 501,
+  DISK_FULL: 507,
+} as const;
+
+type ProblemCode = keyof typeof STATUSES | ErrorCode;
+
+interface ProblemOptions {
+  /** Whether a write may have taken effect all the same; default false. */
+  readonly maybeApplied?: boolean;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Further members of the body. */
+  readonly members?: object;
+}
+
+/** A failed request. Its message is sent to the caller. */
+export class Problem extends Error {
+  readonly code: ProblemCode;
+  readonly status: number;
+  readonly maybeApplied: boolean;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly members: object;
+
+  constructor(code: ProblemCode, detail: string, options: ProblemOptions = {}) {
+    super(detail);
+    const statuses: Partial<Record<ProblemCode, number>> = STATUSES;
+    this.code = code;
+    this.maybeApplied = options.maybeApplied ?? false;
+    // Proxies and HTTP libraries retry a 429 or 503, so an unknown outcome must never have one.
+    this.status = this.maybeApplied && code !== "INTERNAL" ? 504 : (statuses[code] ?? 503);
+    this.headers = { ...([429, 503].includes(this.status) && { "retry-after": "1" }), ...options.headers };
+    this.members = options.members ?? {};
+  }
+
+  /** `isWrite`: whether an error that nobody foresaw may have come after a change. */
+  static from(thrown: unknown, isWrite = false): Problem {
+    if (thrown instanceof Problem) return thrown;
+    const { code, message, details } = RheaError.from(thrown);
+    const maybeApplied = isWrite && (details.maybeApplied ?? (code === "INTERNAL" || code === "SESSION_EXPIRED"));
+    return new Problem(code, message, { maybeApplied });
+  }
+}

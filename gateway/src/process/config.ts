@@ -1,0 +1,45 @@
+/** The settings of `rhea-gateway`. */
+import { MEMBER_CONFIG, type ConfigOf, type ConfigSchema } from "@rhea/common";
+
+/** Every key of `rhea-gateway`, for `loadConfig`. */
+export const GATEWAY_CONFIG = {
+  name: { type: "string", default: "gateway", format: "name", doc: "name of this gateway in its log" },
+  address: {
+    type: "string",
+    default: "127.0.0.1:7480",
+    format: "address",
+    doc: "host:port of the HTTP API; port 0 picks a free one",
+  },
+  statusAddress: {
+    type: "string",
+    default: "127.0.0.1:0",
+    format: "address",
+    doc: "host:port of the status pages (HTTP); port 0 picks a free one",
+  },
+  dualStack: MEMBER_CONFIG.dualStack,
+  pd: { type: "strings", default: [], format: "address", doc: "host:port of PD's members; set this or stores" },
+  stores: {
+    type: "strings",
+    default: [],
+    format: "address",
+    doc: "host:port of stores, which are asked for routes when no PD member answers",
+  },
+  clusterId: { type: "integer", min: 1, doc: "id of the cluster; default: that of the first to answer" },
+  insecure: MEMBER_CONFIG.insecure,
+  timeoutMs: {
+    type: "integer",
+    default: 10_000,
+    min: 100,
+    max: 600_000,
+    doc: "time for a call to the cluster, over all retries",
+  },
+  drainDelayMs: {
+    type: "integer",
+    default: 0,
+    max: 60_000,
+    doc: "after SIGTERM, how long to keep serving while not ready, for load balancers to notice",
+  },
+  logLevel: { type: "string", default: "info", values: ["error", "warn", "info", "debug"], doc: "minimum log level" },
+} as const satisfies ConfigSchema;
+
+export type GatewayConfig = ConfigOf<typeof GATEWAY_CONFIG>;

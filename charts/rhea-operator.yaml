@@ -293,6 +293,17 @@ spec:
             description: RheaClusterSpec is the desired state of the cluster. Only
               stores is required.
             properties:
+              audit:
+                description: AuditSpec configures the audit log. A change triggers
+                  a rolling restart.
+                properties:
+                  enabled:
+                    description: Write a JSON line for each write, administrative
+                      call and refusal. Pods write to standard output, and local processes
+                      to logs/NAME.audit.jsonl in the data directory. Defaults to
+                      false.
+                    type: boolean
+                type: object
               backup:
                 description: BackupSpec turns on continuous backup. Changing it restarts
                   only the backup agent.
@@ -3925,4 +3936,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 87d5d5fdc3633bdf8670484a7b85f88088ff50a3bd6c794935b35cb7bd5e2652
+# checksum: a0cd569fca82eb3b01f7b53654bf35d7b671db3edd0ce52d989a40cd956cb035

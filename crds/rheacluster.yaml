@@ -600,6 +600,13 @@ spec:
                       format: int32
                       minimum: 0
                       maximum: 99
+                audit:
+                  description: AuditSpec configures the audit log. A change triggers a rolling restart.
+                  type: object
+                  properties:
+                    enabled:
+                      description: Write a JSON line for each write, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false.
+                      type: boolean
                 config:
                   description: ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately.
                   type: object

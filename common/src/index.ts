@@ -68,3 +68,6 @@ export { decodeLeniently, decodeText, requireDecoded, toUtf8Stream } from "./inp
 export { parseDuration, parseSize } from "./input/units.js";
 export { RowBlockWriter, decodeRowBlock, encodeRowBlock, type RowChange } from "./row-block.js";
 export { DURATION_BOUNDS_MS, Durations, histogramFamily } from "./durations.js";
+export { AUDIT_CONFIG } from "./audit/config.js";
+export { auditActorOf, auditAddressOf } from "./audit/event.js";
+export type { AuditActor, AuditCounts, AuditEvent, AuditLog, AuditResult, AuditTarget } from "./audit/event.js";

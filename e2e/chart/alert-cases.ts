@@ -113,6 +113,13 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   },
   RheaPdRecordsLost: threshold(pd("rhea_pd_records_lost"), 1, 0),
   RheaStoreSilent: threshold(pd("rhea_pd_store_silent_seconds", 'store="demo-store-0"'), 61, 5),
+  RheaAuditLinesDropped: {
+    firing: [
+      { [store("rhea_store_audit_dropped_lines_total")]: "0+1" },
+      { [pd("rhea_pd_audit_dropped_lines_total", 'pod="demo-pd-0"')]: "0+1" },
+    ],
+    quiet: [{ [store("rhea_store_audit_dropped_lines_total")]: 7 }],
+  },
   RheaKeyspaceOutOfSpace: threshold(store("rhea_store_keyspaces_out_of_space"), 1, 0),
   RheaStoreBusy: threshold(pd("rhea_pd_store_busy", 'store="demo-store-0"'), 1, "0+0x66 1+0x4"),
 };

@@ -108,6 +108,8 @@ spec:
   failover:
     deadAfterSeconds: 300
     maxReplacements: 3
+  audit:
+    enabled: true
   config:
     logLevel: info
     raft:

@@ -1,6 +1,6 @@
 /** Builds the network of a store or PD member from its configuration: mutual TLS, a shared key on loopback, or explicitly insecure. */
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
-import { RheaError, tlsFiles, type Logger, type Net, type PortsConfig } from "@rhea/common";
+import { RheaError, tlsFiles, type Logger, type Net, type PortsConfig, type AuditLog } from "@rhea/common";
 import { ClusterKey } from "./auth/cluster-key.js";
 import { grpcNet } from "./grpc/grpc-net.js";
 
@@ -13,6 +13,7 @@ export function memberNet(
   config: PortsConfig & { readonly name: string; readonly "tls.pdCaFile"?: string | undefined } & EtcdConfig,
   role: "store" | "pd",
   logger: Logger,
+  audit?: AuditLog,
 ): {
   readonly net: Net;
   readonly pdNet: Net;
@@ -37,7 +38,7 @@ export function memberNet(
   if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
   const refusals = new Map<string, number>();
   const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
-  const net = grpcNet({ tls, key, logger, onRefused });
+  const net = grpcNet({ tls, key, logger, onRefused, audit });
   const pdNet = isPlain || pdCaFile === undefined ? net : grpcNet({ tls: { ...tls, caFile: pdCaFile }, logger });
   // In plain text everybody on this machine is an administrator anyway.
   return { net, pdNet, refusals, hasDebugPages: config.debugPages ?? isPlain };

@@ -19,3 +19,4 @@ export { STORE_CONFIG, type StoreConfig } from "./process/config.js";
 export type { FakePd } from "./process/fake-pd.js";
 export { startStore, type RunningStore } from "./process/start-store.js";
 export { superviseStore } from "./process/supervise.js";
+export { auditedNet } from "./audit/audited-net.js";

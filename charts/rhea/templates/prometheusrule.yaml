@@ -189,6 +189,12 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has sent no heartbeat for {{ $value | humanizeDuration }}." | quote }}
+        - alert: RheaAuditLinesDropped
+          expr: increase(rhea_store_audit_dropped_lines_total[10m]) > 0 or increase(rhea_pd_audit_dropped_lines_total[10m]) > 0
+          for: 1m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Pod {{ $labels.namespace }}/{{ $labels.pod }} has dropped lines of its audit log. Its own log says why." | quote }}
         - alert: RheaKeyspaceOutOfSpace
           expr: rhea_store_keyspaces_out_of_space > 0
           for: 2m

@@ -11,3 +11,4 @@ export { withDualStack } from "./dual-stack.js";
 export { listenOn } from "./listen.js";
 export { expandHome, readTextFile, readUserFile } from "./user-files.js";
 export { freeGradually } from "./free-gradually.js";
+export { openAuditLog, type ProcessAuditLog } from "./audit-log.js";

@@ -10,6 +10,7 @@ export {
   asFlags,
   asTexts,
   asYaml,
+  auditSettings,
   clusterSettings,
   pdSettings,
   restartSettings,

@@ -2,7 +2,7 @@
 import { Document } from "yaml";
 import { flagName } from "@rhea/common";
 import { CLUSTER_SETTINGS, type ClusterSettingName } from "@rhea/proto";
-import type { ChangelogSpec, ProceduresSpec, RaftSpec } from "./gen/rhea-cluster.js";
+import type { AuditSpec, ChangelogSpec, ProceduresSpec, RaftSpec } from "./gen/rhea-cluster.js";
 import { DEFAULT_CHANGELOG, type DesiredCluster } from "./resolve.js";
 
 /** Values by their dotted keys in a program's configuration. What is undefined or an empty list is left out. */
@@ -38,11 +38,21 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
     if ((isNew && value === row.default) || name === "loadSplitKeysPerSecond") return [row.key, undefined] as const;
     return [row.key, name === "locationLabels" ? desired.locationLabels : value] as const;
   });
-  return { logLevel: desired.logLevel, ...Object.fromEntries(keyed), plugins: desired.plugins.paths };
+  return {
+    logLevel: desired.logLevel,
+    ...Object.fromEntries(keyed),
+    plugins: desired.plugins.paths,
+    ...auditSettings(desired),
+  };
 }
 
 export function storeSettings(desired: DesiredCluster): ProcessSettings {
-  return { engine: desired.engine, logLevel: desired.logLevel, ...restartSettings(desired) };
+  return { engine: desired.engine, logLevel: desired.logLevel, ...restartSettings(desired), ...auditSettings(desired) };
+}
+
+/** For every server. A change takes a restart. Unset while auditing is off, because an older image would refuse it. */
+export function auditSettings({ audit }: { readonly audit?: AuditSpec }) {
+  return { "audit.enabled": audit?.enabled === true ? true : undefined };
 }
 
 interface RestartSpecs {

@@ -114,6 +114,7 @@ export interface DesiredCluster {
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
+  readonly audit: { readonly enabled: boolean };
   readonly changelog: { readonly keepSeconds: number; readonly maxBytes: number };
   readonly raft: { readonly tickMs: number; readonly electionTicks: number; readonly heartbeatTicks: number };
   readonly operationLimit: number;
@@ -189,6 +190,7 @@ export function resolveCluster(
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     logLevel: config.logLevel ?? "info",
+    audit: { enabled: cluster.spec.audit?.enabled ?? false },
     changelog: { ...DEFAULT_CHANGELOG, ...config.changelog },
     raft: {
       tickMs: config.raft?.tickMs ?? 75,

@@ -4,6 +4,7 @@
  */
 import {
   asTexts,
+  auditSettings,
   restartSettings,
   routeSettings,
   type PodTemplate,
@@ -38,6 +39,7 @@ export function podSettingsOf(
     tolerations: textOf(desiredPod.tolerations),
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
     ...asTexts(component === "pd" ? ofPd : ofStores),
+    ...asTexts(defined(auditSettings(spec))),
     ...(component === "store" && spec.etcd?.enabled === true
       ? { "etcd.enabled": "true", ...asTexts(defined(routeSettings(spec.etcd))) }
       : {}),
@@ -81,7 +83,7 @@ export function describeDifference(
 ): string | undefined {
   const before: PodSettings = recorded === undefined ? { ...wanted, image } : { image, ...recorded };
   // These keys are recorded only when set, so their absence is a change too.
-  const unset = { "etcd.enabled": "", ...asTexts(routeSettings()), podTemplate: "", userIds: "" };
+  const unset = { "etcd.enabled": "", "audit.enabled": "", ...asTexts(routeSettings()), podTemplate: "", userIds: "" };
   const changes = Object.entries({ ...unset, ...wanted })
     .filter(([key, value]) => (before[key] ?? "") !== value)
     .map(([key, value]) => (key === "podTemplate" ? key : `${key} ${shown(before[key])} -> ${shown(value)}`));

@@ -1,7 +1,10 @@
 /** The process `rhea-pd`: `rhea-pd --config pd.yaml`, every key also by flag and environment. */
 import type { LogLevel } from "@rhea/common";
-import { createLogger, readProcessConfig, runMain } from "@rhea/common/env-node";
+import { createLogger, openAuditLog, readProcessConfig, runMain } from "@rhea/common/env-node";
 import { PD_CONFIG, startPd } from "../env-node/index.js";
+
+/** The free space that an audit file leaves on the data volume. */
+const RESERVE_BYTES = 512 << 20;
 
 runMain("rhea-pd", async (context) => {
   const { shutdown } = context;
@@ -9,7 +12,9 @@ runMain("rhea-pd", async (context) => {
   if (config === undefined) return;
   const logger = createLogger({ name: config.name, level: config.logLevel as LogLevel });
   const setLevel = (level: string): void => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel);
-  const starting = startPd(config, logger, (error) => context.fail(error), setLevel);
+  const reserve = { directories: [config.dataDir], bytes: RESERVE_BYTES };
+  const audit = openAuditLog(config, { server: config.name, logger, reserve });
+  const starting = startPd(config, logger, (error) => context.fail(error), setLevel, audit);
   // A shutdown while waiting to join has nothing to close yet.
   const pd = await Promise.race([starting, shutdown.then(() => undefined)]);
   if (pd === undefined) return;
@@ -22,5 +27,5 @@ runMain("rhea-pd", async (context) => {
   );
   const reason = await shutdown;
   logger.log("info", "stops", { reason });
-  await pd.close();
+  await pd.close().finally(() => audit?.flush());
 });

@@ -1,5 +1,5 @@
 /** The settings of `rhea-pd`. */
-import { MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
+import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
 import { labelNames } from "@rhea/proto";
 import { DEFAULT_SETTINGS, SETTING_KEYS } from "../cluster/index.js";
 
@@ -59,6 +59,7 @@ export const PD_CONFIG = {
     default: [],
     doc: "modules with handlers, checkers and schedulers of your own, or folders of them",
   },
+  ...AUDIT_CONFIG,
   ...MEMBER_CONFIG,
   ...SETTING_KEYS,
   // In a file it is a list.

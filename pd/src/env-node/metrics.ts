@@ -1,12 +1,21 @@
 /** The Prometheus metrics of `rhea-pd`. */
+import type { AuditCounts } from "@rhea/common";
 import { Registry } from "prom-client";
 import { storeHealth } from "../cluster/index.js";
 import type { Coordinator, Pd } from "../service/index.js";
 import { HEARTBEAT_METRICS, heartbeatsOf } from "./heartbeat-metrics.js";
 import { countStates, counter, collectMetrics, gauge, type Metric } from "./metric-definition.js";
 
+/** What only the process knows. */
+export interface ProcessStats {
+  /** Calls refused as unauthorized, by method. */
+  readonly refusals: ReadonlyMap<string, number>;
+  /** Undefined while auditing is off. */
+  readonly audit: AuditCounts | undefined;
+}
+
 /** Served by every member. */
-export const MEMBER_METRICS: readonly Metric<{ member: Pd | undefined; refusals: ReadonlyMap<string, number> }>[] = [
+export const MEMBER_METRICS: readonly Metric<ProcessStats & { member: Pd | undefined }>[] = [
   gauge("rhea_pd_is_leader", "1 while this member leads.", ({ member }) => member?.leading !== undefined),
   gauge(
     "rhea_pd_is_ready",
@@ -18,6 +27,12 @@ export const MEMBER_METRICS: readonly Metric<{ member: Pd | undefined; refusals:
     "Calls refused as unauthorized.",
     ({ refusals }) => [...refusals].map(([method, count]) => [[method], count]),
     ["method"],
+  ),
+  counter("rhea_pd_audit_lines_total", "Lines written to the audit log.", ({ audit }) => audit?.written ?? 0),
+  counter(
+    "rhea_pd_audit_dropped_lines_total",
+    "Audit lines lost to a slow or broken destination.",
+    ({ audit }) => audit?.dropped ?? 0,
   ),
 ];
 
@@ -98,10 +113,10 @@ function storeStates(coordinator: Coordinator): string[] {
 }
 
 /** The body of /metrics. `member` is undefined until the process serves. */
-export function pdMetrics(member: Pd | undefined, refusals: ReadonlyMap<string, number>): Promise<string> {
+export function pdMetrics(member: Pd | undefined, stats: ProcessStats): Promise<string> {
   // A new registry for each scrape, so that the series of a former leader or a removed store disappear.
   const registry = new Registry();
-  collectMetrics(registry, MEMBER_METRICS, { member, refusals });
+  collectMetrics(registry, MEMBER_METRICS, { member, ...stats });
   if (member?.leading === undefined) return registry.metrics();
   const { leading: host, guests } = member;
   const served = guests.flatMap(({ clusterId, coordinator }) =>

@@ -1,9 +1,10 @@
 /** Puts a PD member together from Node's environment. */
 import { readFileSync } from "node:fs";
 import { type ConfigOf, type Logger, RheaError, decodeLeniently } from "@rhea/common";
-import { nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeDisk, nodeRng, nodeScheduler, type ProcessAuditLog } from "@rhea/common/env-node";
 import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
 import { FEATURE_LEVEL } from "@rhea/proto";
+import { auditedNet } from "@rhea/store";
 import { openLevelKv } from "@rhea/store/env-node";
 import {
   DEFAULT_SETTINGS,
@@ -30,15 +31,18 @@ export async function startPd(
   logger: Logger,
   onFatal: (error: RheaError) => void,
   onLogLevel: (level: string) => void = () => undefined,
+  audit?: ProcessAuditLog,
 ): Promise<RunningPd> {
   const member = memberConfigOf(config, logger);
-  const { net, refusals, hasDebugPages } = memberNet(config, "pd", logger);
+  const { net: unaudited, refusals, hasDebugPages } = memberNet(config, "pd", logger, audit);
+  const net = auditedNet(unaudited, audit);
+  const stats = { refusals, audit: audit?.counts };
   return startMember(member, {
     env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
     plugins: await loadPlugins(config.plugins, logger),
     openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
     openStatus: (pd) =>
-      startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, refusals) }),
+      startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, stats) }),
     onFatal,
     onLogLevel,
     checkAuthorities: (pem, ofGuests) => {

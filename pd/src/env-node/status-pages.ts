@@ -1,12 +1,12 @@
 /** The status pages of `rhea-pd`: /livez, /readyz, /metrics, /debug/cluster. */
 import type { StatusPage } from "@rhea/rpc";
 import type { Coordinator, Pd, Readiness } from "../service/index.js";
-import { pdMetrics } from "./metrics.js";
+import { pdMetrics, type ProcessStats } from "./metrics.js";
 
 /** Makes the routes of the status server. `member` gives undefined until the process serves: alive, not ready. */
 export function statusPages(
   member: () => Pd | undefined,
-  refusals: ReadonlyMap<string, number>,
+  stats: ProcessStats,
 ): Record<string, () => StatusPage | Promise<StatusPage>> {
   return {
     "/livez": () => ({ status: 200, body: "ok\n" }),
@@ -17,7 +17,7 @@ export function statusPages(
     "/metrics": async () => ({
       status: 200,
       contentType: "text/plain; version=0.0.4; charset=utf-8",
-      body: await pdMetrics(member(), refusals),
+      body: await pdMetrics(member(), stats),
     }),
     "/debug/cluster": () => ({
       status: member()?.leading === undefined ? 503 : 200,

@@ -11,6 +11,7 @@ import {
   type RpcMethod,
   type RpcStream,
   type TlsFiles,
+  type AuditLog,
 } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { PROOF_HEADER, type ClusterKey } from "../auth/cluster-key.js";
@@ -239,6 +240,8 @@ export interface GrpcNetOptions {
   readonly key?: ClusterKey | undefined;
   /** Called with the method's path when a server refuses a call because of the caller's identity. */
   readonly onRefused?: ((path: string) => void) | undefined;
+  /** Receives those refusals, and refused TLS handshakes. */
+  readonly audit?: AuditLog | undefined;
   /**
    * Maps a logical address to the one to connect to, for tunnels. Called before each connection. Certificates are checked against the logical address.
    */
@@ -258,11 +261,11 @@ export function grpcNet(options: GrpcNetOptions = {}): Net {
   const source = options.tls === undefined ? undefined : new TlsSource(options.tls, options);
   const logger = rateLimitedLogger(options.logger ?? silentLogger, nodeClock);
   const dial = options.dial ?? ((address: string) => address);
-  const { key, onRefused } = options;
+  const { key, onRefused, audit } = options;
   const keepalive = new KeepaliveMonitor();
   return {
     connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, keepalive), key, dial),
-    createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, keepalive, ...rules }),
+    createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, audit, keepalive, ...rules }),
   };
 }
 

@@ -10,9 +10,13 @@ import * as grpc from "@grpc/grpc-js";
 import {
   RheaError,
   asBuffer,
+  auditActorOf,
+  auditAddressOf,
   callerOf,
   callerUri,
   refusalOf,
+  type AuditActor,
+  type AuditLog,
   type Caller,
   type Logger,
   type RpcContext,
@@ -62,6 +66,7 @@ interface Options extends ServerRules {
   readonly logger: Logger;
   readonly keepalive: KeepaliveMonitor;
   readonly onRefused: ((path: string) => void) | undefined;
+  readonly audit?: AuditLog | undefined;
 }
 
 function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
@@ -201,6 +206,7 @@ export class GrpcServer implements RpcServer {
       });
       if (decision instanceof RheaError) {
         this.#options.onRefused?.(path);
+        this.#auditRefusedCall(call, path, decision);
         flow.abort(decision);
       } else if (call.writable) {
         const { session } = streamOf(call);
@@ -243,12 +249,27 @@ export class GrpcServer implements RpcServer {
     beforeDestroy(stream, endIfUnread);
   }
 
+  #auditRefusedCall(call: Call, path: string, { code }: RheaError): void {
+    if (this.#options.audit === undefined) return;
+    const caller = this.#authenticate(call);
+    const actor = auditActorOf({ remote: call.getPeer(), caller: caller instanceof RheaError ? undefined : caller });
+    this.#auditRefusal(actor, path.replace("/rhea.", ""), code);
+  }
+
+  #auditRefusal(actor: AuditActor, operation: string, code: string): void {
+    this.#options.audit?.record({ api: "native", ...actor, operation, outcome: "denied", code });
+  }
+
+  #authenticate(call: Call): Caller | RheaError | undefined {
+    const { source, key } = this.#options;
+    return source === undefined
+      ? key?.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString())
+      : this.#sessionIdentity(streamOf(call).session);
+  }
+
   #authorize(call: Call, method: MethodRules): Caller | RheaError | undefined {
     const { source, key } = this.#options;
-    const authenticated =
-      source === undefined
-        ? key?.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString())
-        : this.#sessionIdentity(streamOf(call).session);
+    const authenticated = this.#authenticate(call);
     if (authenticated === undefined) return this.#authorizeRoleless(call, method);
     const own = source?.material.owner ?? key?.owner;
     // Its cluster or CA may be trusted later, and identities are cached per connection, so make it reconnect.
@@ -305,7 +326,14 @@ export class GrpcServer implements RpcServer {
             throttleTlsReads(listener, {
               trusted: () => [...source.material.trusted, ...this.#guests.all()],
               ownerOf: (socket) => readAccountOf(this.#verifiedIdentity(socket), source.material.owner),
-              onRefused: (remote, why) => this.#options.logger.log("warn", "refused a handshake", { remote, why }),
+              onRefused: (remote, why) => {
+                this.#options.logger.log("warn", "refused a handshake", { remote, why });
+                this.#auditRefusal(
+                  { user: "", address: auditAddressOf({ remoteAddress: remote }) },
+                  "connect",
+                  "PERMISSION_DENIED",
+                );
+              },
               onEnded,
             });
           }

@@ -1,5 +1,5 @@
 /** The store engine's public interface and options, used by the store process, PD (for its metadata region) and the simulator. */
-import type { Environment, RheaError, RpcServer } from "@rhea/common";
+import type { Environment, RheaError, RpcServer, AuditLog } from "@rhea/common";
 import type {
   CommandInit,
   CommandResult,
@@ -17,6 +17,8 @@ import type { KvEngine } from "../kv/engine.js";
 export type StoreEnvironment = Environment & {
   /** For calls to a PD that has other CAs than the stores; default `net`. */
   readonly pdNet?: Environment["net"];
+  /** Absent while auditing is off. */
+  readonly audit?: AuditLog | undefined;
 };
 
 /** Limits of an engine; all optional in {@link StoreEngineOptions}. */

@@ -10,10 +10,13 @@ import {
   readProcessConfig,
   readTextFile,
   type MainContext,
+  openAuditLog,
+  type ProcessAuditLog,
 } from "@rhea/common/env-node";
 import { memberNet, startStatusServer } from "@rhea/rpc";
 import { SLAB_BYTES } from "@rhea/etcd";
 import { bcryptInWorker, openEtcdPort } from "@rhea/etcd/env-node";
+import { auditedNet } from "../audit/audited-net.js";
 import type { Procedure } from "../base/api.js";
 import { Ballast } from "../process/ballast.js";
 import { STORE_CONFIG, type StoreConfig } from "../process/config.js";
@@ -33,6 +36,7 @@ import { optimizeSooner } from "./jit-tuning.js";
 import { readProcedures } from "./read-procedures.js";
 
 const THREAD_POLL_MS = 2_000;
+const AUDIT_MARGIN_BYTES = 256 << 20;
 
 /** Runs a store until a signal; throws what stops it. Prints one line on standard output when it serves. */
 export async function storeMain(context: MainContext): Promise<void> {
@@ -51,15 +55,17 @@ function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): 
 
 async function runStore(config: StoreConfig, procedures: readonly Procedure[], context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
-  const { net, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger);
-  const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, pdNet, logger };
+  const audit = auditLogOf(config, logger);
+  const { net: unaudited, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger, audit);
+  const net = auditedNet(unaudited, audit);
+  const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, pdNet, logger, audit };
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
   const served: { store?: RunningStore | undefined } = {};
   let phase = "begins";
   const lag = watchLoopLag(env);
   const processStats = { refusals, loopLag: lag.times, cpuSeconds, residentBytes: () => process.memoryUsage.rss() };
   const [storeNow, phaseNow] = [() => served.store, () => phase];
-  const routes = createPages(storeNow, env, phaseNow, processStats);
+  const routes = createPages(storeNow, env, phaseNow, { ...processStats, audit: audit?.counts });
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   tuneV8(config, storeNow);
   const threads = await watchBackgroundThreads();
@@ -92,10 +98,17 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
       printReady(config, store, status.address);
       void warmUp(store.engine, nodeScheduler, config.warmUpEntries);
     },
-  });
+  }).finally(() => audit?.flush());
   await ballast.close();
   await status.close();
   lag.close();
+}
+
+function auditLogOf(config: StoreConfig, logger: Logger): ProcessAuditLog | undefined {
+  const { name, dataDir, logDir = dataDir } = config;
+  // The audit log stops well before the store would refuse writes.
+  const reserve = { directories: [dataDir, logDir], bytes: config["disk.reserveBytes"] + AUDIT_MARGIN_BYTES };
+  return openAuditLog(config, { server: name, logger, reserve });
 }
 
 function printReady({ name }: StoreConfig, { storeId, address }: RunningStore, status: string): void {

@@ -1,5 +1,5 @@
 /** Every configuration key of `rhea-store`. One name in YAML, flag and environment. */
-import { MEMBER_CONFIG, type ConfigOf } from "@rhea/common";
+import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigOf } from "@rhea/common";
 
 /** The schema for `loadConfig`. */
 export const STORE_CONFIG = {
@@ -73,6 +73,7 @@ export const STORE_CONFIG = {
     values: ["error", "warn", "info", "debug"],
     doc: "minimum log level",
   },
+  ...AUDIT_CONFIG,
   ...MEMBER_CONFIG,
   "tls.pdCaFile": {
     type: "string",

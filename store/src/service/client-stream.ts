@@ -2,9 +2,10 @@
  * One client's stream. Its work is done in small steps: taking one operation from a message, or serving one read. It reads ahead of its work, so that
  * queueing delay and deadlines count from a message's arrival. Beyond its user's budget, the rest waits at the client.
  */
-import { RheaError, asBuffer, type RpcStream, type TimerHandle } from "@rhea/common";
+import { RheaError, asBuffer, type RpcStream, type TimerHandle, EMPTY_BYTES } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";
 import { CommandKind, LIMITS, requestParts, type KvResponsesInit, type Read, type RequestPart } from "@rhea/proto";
+import { StreamAudit } from "../audit/stream-audit.js";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { FlushQueue } from "../base/flush-queue.js";
 import { DEADLINE_PASSED } from "../region/reads.js";
@@ -92,6 +93,7 @@ export class ClientStream {
   readonly #sink: CountingSink;
   readonly #times: RequestTimes;
   readonly #window: StreamWindow;
+  readonly #audit: StreamAudit | undefined;
   readonly #messages = new Queue<{ readonly bytes: Uint8Array; readonly arrivedMs: number }>();
   readonly #queued: MemoryBudget;
   #current: Message | undefined;
@@ -128,6 +130,7 @@ export class ClientStream {
     this.#stream = stream;
     this.#store = store;
     this.#user = store.users.of(stream.caller);
+    this.#audit = store.options.env.audit && new StreamAudit(store.options.env.audit, stream);
     this.#queued = this.#user.queued.child();
     this.#responses = new ResponseQueue(
       stream,
@@ -257,8 +260,9 @@ export class ClientStream {
       }
       case "operation": {
         sink.count(1);
-        const refusal = this.#submit(part, message);
-        if (refusal !== undefined) sink.error(part.operation.id, refusal);
+        const audited = this.#audit?.observe(part.operation, sink);
+        const refusal = this.#submit(part, audited === undefined ? message : { ...message, sink: audited });
+        if (refusal !== undefined) (audited ?? sink).error(part.operation.id, refusal);
         return;
       }
       case "too long":
@@ -342,6 +346,7 @@ export class ClientStream {
     this.#sink.count(1);
     const refusal = refusalOfRead(read, this.#stream.caller, this.#store.options);
     if (refusal === undefined) return this.#sink;
+    this.#audit?.onError({ read, command: EMPTY_BYTES }, refusal);
     this.#sink.error(id, refusal);
     return undefined;
   }

@@ -82,7 +82,7 @@ function admitCut(bytes: Uint8Array, { refusalOf }: Request): ReadCut {
 }
 
 /** Undefined if it is too long to decode. */
-function decodeCut(bytes: Uint8Array): ReadCut | undefined {
+export function decodeCut(bytes: Uint8Array): ReadCut | undefined {
   try {
     return hasManyFields(bytes, { 1: {} }, MAX_CUT_FIELDS) ? undefined : ReadCut.decode(bytes);
   } catch (cause) {

@@ -1,6 +1,6 @@
 /** Prometheus metrics of a store: `rhea_store_*`, base units, bounded labels. Values are taken from the engine when they are asked for. */
 import { AggregatorRegistry, Counter, Gauge, Registry } from "prom-client";
-import { histogramFamily, type Clock, type Disk, type Durations } from "@rhea/common";
+import { histogramFamily, type Clock, type Disk, type Durations, type AuditCounts } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import type { HostStats } from "@rhea/raft";
 import { READ_NAMES, WRITE_NAMES } from "../base/operation-names.js";
@@ -13,6 +13,8 @@ import type { Region } from "../region/region.js";
 export interface ProcessStats {
   /** Calls refused as unauthorized, by method. */
   readonly refusals: ReadonlyMap<string, number>;
+  /** Absent while auditing is off. */
+  readonly audit?: AuditCounts | undefined;
   readonly loopLag: Durations;
   readonly cpuSeconds: () => number;
   readonly residentBytes: () => number;
@@ -64,6 +66,12 @@ export const STORE_METRICS = [
     "code",
   ),
   counter("refused_calls_total", "Calls refused as unauthorized, by method", ({ refusals }) => refusals, "method"),
+  counter("audit_lines_total", "Lines written to the audit log", ({ audit }) => audit?.written ?? 0),
+  counter(
+    "audit_dropped_lines_total",
+    "Audit lines lost to a slow or broken destination",
+    ({ audit }) => audit?.dropped ?? 0,
+  ),
   gauge("uptime_seconds", "Time since the start", ({ uptimeMs }) => uptimeMs / 1_000),
   gauge("feature_level", "Feature level in force, as this store knows it", ({ engine }) => engine.featureLevel),
   counter("cpu_seconds_total", "CPU time of the process, user and system", ({ cpuSeconds }) => cpuSeconds()),

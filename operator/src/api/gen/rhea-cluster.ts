@@ -243,6 +243,12 @@ export interface FailoverSpec {
   readonly maxReplacements?: number;
 }
 
+/** AuditSpec configures the audit log. A change triggers a rolling restart. */
+export interface AuditSpec {
+  /** Write a JSON line for each write, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false. */
+  readonly enabled?: boolean;
+}
+
 /** RaftSpec configures the timing of the raft groups. */
 export interface RaftSpec {
   /** Tick interval in milliseconds. Defaults to 75. */
@@ -523,6 +529,8 @@ export interface RheaClusterSpec {
   readonly regions?: RegionsSpec;
   /** FailoverSpec controls when a store is declared dead and replaced. */
   readonly failover?: FailoverSpec;
+  /** AuditSpec configures the audit log. A change triggers a rolling restart. */
+  readonly audit?: AuditSpec;
   /** ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately. */
   readonly config?: ConfigSpec;
   /** Reconcile applies changes; Plan only reports them in status.plan; Paused only observes. Defaults to Reconcile. */
@@ -2267,6 +2275,16 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "int32",
               "minimum": 0,
               "maximum": 99
+            }
+          }
+        },
+        "audit": {
+          "description": "AuditSpec configures the audit log. A change triggers a rolling restart.",
+          "type": "object",
+          "properties": {
+            "enabled": {
+              "description": "Write a JSON line for each write, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false.",
+              "type": "boolean"
             }
           }
         },

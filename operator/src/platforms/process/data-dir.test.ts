@@ -214,6 +214,13 @@ describe("settings of a process", () => {
     assert.equal(describeDifference(started, grown), undefined, "a store learns of other members from PD");
   });
 
+  it("differ when the audit log is switched on or off, also for a process of an older release", () => {
+    const [off, on] = [startedWith(state, desired), startedWith(state, { ...desired, audit: { enabled: true } })];
+    assert.equal(describeDifference(off, on), "audit.enabled default -> true");
+    assert.equal(describeDifference({}, on), "audit.enabled default -> true");
+    assert.equal(describeDifference(on, off), "audit.enabled true -> default");
+  });
+
   it("do not differ by a key that the running process was not told", () => {
     assert.equal(describeDifference({ logLevel: "warn" }, startedWith(state, desired)), undefined);
     assert.equal(describeDifference(undefined, startedWith(state, desired)), undefined);

@@ -23,6 +23,8 @@ export interface Layout {
   pdDir(name: string): string;
   /** A process's output. Survives the deletion of a store. */
   logFile(name: string): string;
+  /** A process's audit log, which survives too. */
+  auditFile(name: string): string;
 }
 
 /** Computes the paths without creating anything. */
@@ -42,5 +44,6 @@ export function layoutOf(dataDir: string, commands = CHECKOUT_COMMANDS): Layout 
     storeDir: (name) => join(root, "stores", name),
     pdDir: (name) => join(root, "pd", name),
     logFile: (name) => join(root, "logs", `${name}.log`),
+    auditFile: (name) => join(root, "logs", `${name}.audit.jsonl`),
   };
 }

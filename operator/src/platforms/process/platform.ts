@@ -12,7 +12,7 @@ import { launch, servesEtcd, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import type { PlatformOptions } from "./platform-options.js";
 import { etcdPort, pdPort, storePort } from "./port-base.js";
-import { describeDifference, pdConfig, storeConfig, startedWith } from "./process-config.js";
+import { describeDifference, pdConfig, pdStartedWith, storeConfig, startedWith } from "./process-config.js";
 import { findProcess, type ProcessIdentity } from "./process-identity.js";
 import { writeState, type OperatorState, type PdEntry, type ProcessEntry, type StoreEntry } from "./state-file.js";
 import { Supervisor } from "./supervisor.js";
@@ -87,7 +87,7 @@ export class Platform {
         name: entry.name,
         ordinal: entry.ordinal,
         initialised: entry.initialised,
-        process: this.#processOf(entry, {}),
+        process: this.#processOf(entry, pdStartedWith(desired)),
         directory: directoryState(layout.pdDir(entry.name)),
         joins: entry.joins === true,
       })),
@@ -234,7 +234,7 @@ export class Platform {
     const entry = await this.#takePorts(this.#entryOf("PD member", name), pdPort(ordinal, this.#state.portBase));
     const config = pdConfig(layout, this.#state, entry, desired, isFirst);
     const process = await launch(layout, this.supervisor, name, programs.pd, config);
-    await this.#updateEntry(name, { process, settings: {}, joins: !isFirst });
+    await this.#updateEntry(name, { process, settings: pdStartedWith(desired), joins: !isFirst });
     writeClusterFile(layout, this.#state);
   }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import {
   asTexts,
   asYaml,
+  auditSettings,
   pdSettings,
   restartSettings,
   routeSettings,
@@ -55,6 +56,7 @@ export function pdConfig(
     join: isFirst ? undefined : others,
     awaitRestore: (state.accepted.spec.restoreFrom ?? state.accepted.spec.backup) === undefined ? undefined : true,
     ...pdSettings(desired),
+    "audit.file": desired.audit.enabled ? layout.auditFile(name) : undefined,
   });
 }
 
@@ -74,6 +76,7 @@ export function storeConfig(
     pd: pdAddresses(state),
     dataDir: layout.storeDir(entry.name),
     ...storeSettings(desired),
+    "audit.file": desired.audit.enabled ? layout.auditFile(entry.name) : undefined,
   });
 }
 
@@ -81,9 +84,15 @@ export function storeConfig(
 export function startedWith(state: OperatorState, desired: DesiredCluster): Readonly<Record<string, string>> {
   return asTexts({
     ...restartSettings(desired),
+    ...auditSettings(desired),
     [PORTS_KEY]: routeSettings(desired.etcd)[PORTS_KEY],
     [PD_KEY]: pdAddresses(state),
   });
+}
+
+/** The settings of a PD member whose change takes a restart. */
+export function pdStartedWith(desired: DesiredCluster): Readonly<Record<string, string>> {
+  return asTexts(auditSettings(desired));
 }
 
 /**
@@ -94,12 +103,15 @@ export function describeDifference(
   started: Readonly<Record<string, string>> | undefined,
   wanted: Readonly<Record<string, string>>,
 ): string | undefined {
-  const changes = Object.entries(started ?? {})
+  // A process of a release without an audit log has it off.
+  const changes = Object.entries({ "audit.enabled": "", ...started })
     .filter(([key, value]) => wanted[key] !== undefined && wanted[key] !== value)
     .filter(([key, value]) => key !== PD_KEY || !haveCommonAddress(value, wanted[key] ?? ""))
-    .map(([key, value]) => `${key} ${value} -> ${wanted[key] ?? ""}`);
+    .map(([key, value]) => `${key} ${shown(value)} -> ${shown(wanted[key])}`);
   return changes.length === 0 ? undefined : changes.join(", ");
 }
+
+const shown = (text = ""): string => (text === "" ? "default" : text);
 
 /** One valid PD address is enough: a store learns the others from PD. */
 function haveCommonAddress(a: string, b: string): boolean {

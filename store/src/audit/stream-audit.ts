@@ -1,0 +1,68 @@
+/**
+ * Audits the operations of one client stream. It observes their reply sinks rather than the connection, so a write is
+ * recorded with its real outcome even if its client has gone.
+ */
+import { auditActorOf, errorFromWire } from "@rhea/common";
+import type { AuditActor, AuditLog, AuditResult, RheaError, RpcContext } from "@rhea/common";
+import { CommandResult, decodeCommand, type KvOperation } from "@rhea/proto";
+import type { ReplySink } from "../region/reply-sink.js";
+import { resultOfFailure } from "./failures.js";
+import { INVALID, describeCommand, describeRead, type Described } from "./operations.js";
+
+type Operation = Pick<KvOperation, "command" | "read">;
+
+export class StreamAudit {
+  readonly #log: AuditLog;
+  readonly #actor: AuditActor;
+
+  constructor(log: AuditLog, stream: RpcContext) {
+    this.#log = log;
+    this.#actor = auditActorOf(stream);
+  }
+
+  /** Returns a sink for this operation alone, which records the response and passes it on. */
+  observe<Sink extends ReplySink>(operation: Operation, sink: Sink): Sink {
+    // RequestTimes keeps its newest sinks, which must not keep their whole messages.
+    let open: Operation | undefined = operation;
+    return {
+      ...sink,
+      read: (id, result) => {
+        open = undefined;
+        sink.read(id, result);
+      },
+      command: (id, result) => {
+        if (open !== undefined) this.#record(open, resultOf(CommandResult.decode(result)));
+        open = undefined;
+        sink.command(id, result);
+      },
+      error: (id, error) => {
+        if (open !== undefined) this.onError(open, error);
+        open = undefined;
+        sink.error(id, error);
+      },
+    };
+  }
+
+  onError(operation: Operation, error: RheaError): void {
+    if (operation.read === null || error.code === "PERMISSION_DENIED") this.#record(operation, resultOfFailure(error));
+  }
+
+  #record(operation: Operation, result: AuditResult | undefined): void {
+    if (result === undefined) return;
+    const described = describe(operation, result.outcome === "denied");
+    if (described !== undefined) this.#log.record({ api: "native", ...this.#actor, ...described, ...result });
+  }
+}
+
+function resultOf({ error, applied, revision }: CommandResult): AuditResult | undefined {
+  if (error !== null) return resultOfFailure(errorFromWire(error));
+  return applied ? { outcome: "ok", revision: revision === 0 ? undefined : revision } : { outcome: "condition_failed" };
+}
+
+function describe({ command, read }: Operation, isDenied: boolean): Described | undefined {
+  try {
+    return read === null ? describeCommand(decodeCommand(command), isDenied) : describeRead(read);
+  } catch {
+    return INVALID;
+  }
+}

@@ -34,7 +34,7 @@ export interface Page<Row> {
 }
 
 export interface Health {
-  readonly level: "Healthy" | "Degraded" | "Unavailable" | "Unknown";
+  readonly level: "Healthy" | "Degraded" | "Disk full" | "Unavailable" | "Unknown";
   readonly problems: readonly { readonly message: string; readonly command?: Command }[];
 }
 
@@ -115,7 +115,7 @@ export interface StoreRow extends Traffic {
   readonly freeBytes: number;
 }
 
-export type RegionState = "healthy" | "under-replicated" | "no quorum" | "unknown";
+export type RegionState = "healthy" | "under-replicated" | "disk full" | "no quorum" | "unknown";
 
 export interface Replica {
   readonly storeId: number;

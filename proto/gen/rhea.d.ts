@@ -2456,6 +2456,7 @@ export interface RegionHealth {
   pinnedPeerIds: number[];
   followerReads: FollowerReads[];
   mergingWith: number;
+  diskFull: boolean;
   isolationProblem: string;
 }
 export interface RegionHealthInit {
@@ -2472,6 +2473,7 @@ export interface RegionHealthInit {
   readonly pinnedPeerIds?: readonly number[] | undefined;
   readonly followerReads?: readonly FollowerReadsInit[] | undefined;
   readonly mergingWith?: number | undefined;
+  readonly diskFull?: boolean | undefined;
   readonly isolationProblem?: string | undefined;
 }
 export declare const RegionHealth: MessageCodec<RegionHealth, RegionHealthInit>;

@@ -4557,6 +4557,7 @@ function readRegionHealth(r) {
   let $mergingWith = 0;
   let $followerReads = [];
   let $isolationProblem = "";
+  let $diskFull = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4577,12 +4578,13 @@ function readRegionHealth(r) {
       case 96: $mergingWith = r.uint64(); break;
       case 106: { const end = r.enter(); $followerReads.push(readFollowerReads(r)); r.leave(end); break; }
       case 162: $isolationProblem = r.stringVerify(); break;
+      case 168: $diskFull = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, followerReads: $followerReads, mergingWith: $mergingWith, isolationProblem: $isolationProblem };
+  return { regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, followerReads: $followerReads, mergingWith: $mergingWith, diskFull: $diskFull, isolationProblem: $isolationProblem };
 }
-function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, mergingWith: $mergingWith, followerReads: $followerReads, isolationProblem: $isolationProblem }, w = new Writer()) {
+function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pendingPeerIds: $pendingPeerIds, approximateSize: $approximateSize, approximateKeys: $approximateKeys, reportedMsAgo: $reportedMsAgo, hasQuorum: $hasQuorum, fullyReplicated: $fullyReplicated, traffic: $traffic, wantedLearners: $wantedLearners, pinnedPeerIds: $pinnedPeerIds, mergingWith: $mergingWith, followerReads: $followerReads, isolationProblem: $isolationProblem, diskFull: $diskFull }, w = new Writer()) {
   if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
   if ($downPeerIds != null && $downPeerIds.length > 0) { w.uint32(18).fork(); for (const v of $downPeerIds) w.uint64(v); w.ldelim(); }
   if ($pendingPeerIds != null && $pendingPeerIds.length > 0) { w.uint32(26).fork(); for (const v of $pendingPeerIds) w.uint64(v); w.ldelim(); }
@@ -4597,6 +4599,7 @@ function writeRegionHealth({ regionId: $regionId, downPeerIds: $downPeerIds, pen
   if ($mergingWith != null && $mergingWith !== 0) w.uint32(96).uint64($mergingWith);
   if ($followerReads != null) for (let i = 0; i < $followerReads.length; i++) writeFollowerReads($followerReads[i], w.uint32(106).fork()).ldelim();
   if ($isolationProblem != null && $isolationProblem !== "") w.uint32(162).string($isolationProblem);
+  if ($diskFull != null && $diskFull !== false) w.uint32(168).bool($diskFull);
   return w;
 }
 export const RegionHealth = { encode: writeRegionHealth, decode: (bytes) => readRegionHealth(readerOf(bytes)) };

@@ -72,3 +72,4 @@ export { STORE_REPORT_MS } from "./report-interval.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";
+export { isLowOnSpace } from "./disk-space.js";

@@ -87,6 +87,8 @@ class Drive {
   slowByMs = 0;
   /** Skips the durability of datasync (a lying disk). */
   ignoresSync = false;
+  /** What `space` reports. Writes neither change it nor depend on it. */
+  freeBytes = 64 * 2 ** 30;
   readonly #queue: EventQueue;
   readonly #random: SimRandom;
   readonly #sectorBytes: number;
@@ -134,7 +136,7 @@ class Drive {
       remove: (path) => later(0.02, () => this.#remove(path)),
       removeTree: (path) => later(0.05, () => this.#removeTree(normal(path))),
       syncDir: (path) => later(this.slowByMs + 0.1, () => this.#syncDir(normal(path))),
-      space: () => Promise.resolve({ freeBytes: 64 * 2 ** 30, totalBytes: 128 * 2 ** 30 }),
+      space: () => Promise.resolve({ freeBytes: this.freeBytes, totalBytes: 128 * 2 ** 30 }),
     };
   }
 

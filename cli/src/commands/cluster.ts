@@ -13,7 +13,9 @@ import {
   type RegionRoute,
   type StoreInfo,
 } from "@rhea/client";
-import { healthText } from "@rhea/dashboard/cluster";
+import { healthText, scanRegions } from "@rhea/dashboard/cluster";
+import { isLowOnSpace } from "@rhea/proto";
+import { warn } from "../diagnostics.js";
 import { bytesText, durationText, keyText } from "../output.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { rangeOf, type RangeOptions } from "./data.js";
@@ -123,6 +125,7 @@ export async function stores(
 ): Promise<void> {
   const admin = await context.admin();
   const list = await admin.stores({ includeTombstones: options.all === true });
+  await warnOfFullDisks(context, list);
   if (options.stats === true) {
     const json = list.map((info) => ({ ...storeJson(info), ...storeStatsJson(info) }));
     return print(context, json, STORE_STATS_HEADERS, list.map(storeStatsRow));
@@ -131,7 +134,8 @@ export async function stores(
     info.store?.storeId ?? 0,
     info.store?.name ?? "",
     info.store?.address ?? "",
-    storeStateName(info.store?.state ?? 0) + (info.diskLost ? " (disk lost)" : ""),
+    storeStateName(info.store?.state ?? 0) +
+      (info.diskLost ? " (disk lost)" : isLowOnSpace(info.stats) ? " (disk full)" : ""),
     info.regionCount,
     info.leaderCount,
     info.pendingPeerCount,
@@ -142,6 +146,15 @@ export async function stores(
   ]);
   const headers = ["ID", "NAME", "ADDRESS", "STATE", "REGIONS", "LEADERS", "PENDING", "USED", "FREE", "HEARD", "DRAIN"];
   await print(context, list.map(storeJson), headers, rows);
+}
+
+async function warnOfFullDisks(context: CommandContext, list: readonly StoreInfo[]): Promise<void> {
+  const names = list.filter(({ stats }) => isLowOnSpace(stats)).map(({ store }) => store?.name);
+  if (names.length === 0) return;
+  const { health } = await scanRegions(await context.admin());
+  const full = health.filter(({ diskFull }) => diskFull).length;
+  const effect = full === 0 ? "" : `${full} of ${health.length} regions accept only reads and deletes, because `;
+  warn(context, `${effect}disk space is low on ${names.join(", ")}: expand the volumes, add stores or delete keys`);
 }
 
 function drainText(info: StoreInfo): string {

@@ -2,6 +2,7 @@
 import { storeStateName, type Operation, type StoreInfo } from "@rhea/client";
 import { fromLatin1 } from "@rhea/common";
 import { storeRates, sumRates, summarizeRegions, type RegionScan } from "@rhea/dashboard/cluster";
+import { isLowOnSpace } from "@rhea/proto";
 import { keyText } from "../output.js";
 
 /** PD's responses to one poll. */
@@ -20,6 +21,7 @@ function storeView(info: StoreInfo) {
       ...(info.diskLost ? ["disk lost"] : []),
       ...(info.connected ? [] : ["silent"]), // disconnected; the word is part of the JSON output
       ...(info.connected && stats?.isBusy === true ? ["busy"] : []),
+      ...(isLowOnSpace(stats) ? ["disk full"] : []),
     ],
     leaders: info.leaderCount,
     regions: info.regionCount,

@@ -46,6 +46,7 @@ export async function scanRegions(admin: Admin, signal?: AbortSignal): Promise<R
 export function healthText(health: RegionHealth | undefined, region: RegionRoute["region"]): RegionState {
   if (health === undefined) return "unknown";
   if (!health.hasQuorum) return "no quorum";
+  if (health.diskFull) return "disk full";
   const learners = region?.peers.filter(({ role }) => peerRoleName(role) === "learner").length ?? 0;
   return health.fullyReplicated && learners >= health.wantedLearners ? "healthy" : "under-replicated";
 }

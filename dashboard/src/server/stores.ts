@@ -57,12 +57,13 @@ export function applyLiveness(
   if (failed.size === 0) return regions;
   return regions.map((region) => {
     if (!region.replicas.some(({ storeId }) => failed.has(storeId))) return region;
+    const withQuorum = region.health === "disk full" ? region.health : "under-replicated";
     return {
       ...region,
       replicas: region.replicas.map((replica) =>
         failed.has(replica.storeId) ? { ...replica, isDown: true } : replica,
       ),
-      health: hasQuorumWithout(region, (storeId) => failed.has(storeId)) ? "under-replicated" : "no quorum",
+      health: hasQuorumWithout(region, (storeId) => failed.has(storeId)) ? withQuorum : "no quorum",
     };
   });
 }

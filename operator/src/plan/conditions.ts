@@ -18,6 +18,8 @@ export interface ConditionInput {
   readonly isPdHealthy: boolean | undefined;
   /** The cluster matches the spec, and no action is planned. */
   readonly isConverged: boolean;
+  /** Set while a region accepts only deletes: the cause and the remedy. */
+  readonly diskFull?: string | undefined;
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   /** Stores, members and regions in one line. */
@@ -29,7 +31,7 @@ export interface ConditionInput {
  * region serves. QuorumHealthy: every region and PD have a quorum. Blocked: something waits for the user or for a retry.
  */
 export function makeConditions(input: ConditionInput): readonly ConditionWithoutTime[] {
-  const { generation, mode, isSuspended, regions, actions, counts } = input;
+  const { generation, mode, isSuspended, regions, actions, counts, diskFull } = input;
   const condition = (
     type: string,
     isTrue: boolean | undefined,
@@ -42,7 +44,7 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
     message,
     observedGeneration: generation,
   });
-  const isReady = input.isConverged && !isSuspended && !input.isPartial;
+  const isReady = input.isConverged && !isSuspended && !input.isPartial && diskFull === undefined;
   const blocking = input.blocked.filter(({ isWaiting }) => isWaiting !== true);
   // Suspension is no failure, although whatever keeps a member from stopping is.
   const isSuspension = ({ object }: Blocked) => isSuspended && !input.isDeleted && object === "cluster";
@@ -56,7 +58,12 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
   const waits = input.blocked.filter(({ isWaiting }) => isWaiting === true);
   const progress = actions.length > 0 ? actions.map(describeStep).join("; ") : waits.map(describeBlocked).join("; ");
   return [
-    condition("Ready", isReady, readyReason(input, isReady), counts),
+    condition(
+      "Ready",
+      isReady,
+      readyReason(input, isReady),
+      diskFull === undefined ? counts : `${diskFull}; ${counts}`,
+    ),
     condition(
       "Reconciling",
       isReconciling,
@@ -80,11 +87,12 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
   ];
 }
 
-function readyReason({ isSuspended, isDeleted, hasView, mode }: ConditionInput, isReady: boolean): string {
+function readyReason({ isSuspended, isDeleted, hasView, mode, diskFull }: ConditionInput, isReady: boolean): string {
   if (isReady) return "Ready";
   if (isDeleted) return "DeletedWithGuests";
   if (isSuspended) return "Suspended";
   if (!hasView) return "NoPlacementDriver";
+  if (diskFull !== undefined) return "DiskFull";
   return mode === "Paused" ? "Paused" : "NotSettled";
 }
 

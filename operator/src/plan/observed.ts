@@ -136,6 +136,8 @@ export interface PdStore {
   readonly drainBlocked: string;
   readonly diskLost: boolean;
   readonly usedBytes: number;
+  /** One of its volumes has less free space than `disk.reserveBytes`. */
+  readonly isLowOnSpace?: true;
   /** Absent if the store has not reported yet, or it or PD runs an earlier version. */
   readonly pressure?: PdPressure;
   /** Remaining time of its leader eviction lease; 0 if there is none. */
@@ -171,6 +173,8 @@ export interface PdRegion {
   readonly pinnedPeerIds: readonly number[];
   /** The wanted number of voters, no peer down or pending, no learner left over. Learners may be missing: nothing has to wait for them. */
   readonly isFullyReplicated: boolean;
+  /** It accepts only deletes, because too many of its voters are low on space. */
+  readonly isDiskFull?: true;
   /** How it breaks the isolation level, or is kept from its repair by it; empty or absent if neither. */
   readonly isolationProblem?: string;
 }

@@ -6,6 +6,7 @@ import { planClusterConfig } from "./cluster-config.js";
 import { findColocation, type Colocation } from "./colocation.js";
 import { planCordons } from "./cordon.js";
 import { decideSpread, type SpreadDecision } from "./spread.js";
+import { checkSpace } from "./disk-space.js";
 import { computeDisruptions, type Disruptions } from "./disruptions.js";
 import { checkIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./store-health.js";
@@ -164,22 +165,6 @@ function checkDivergence({ view }: Context): PlanPart {
   return joinParts(
     ...(view?.disputes ?? []).map(({ regionId, message }) =>
       blocked(`region ${regionId}`, `its replicas differ: ${message}: ${advice}`),
-    ),
-  );
-}
-
-/** Reports stores that have filled nine tenths of `stores.storage.size`. */
-function checkSpace({ stores, desired: { storageBytes } }: Context): PlanPart {
-  if (storageBytes === undefined) return EMPTY_PLAN;
-  const tenthOf = (bytes: number) => Math.floor((bytes / storageBytes) * 10);
-  return joinParts(
-    ...stores.map(({ record, pd }) =>
-      pd !== undefined && pd.usedBytes > storageBytes * 0.9
-        ? blocked(
-            record.name,
-            `it uses more than ${10 * Math.min(10, tenthOf(pd.usedBytes))}% of ${storageBytes} bytes: raise stores.storage.size or add stores`,
-          )
-        : EMPTY_PLAN,
     ),
   );
 }

@@ -4,6 +4,7 @@ import type { Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
 import { spreadCondition, type Colocation } from "./colocation.js";
 import { makeConditions, type ConditionInput, type ConditionWithoutTime } from "./conditions.js";
+import { describeDiskFull } from "./disk-space.js";
 import { isMember, type Context, type ClassifiedStore } from "./store-health.js";
 import { pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { earlierOomKill, outdatedOf } from "./member-state.js";
@@ -124,6 +125,7 @@ function conditionInput(
       regions !== undefined &&
       regions.total > 0 &&
       regions.underReplicated === 0,
+    diskFull: describeDiskFull(context),
     actions: part.actions,
     blocked: part.blocked,
     counts: [
@@ -166,7 +168,9 @@ function storeStatus({ record, pd, health }: ClassifiedStore): StoreStatus {
       ? health.why
       : health.kind === "draining"
         ? (pd?.drainBlocked ?? "")
-        : (earlierOomKill(record) ?? "");
+        : pd?.isLowOnSpace
+          ? "it is low on disk space"
+          : (earlierOomKill(record) ?? "");
   return {
     name: record.name,
     state: stateOf(health.kind),

@@ -20,3 +20,8 @@ export function withTimes(
     return { ...condition, lastTransitionTime: same?.lastTransitionTime ?? now };
   });
 }
+
+/** The Ready condition's message if regions accept only deletes, else undefined. */
+export function diskFullMessage(status: Pick<Plan["status"], "conditions"> | undefined): string | undefined {
+  return status?.conditions.find(({ type, reason }) => type === "Ready" && reason === "DiskFull")?.message;
+}

@@ -4,6 +4,7 @@ import {
   PeerRole,
   StepKind,
   StoreState,
+  isLowOnSpace,
   type Operation,
   type RegionHealth,
   type RegionRoute,
@@ -113,6 +114,7 @@ function toStore(info: StoreInfo): PdStore {
     drainBlocked: info.drainBlocked,
     diskLost: info.diskLost,
     usedBytes: info.stats?.usedSize ?? 0,
+    ...(isLowOnSpace(info.stats) ? { isLowOnSpace: true } : {}),
     evictLeadersMsLeft: info.evictLeadersMsLeft,
     drainOrigin: info.drainOrigin,
     labels: { ...info.store?.labels },
@@ -154,6 +156,7 @@ function toRegion({ region }: RegionRoute, healthOf: ReadonlyMap<number, RegionH
     wantedLearners: health?.wantedLearners ?? 0,
     pinnedPeerIds: health?.pinnedPeerIds ?? [],
     isFullyReplicated: health?.fullyReplicated ?? false,
+    ...(health?.diskFull === true ? { isDiskFull: true } : {}),
     isolationProblem: health?.isolationProblem ?? "",
   };
 }

@@ -74,6 +74,8 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
     ...options,
     storeId: memberId,
     admission: "members",
+    // PD's records are small, and every way out of a full cluster needs some: restarting, adding and draining stores.
+    writesIntoReserve: true,
     initialRegions: expect === "first" ? [wholeKeyspace(memberId)] : [],
     resolveStore: options.resolveRaft ?? options.resolve,
     clientAddress: options.resolve,

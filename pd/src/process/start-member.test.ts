@@ -291,6 +291,20 @@ describe("PD's members", () => {
     assert.notEqual(await raised(), leader);
   });
 
+  story("register a known store with a new address and version while all are low on disk space", async () => {
+    const { firstId: storeId } = await group.askLeader(PdMethods.AllocId, { header, count: 1 });
+    for (const incarnation of [1, 2, 3]) {
+      const [address, version] = [`s1:${incarnation}`, `1.${incarnation}`];
+      const identity = { storeId, name: "s1", uuid: Buffer.alloc(16, 7), featureLevel: 1 };
+      const store = { ...identity, address, version, incarnation, bootNonce: Buffer.alloc(16, incarnation) };
+      await group.askLeader(PdMethods.PutStore, { header, store });
+      const { stores } = await group.askLeader(PdMethods.GetStores, { header });
+      assert.deepEqual([stores[0]?.store?.address, stores[0]?.store?.version], [address, version]);
+      for (const disk of group.disks.values()) disk.freeBytes = incarnation === 1 ? 100 << 20 : 10 << 20;
+      await new Promise<void>((resolve) => group.time.scheduler.setTimer(3_000, resolve));
+    }
+  });
+
   story(
     "lose no store when leadership moves: silence counts anew, and nothing is decided before it has lasted",
     async () => {

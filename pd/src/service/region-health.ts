@@ -1,5 +1,11 @@
 /** Computes a region's health for ScanRegions, which the operator checks before it disrupts a store. Pure. */
-import type { FollowerReads, FollowerReadsInit, RegionHealthInit, StoreStats } from "@rhea/proto";
+import {
+  isLowOnSpace,
+  type FollowerReads,
+  type FollowerReadsInit,
+  type RegionHealthInit,
+  type StoreStats,
+} from "@rhea/proto";
 import {
   isolationProblem,
   pinnedLearners,
@@ -29,6 +35,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
   const { reportedAtMs, pendingPeerIds, approximateSize, approximateKeys } = region;
   const { intervalMs, keysWritten, keysRead, bytesWritten, bytesRead } = region;
   const isComplete = voters.length === view.settings.replicas && surplusLearners(region, view) <= 0;
+  const lowOnSpace = voters.filter(({ storeId }) => isLowOnSpace(view.stores.get(storeId)?.stats)).length;
   return {
     regionId: region.regionId,
     downPeerIds,
@@ -38,6 +45,7 @@ export function regionHealth(region: RegionView, view: ClusterView, nowMs: numbe
     reportedMsAgo: reportedAtMs < 0 ? NEVER_MS : Math.max(0, Math.round(nowMs - reportedAtMs)),
     hasQuorum: live > voters.length / 2,
     fullyReplicated: isComplete && reportedAtMs >= 0 && downPeerIds.length === 0 && pendingPeerIds.length === 0,
+    diskFull: lowOnSpace > 0 && lowOnSpace >= voters.length / 2,
     mergingWith: region.mergingWith,
     wantedLearners: wantedLearners(region, view),
     pinnedPeerIds: pinnedLearners(region, view).map(({ peerId }) => peerId),

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { createClient } from "@rhea/client";
 import type { RheaClusterSpec, RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
+import { createProcessTime } from "@rhea/testkit";
 import { refusal } from "../kubernetes/api-server/requests.js";
 import { mainContainer, SIDECAR_LAYOUTS } from "../kubernetes/nodes/sidecars.js";
 import { NETWORK_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
@@ -10,7 +12,7 @@ import { Invariants } from "./invariants.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
 import { differences } from "./settled.js";
 import { randomSpec } from "./user.js";
-import { ClusterSimulation } from "./simulation.js";
+import { ClusterSimulation, PD } from "./simulation.js";
 
 type Stores = Partial<RheaClusterSpec["stores"]>;
 const CLAIMS = RESOURCES.persistentVolumeClaims;
@@ -286,5 +288,79 @@ describe("a changed storage class @slow", function () {
       claims().map(({ spec }) => spec?.storageClassName),
       Array(3).fill(NETWORK_CLASS),
     );
+  });
+});
+
+describe("disks that are low on space @slow", function () {
+  this.timeout(120_000);
+  const [LOW, AMPLE] = [100 << 20, 64 * 2 ** 30];
+
+  async function clusterWithClient() {
+    const cluster = await readyCluster({ storage: { size: "1Gi" } });
+    const { sim, status, until } = cluster;
+    const time = createProcessTime(sim.queue, sim.random, { rate: 1, wallOffsetMs: 0 });
+    const { net } = sim.network.attach("app", "outside", time);
+    return {
+      ...cluster,
+      kv: createClient({ pd: PD }, { ...time, net, rng: sim.random }),
+      ready: () => status().conditions?.find(({ type }) => type === "Ready"),
+      setFree: (bytes: number, ...members: string[]) => {
+        for (const member of members) sim.volumes.of(keyOf(`data-${CLUSTER.name}-${member}`))!.disk.freeBytes = bytes;
+      },
+      finish: async <T>(call: Promise<T>): Promise<T> => {
+        let isDone = false;
+        void Promise.allSettled([call]).then(() => (isDone = true));
+        await until(() => isDone);
+        return call;
+      },
+    };
+  }
+
+  it("withhold Ready exactly while puts are refused, each time, and let the volumes grow", async () => {
+    const { sim, kv, ready, setFree, finish, status, until, settle, setStores, claims } = await clusterWithClient();
+    for (const size of ["2Gi", "3Gi"]) {
+      setFree(LOW, "store-0");
+      await until(() => status().stores?.[0]?.message === "it is low on disk space");
+      await finish(kv.put("k", "v"));
+      assert.equal(ready()?.status, "True");
+
+      setFree(LOW, "store-2");
+      await until(() => ready()?.reason === "DiskFull");
+      assert.equal(ready()?.status, "False");
+      assert.match(ready()!.message, /low on \w+-store-0, \w+-store-2: .*raise stores.storage.size/);
+      await assert.rejects(finish(kv.put("k", "w")), { code: "DISK_FULL" });
+      await finish(kv.delete("k"));
+      for (const pod of sim.pods)
+        assert.equal(pod.status?.conditions?.find(({ type }) => type === "Ready")?.status, "True");
+
+      setStores({ storage: { size } });
+      await until(() => claims().every(({ spec }) => spec?.resources?.requests?.["storage"] === size));
+      setFree(AMPLE, "store-0", "store-2");
+      await settle();
+      await finish(kv.put("k", "v"));
+    }
+  });
+
+  it("are relieved by new stores, also if PD is low too", async () => {
+    const { kv, ready, setFree, finish, until, settle, setStores } = await clusterWithClient();
+    await finish(kv.put("k", "v"));
+    setFree(LOW, "store-0", "store-1", "store-2", "pd-0");
+    await until(() => ready()?.reason === "DiskFull");
+    setStores({ replicas: 5 });
+    await settle();
+    await finish(kv.put("k", "w"));
+  });
+
+  it("do not keep PD from registering stores after an upgrade or a lost disk", async () => {
+    const { sim, ready, setFree, until, settle, images, loseDisk } = await clusterWithClient();
+    setFree(LOW, "store-0", "store-1", "pd-0");
+    await until(() => ready()?.reason === "DiskFull");
+    sim.spec = { ...sim.spec, image: IMAGES.next };
+    await until(
+      () => images().join() === IMAGES.next && differences(sim).every((line) => /^(Ready|blocked)/.test(line)),
+    );
+    assert.equal(ready()?.reason, "DiskFull");
+    await loseDisk(`${CLUSTER.name}-store-0`);
+    await settle();
   });
 });

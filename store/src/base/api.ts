@@ -93,6 +93,8 @@ export interface StoreEngineOptions {
   /** Created where this store has never had a region or tombstone of that id; ignored otherwise. */
   readonly initialRegions?: readonly InitialRegion[];
   readonly limits?: Partial<StoreLimits>;
+  /** Accept all writes below `reserveBytes`. Leadership still moves to a voter with space. Default false. */
+  readonly writesIntoReserve?: boolean;
   /** What clients may have executed, from `compileProcedures`; default: nothing. */
   readonly procedures?: readonly Procedure[] | undefined;
   /** Ms in which every region led here is compared with its replicas once; default 0: only when asked. */

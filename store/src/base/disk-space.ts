@@ -24,6 +24,8 @@ export interface DiskSpaceMonitorOptions {
   readonly env: { readonly disk: Disk; readonly logger: Logger };
   readonly directories: readonly string[];
   readonly reserveBytes: number;
+  /** The store keeps accepting writes, which changes what is logged. */
+  readonly writesIntoReserve?: boolean;
   /** Called for every measurement, before anything follows from it. */
   readonly onMeasured: (freeBytes: number, isFilling: boolean) => void;
   readonly onChanged: (space: DiskSpace) => void;
@@ -55,6 +57,10 @@ export class DiskSpaceMonitor {
     if (space === this.#space) return;
     this.#space = space;
     if (space === "enough") env.logger.log("info", "disk space has recovered", { freeBytes });
+    else if (this.#options.writesIntoReserve === true)
+      env.logger.log("error", "short of disk space: expand the volume, or the process exits when it is full", {
+        freeBytes,
+      });
     else
       env.logger.log("error", "short of disk space: accepting only deletes and transferring leadership away", {
         freeBytes,

@@ -81,6 +81,7 @@ export class BackgroundTasks {
     this.space = new DiskSpaceMonitor({
       env: options.env,
       reserveBytes: limits.reserveBytes,
+      writesIntoReserve: options.writesIntoReserve === true,
       directories: [options.logDirectory, options.snapshotDirectory],
       onMeasured: (free, isFilling) => this.retention.tick(free < SHORT_OF_SPACE * limits.reserveBytes, isFilling),
       onChanged: (space) => store.host().setDiskSpace(space),

@@ -61,7 +61,8 @@ export function createRegionContext(
     get host() {
       return engine.host;
     },
-    isShortOfSpace: (regionId) => tasks.space.space !== "enough" || engine.host.isShortOfSpace(regionId),
+    isShortOfSpace: (regionId) =>
+      options.writesIntoReserve !== true && (tasks.space.space !== "enough" || engine.host.isShortOfSpace(regionId)),
     get featureLevel() {
       return parts.level.level;
     },

@@ -37,6 +37,7 @@ function stateOf(keyspace: Candidate, { value, error, isFresh }: Cached<Keyspace
   if (!isFresh) return error === undefined ? "unknown" : "unreachable";
   if (value === undefined || value.state === KeyspaceState.KEYSPACE_DELETING) return "deleted";
   if (value.state === KeyspaceState.KEYSPACE_LOADING) return "loading";
+  if (keyspace.region.health === "disk full") return "disk full";
   if (value.isOutOfSpace) return "over quota";
   return isThrottled(keyspace) ? "throttled" : "serving";
 }

@@ -13,7 +13,7 @@ const SCORES: Record<string, (region: RegionSummary) => number> = {
   key: () => 0,
   load: ({ perSecond }) => perSecond.keysRead + perSecond.keysWritten,
   size: ({ bytes }) => bytes,
-  health: ({ health }) => ["healthy", "unknown", "under-replicated", "no quorum"].indexOf(health),
+  health: ({ health }) => ["healthy", "unknown", "under-replicated", "disk full", "no quorum"].indexOf(health),
 };
 
 /** All stores and one page of regions, filtered by `store`, `region` and the key range `start` to `end`. */

@@ -4,8 +4,8 @@ import type { CommandBuilder } from "../commands.js";
 import type { Monitor, Snapshot } from "../monitor.js";
 
 /** Stores keep serving without PD, so missing heartbeats do not prove an outage. */
-const ONLY_PD_VIEW =
-  "This is PD's view. If the stores are running, check their logs, and that PD is reachable and has free disk space.";
+const ONLY_PD_VIEW = "This is PD's view. If the stores are running, check their logs, and that PD is reachable.";
+const DISK_FULL_ADVICE = "Expand the volumes of the stores that lack disk space, add stores or delete keys.";
 
 export function countRegions({ regions }: Snapshot, state: RegionState): number {
   return regions.filter(({ health }) => health === state).length;
@@ -14,7 +14,8 @@ export function countRegions({ regions }: Snapshot, state: RegionState): number 
 function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
   const { info, stores, regions, operator } = snapshot;
   const noQuorum = countRegions(snapshot, "no quorum");
-  const underReplicated = regions.length - noQuorum - countRegions(snapshot, "healthy");
+  const diskFull = countRegions(snapshot, "disk full");
+  const underReplicated = regions.length - noQuorum - diskFull - countRegions(snapshot, "healthy");
   const misplaced = regions.filter(({ isolationProblem }) => isolationProblem !== "").length;
   const share = (count: number) => `${count} of ${regions.length}`;
   const outages = [
@@ -26,6 +27,7 @@ function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
     },
   ].filter((problem) => problem !== false);
   const warnings = [
+    ...(diskFull > 0 ? [`Regions that accept only reads and deletes: ${share(diskFull)}. ${DISK_FULL_ADVICE}`] : []),
     ...stores.flatMap(({ name, problems }) => problems.map((problem) => `${name} ${problem}`)),
     ...(underReplicated > 0 ? [`Under-replicated regions: ${share(underReplicated)}`] : []),
     ...(misplaced > 0 ? [`Regions that violate the isolation level: ${share(misplaced)}`] : []),
@@ -36,7 +38,8 @@ function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
     }),
   ];
   return {
-    level: outages.length > 0 ? "Unavailable" : warnings.length > 0 ? "Degraded" : "Healthy",
+    level:
+      outages.length > 0 ? "Unavailable" : diskFull > 0 ? "Disk full" : warnings.length > 0 ? "Degraded" : "Healthy",
     problems: [...outages, ...warnings.map((message) => ({ message }))],
   };
 }

@@ -5,7 +5,17 @@ import type { ApiError, RangeLabel } from "../../api.js";
 const TONES = {
   good: ["healthy", "up", "serving", "succeeded", "put"],
   warn: ["degraded", "under-replicated", "draining", "throttled", "timed-out", "expire"],
-  bad: ["unavailable", "no quorum", "disconnected", "down", "unreachable", "over quota", "failed", "delete"],
+  bad: [
+    "unavailable",
+    "no quorum",
+    "disk full",
+    "disconnected",
+    "down",
+    "unreachable",
+    "over quota",
+    "failed",
+    "delete",
+  ],
   info: ["running", "loading", "leader"],
 };
 

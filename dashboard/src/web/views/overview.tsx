@@ -13,6 +13,7 @@ import type { ViewProps } from "./view-props.js";
 const HEADLINES = {
   Healthy: "All stores are up, and every region is fully replicated",
   Degraded: "The cluster is serving, but needs attention",
+  "Disk full": "Some writes are refused",
   Unavailable: "Some data is unavailable",
   Unknown: "Health is unknown without current data",
 };

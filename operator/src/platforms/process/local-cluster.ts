@@ -9,7 +9,7 @@ import {
   type RheaCluster,
 } from "../../api/index.js";
 import { describeStep, plan, type Plan } from "../../plan/index.js";
-import { isReady } from "../conditions.js";
+import { diskFullMessage, isReady } from "../conditions.js";
 import { createWakeup } from "./wakeup.js";
 import { LocalBackups } from "./backups/local-backups.js";
 import { LocalJobs } from "./backups/local-jobs.js";
@@ -250,10 +250,11 @@ class Operator implements LocalCluster {
       await this.#executeAll(decided);
       this.#publish(decided, iteration); // with the processes and ports that are there now
     }
-    if (decided.mode === "Reconcile" && isReady(decided.status) && (await this.#keyspaces.applyNext()))
-      this.#wakeup.notify();
+    // Removing a keyspace or declared keys from the cluster file is a way to free space.
+    const isServing = isReady(decided.status) || diskFullMessage(decided.status) !== undefined;
+    if (decided.mode === "Reconcile" && isServing && (await this.#keyspaces.applyNext())) this.#wakeup.notify();
     // Unlike keyspaces, data are also synced while the cluster is degraded or scaling.
-    this.#hasBeenReady ||= isReady(decided.status);
+    this.#hasBeenReady ||= isServing;
     await this.#data.update(decided.mode === "Reconcile" && this.#hasBeenReady && !this.#desired.suspend);
     return decided;
   }
@@ -312,6 +313,9 @@ class Operator implements LocalCluster {
     const shown = reason === undefined ? decided : withPending(decided, reason);
     const problems = [...this.#failures.values(), ...pending, ...this.#backups.problems];
     const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);
+    const diskFull = diskFullMessage(status.cluster);
+    if (diskFull !== undefined && diskFullMessage(this.#status?.cluster) === undefined)
+      this.#emit(`DiskFull: ${diskFull}`);
     this.#status = status;
     this.#options.onStatus?.(status);
     for (const listener of [...this.#listeners]) listener(status, iteration);

@@ -24,6 +24,7 @@ import { Router, type RouteSource } from "./routing/router.js";
 import { pdRoutes, StoreRoutes } from "./routing/sources.js";
 import { CachedStores, serviceHint } from "./routing/store-hints.js";
 import { Sender } from "./sending/sender.js";
+import { createScanPageCalls, type ScanPageCalls } from "./snapshots/scan-page.js";
 import { createSnapshotCalls, type SnapshotCalls } from "./snapshots/snapshot.js";
 import { Timestamps, type TimestampCalls } from "./timestamps/timestamp-calls.js";
 import { createRetryDependencies } from "./watch/retries.js";
@@ -59,6 +60,7 @@ export interface RheaClient
     SingleKeyCalls,
     MultiKeyCalls,
     ScanCalls,
+    ScanPageCalls,
     SnapshotCalls,
     SequenceCalls,
     RaiseCalls,
@@ -147,6 +149,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...singleKey,
     ...createMultiKeyCalls(ctx),
     ...createScanCalls(ctx),
+    ...createScanPageCalls(ctx),
     ...createSnapshotCalls(ctx),
     ...createSequenceCalls(ctx),
     ...createRaiseCalls(ctx),

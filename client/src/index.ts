@@ -19,6 +19,7 @@ export type { RegionFailure, WriteOutcome, WriteTarget } from "./calls/partial-w
 export type { ScanCalls } from "./calls/scan.js";
 export type { Entry, IteratorOptions, ScanOptions } from "./calls/scan-options.js";
 export type { Snapshot, SnapshotCalls, SnapshotOptions, SnapshotScanOptions } from "./snapshots/snapshot.js";
+export type { ScanPage, ScanPageCalls, ScanPageOptions } from "./snapshots/scan-page.js";
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
 export type { RaiseCalls, RaiseOptions } from "./calls/raise.js";
 export type { AtomicCalls, FailedCheck, LockGrant, Transaction, TransactionResult } from "./calls/atomic.js";
@@ -28,6 +29,7 @@ export { TRANSACTION_LIMITS } from "@rhea/proto";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
 export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";
 export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";
+export type { DetachedLock, DetachedLockCalls } from "./locks/detached-lock.js";
 export type { LockCalls } from "./locks/lock-calls.js";
 export type { AcquireOptions, LockOptions } from "./locks/lock-options.js";
 export type { LockOwner } from "./locks/lock-requests.js";

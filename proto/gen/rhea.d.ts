@@ -1253,6 +1253,23 @@ export interface WatchPositionInit {
   readonly marks?: readonly ChangeMarkInit[] | undefined;
 }
 export declare const WatchPosition: MessageCodec<WatchPosition, WatchPositionInit>;
+export interface ScanCursor {
+  clusterId: number;
+  bounds: Uint8Array[];
+  stamps: ReadStamp[];
+  lastKey: Uint8Array;
+  reverse: boolean;
+  forWatch: boolean;
+}
+export interface ScanCursorInit {
+  readonly clusterId?: number | undefined;
+  readonly bounds?: readonly Uint8Array[] | undefined;
+  readonly stamps?: readonly ReadStampInit[] | undefined;
+  readonly lastKey?: Uint8Array | undefined;
+  readonly reverse?: boolean | undefined;
+  readonly forWatch?: boolean | undefined;
+}
+export declare const ScanCursor: MessageCodec<ScanCursor, ScanCursorInit>;
 export interface KvOperation {
   id: number;
   command: Uint8Array;

@@ -2222,6 +2222,38 @@ function writeWatchPosition({ clusterId: $clusterId, bounds: $bounds, marks: $ma
 }
 export const WatchPosition = { encode: writeWatchPosition, decode: (bytes) => readWatchPosition(readerOf(bytes)) };
 
+function readScanCursor(r) {
+  let $clusterId = 0;
+  let $bounds = [];
+  let $stamps = [];
+  let $lastKey = NO_BYTES;
+  let $reverse = false;
+  let $forWatch = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: $bounds.push(r.bytes()); break;
+      case 26: { const end = r.enter(); $stamps.push(readReadStamp(r)); r.leave(end); break; }
+      case 34: $lastKey = r.bytes(); break;
+      case 40: $reverse = r.bool(); break;
+      case 48: $forWatch = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch };
+}
+function writeScanCursor({ clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($bounds != null) for (let i = 0; i < $bounds.length; i++) w.uint32(18).bytes($bounds[i]);
+  if ($stamps != null) for (let i = 0; i < $stamps.length; i++) writeReadStamp($stamps[i], w.uint32(26).fork()).ldelim();
+  if ($lastKey != null && $lastKey.length > 0) w.uint32(34).bytes($lastKey);
+  if ($reverse != null && $reverse !== false) w.uint32(40).bool($reverse);
+  if ($forWatch != null && $forWatch !== false) w.uint32(48).bool($forWatch);
+  return w;
+}
+export const ScanCursor = { encode: writeScanCursor, decode: (bytes) => readScanCursor(readerOf(bytes)) };
+
 function readKvOperation(r) {
   let $id = 0;
   let $command = NO_BYTES;

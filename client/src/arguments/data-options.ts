@@ -214,6 +214,24 @@ export const ITERATOR = shape(
   ],
 );
 
+export const SCAN_PAGE = shape(
+  {
+    ...RANGE_FIELDS,
+    cursor: [unchecked, "continue pageToken next"],
+    limit: SCAN_FIELDS.limit,
+    versions: SCAN_FIELDS.versions,
+    returnValue: boolean,
+    reverse: boolean,
+    consistent: boolean,
+    forWatch: [boolean, "watch"],
+    ...CALL_FIELDS,
+  },
+  [
+    ...SCANS,
+    { names: "readFrom readOnlySafe maxStalenessMs", advice: "pages are read from leaders", when: () => true },
+  ],
+);
+
 const SNAPSHOT_READ_MODE = shape({}, [
   {
     names: "readFrom readOnlySafe maxStalenessMs consistent",
@@ -278,6 +296,9 @@ export const LOCK = shape(
   { leaseMs: LEASE, watchdog: [unchecked, "keepAlive renew autoRenew autoExtend intervalMs"] },
   [WAIT],
 );
+export const RENEW_LOCK = shape({ leaseMs: LEASE, ...CALL_FIELDS }, [
+  { names: "watchdog", advice: "call renewLock again in time" },
+]);
 export const ELECT = shape({ leaseMs: LEASE }, [
   WAIT,
   {

@@ -49,7 +49,8 @@ function readOf(request: ScanPlan, bounds: Range, snapshot: ReadInit["snapshot"]
   };
 }
 
-function restAfter(request: ScanPlan, bounds: Range, last: Uint8Array | undefined): Range | undefined {
+/** What is left of a scan after the key `last`, or without one, after `bounds`. */
+export function restAfter(request: ScanPlan, bounds: Range, last: Uint8Array | undefined): Range | undefined {
   const { start, end, isReverse } = request;
   if (last !== undefined) {
     const key = toLatin1(last);

@@ -77,6 +77,12 @@ export interface SingleKeyCalls {
   ttl(key: Key, options?: ReadOptions): Promise<number | undefined>;
   /** With `version`, rejects with CONDITION_FAILED unless the key has that version. */
   put(key: Key, value: Value, options?: WriteOptions & Partial<VersionCondition>): Promise<void>;
+  /** As `put`, and returns the version that the key has by this write. */
+  putEntry(
+    key: Key,
+    value: Value,
+    options?: WriteOptions & Partial<VersionCondition>,
+  ): Promise<{ readonly version: Version }>;
   /**
    * Appends "," and `value` to the key's value, or writes `value` if the key is absent. Without `ttlMs` the key keeps its expiry. Rejects with
    * VALUE_TOO_LARGE, and changes nothing, if the result would be over 6 MiB.
@@ -177,8 +183,13 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
     containsKey: (key, options) => read("containsKey", ReadKind.READ_CONTAINS_KEY, key, decodeExists, options),
     put: (key, value, options) =>
       hasVersion(options)
-        ? writeIfVersion(ctx, "put", () => putOf(key, value, options), options)
+        ? writeIfVersion(ctx, "put", () => putOf(key, value, options), options).then(() => undefined)
         : write(key, { name: "put", kind: CommandKind.CMD_PUT, value }, decodeNothing, options),
+    putEntry: (key, value, options) =>
+      (hasVersion(options)
+        ? writeIfVersion(ctx, "put", () => putOf(key, value, options), options)
+        : write(key, { name: "put", kind: CommandKind.CMD_PUT, value }, commandResult, options)
+      ).then(({ revision }) => ({ version: encodeVersion(ctx.cluster.clusterId, revision) })),
     ttl: (key, options) => read("ttl", ReadKind.READ_TTL, key, decodeTtl, options),
     merge: (key, value, options) =>
       write(key, { name: "merge", kind: CommandKind.CMD_MERGE, value }, decodeNothing, options),
@@ -195,7 +206,7 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
       ),
     delete: (key, options) =>
       hasVersion(options)
-        ? writeIfVersion(ctx, "delete", () => deleteOf(key), options)
+        ? writeIfVersion(ctx, "delete", () => deleteOf(key), options).then(() => undefined)
         : write(key, { name: "delete", kind: CommandKind.CMD_DELETE }, decodeNothing, options),
     async getSequence(key, step = 1, options) {
       const input = { name: "getSequence", kind: CommandKind.CMD_GET_SEQUENCE, step: checkStep(step) };

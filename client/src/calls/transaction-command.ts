@@ -63,10 +63,11 @@ export async function writeIfVersion(
   name: string,
   makeWrite: () => TransactionEntry,
   options: CallOptions & { readonly version?: unknown },
-): Promise<void> {
+): Promise<CommandResult> {
   const [write, { version }] = [makeWrite(), options];
   const check = versionCheck(write.key, version, `${name}: options.version`);
-  if ((await sendTransaction(ctx, name, [check, write], options)).applied) return;
+  const result = await sendTransaction(ctx, name, [check, write], options);
+  if (result.applied) return result;
   const problem = typeof version === "string" ? `does not have version ${version}` : "exists";
   throw new RheaError("CONDITION_FAILED", `${name}: key ${quoteKey(write.key)} ${problem}, so nothing was written`);
 }

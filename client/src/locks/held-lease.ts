@@ -2,7 +2,7 @@
 import { RheaError, type Clock, type Scheduler, type TimerHandle } from "@rhea/common";
 
 /** The share of a lease that the holder relies on. The rest covers clock drift and late timers. */
-const TRUSTED_RATIO = 0.95;
+export const TRUSTED_RATIO = 0.95;
 /** Delay before a failed renewal is retried. */
 const RETRY_MS = 25;
 
@@ -44,6 +44,11 @@ export class HeldLease {
   isHeld(): boolean {
     if (this.#state === "held" && this.#options.clock.monotonicMs() >= this.#untilMs) this.#expire();
     return this.#state === "held";
+  }
+
+  /** How much longer the holder may rely on the lease. */
+  get remainingMs(): number {
+    return Math.max(0, Math.floor(this.#untilMs - this.#options.clock.monotonicMs()));
   }
 
   /** Why it was lost, if it was. */

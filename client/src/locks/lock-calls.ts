@@ -2,14 +2,15 @@
 import type { CallContext } from "../calls/call-context.js";
 import type { ClientEnvironment } from "../environment.js";
 import { encodeKey, type Key } from "../keys.js";
+import { createDetachedLockCalls, type DetachedLockCalls } from "./detached-lock.js";
 import { createElection, type Election } from "./election.js";
 import { resolveLease, type LockOptions } from "./lock-options.js";
 import { Lock, type LockContext } from "./lock.js";
 
 const ELECTION_LEASE_MS = 10_000;
 
-/** Both send nothing, and throw INVALID_ARGUMENT or KEY_TOO_LARGE at once. */
-export interface LockCalls {
+/** `lock` and `elect` send nothing, and throw INVALID_ARGUMENT or KEY_TOO_LARGE at once. */
+export interface LockCalls extends DetachedLockCalls {
   /** Makes an acquirer of the lock `target`. Locks have a namespace of their own, and need the grant to write that key. */
   lock(target: Key, options: LockOptions): Lock;
   /** The election that is held through the lock `name`. `leaseMs` (default 10,000): how long a leader that died is waited for. */
@@ -24,6 +25,7 @@ export function createLockCalls(
   const shared: LockContext = { ctx, scheduler, rng, holds: new Set(), isClosed: false };
   return {
     calls: {
+      ...createDetachedLockCalls(ctx),
       lock: (target, options) => new Lock(shared, encodeKey(target), resolveLease(options)),
       elect(name, { leaseMs = ELECTION_LEASE_MS, ...others } = {}) {
         const [key, lease] = [encodeKey(name), resolveLease({ ...others, leaseMs, watchdog: true })];

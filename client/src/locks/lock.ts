@@ -7,6 +7,7 @@ import { checkOptions } from "../arguments/signature.js";
 import type { CallContext } from "../calls/call-context.js";
 import { quoteKey } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
+import { encodeHandle, type DetachedLock } from "./detached-lock.js";
 import { HeldLease, type HeldLeaseOptions } from "./held-lease.js";
 import { contextOf, refuseMisplaced, waitOf, type AcquireOptions, type Lease } from "./lock-options.js";
 import { LockRequests, type LockOwner } from "./lock-requests.js";
@@ -56,7 +57,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   readonly #shared: LockContext;
   readonly #requests: LockRequests;
   readonly #lease: Lease;
-  readonly #acquirer: Buffer;
+  #acquirer: Buffer;
   readonly #key: Buffer;
   readonly #name: () => string;
   /** The sequence number of the newest lock command (`claim` on the wire). Invariant: while the lock is held, that of the grant. */
@@ -148,6 +149,21 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     hold.release();
     // A refusal only says that the lease ended while this request was in flight.
     await this.#release(claim, options);
+  }
+
+  /**
+   * Ends this object's hold and its watchdog, but leaves the lock taken, for any client to renew or release by the
+   * handle. Throws {@link InvalidLockAcquirerError} if this acquirer does not hold it.
+   */
+  detach(): DetachedLock {
+    const hold = this.#hold;
+    if (hold?.isHeld() !== true)
+      throw new InvalidLockAcquirerError(`detach: lock ${this.#name()} is not held by this acquirer`, hold?.lost);
+    const handle = encodeHandle(this.#acquirer, this.#claim);
+    // Under its old identity, this object could take the lock back from the handle's holder.
+    this.#acquirer = this.#shared.rng.bytes(LOCK_LIMITS.acquirerBytes);
+    hold.release();
+    return { handle, fencingToken: hold.fencingToken, remainingMs: hold.remainingMs };
   }
 
   async #acquire(call: string, given: AcquireOptions, defaultWaitMs: number): Promise<boolean> {

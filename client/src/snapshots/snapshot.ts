@@ -53,7 +53,7 @@ export interface SnapshotCalls {
 }
 
 /** The regions of the range record their changes from now on. */
-async function startRecording({ ctx, options: { signal, timeoutMs } }: ReadCall, range: Range): Promise<void> {
+export async function startRecording({ ctx, options: { signal, timeoutMs } }: ReadCall, range: Range): Promise<void> {
   const requests = new PageRequests(ctx, false);
   const cancel = (): void => requests.close();
   if (signal?.aborted === true) cancel();

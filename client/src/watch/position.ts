@@ -2,8 +2,9 @@
  * The resume position of a watch, and its encoding as a token. Each region has its own change log, so there is one log position (mark) per subrange.
  * Pure.
  */
-import { RheaError, crc32, fromLatin1, toLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { WatchPosition, type ChangeMark } from "@rhea/proto";
+import { decodeToken, encodeToken } from "../token.js";
 
 /** Latin-1; an empty end is the end of the keyspace. */
 export interface Range {
@@ -18,8 +19,6 @@ export interface Part extends Range {
 
 /** Parts in key order, without gaps; at least one. */
 export type Position = readonly Part[];
-
-const CRC_BYTES = 4;
 
 const endsBy = (end: string, key: string): boolean => end !== "" && end <= key;
 const lesserEnd = (a: string, b: string): string => (b === "" || endsBy(a, b) ? a : b);
@@ -69,26 +68,15 @@ export function rangeOf(position: Position): Range {
 export function encodePosition(position: Position, clusterId: number): string {
   const bounds = [...position.map(({ start }) => start), rangeOf(position).end].map(fromLatin1);
   const body = WatchPosition.encode({ clusterId, bounds, marks: position.map(({ from }) => from) }).finish();
-  const bytes = Buffer.concat([Buffer.alloc(CRC_BYTES), body]);
-  bytes.writeUInt32LE(crc32(body), 0);
-  // Must not start with a dash, because it is used as a command-line argument.
-  return `p${bytes.toString("base64url")}`;
+  return encodeToken("p", body);
 }
 
 /** Throws INVALID_ARGUMENT for anything that {@link encodePosition} has not given. */
 export function decodePosition(text: unknown): { readonly position: Position; readonly clusterId: number } {
-  const refusal = (cause?: unknown): RheaError =>
-    new RheaError("INVALID_ARGUMENT", "option from: this is not a watch's position, or only a part of one", { cause });
-  if (typeof text !== "string" || !text.startsWith("p") || text.length < 9 || /[^\w-]/.test(text)) throw refusal();
-  const bytes = Buffer.from(text.slice(1), "base64url");
-  const body = bytes.subarray(CRC_BYTES);
-  if (bytes.readUInt32LE(0) !== crc32(body)) throw refusal();
-  let decoded: WatchPosition;
-  try {
-    decoded = WatchPosition.decode(body);
-  } catch (cause) {
-    throw refusal(cause);
-  }
+  const refusal = (): RheaError =>
+    new RheaError("INVALID_ARGUMENT", "option from: this is not a watch's position, or only a part of one");
+  const decoded = decodeToken("p", text, (body) => WatchPosition.decode(body));
+  if (decoded === undefined) throw refusal();
   const bounds = decoded.bounds.map(toLatin1);
   const position = decoded.marks.map((from, at) => ({ start: bounds[at] ?? "", end: bounds[at + 1] ?? "", from }));
   const isOrdered = position.every(({ start, end }, at) => (end === "" ? at === position.length - 1 : start < end));

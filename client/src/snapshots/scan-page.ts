@@ -1,0 +1,142 @@
+/** `scanPage`: a scan in pages that needs no state in the client. The cursor names the pins, and each page renews them. */
+import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import type { CallContext } from "../calls/call-context.js";
+import { entryOf, planScan, type Entry, type ScanPlan } from "../calls/scan-options.js";
+import { MAX_BUF_SIZE, readCurrentPage, readPageAt, restAfter, type Page } from "../calls/scan-pages.js";
+import { integerOption } from "../option-range.js";
+import { encodePosition, type Range } from "../watch/position.js";
+import { decodeCursor, encodeCursor, type Cursor, type PagedScan } from "./cursor.js";
+import { positionOf, takeCut } from "./cut.js";
+import { ExpiryGroups } from "./expiry-groups.js";
+import { ignoreTransient, type Part } from "./parts.js";
+import { releasePins, renewPins } from "./pins.js";
+import { ReadCall } from "./read-call.js";
+import { startRecording, type SnapshotScanOptions } from "./snapshot.js";
+
+const DEFAULT_LIMIT = 1_000;
+const PAGE_BYTES = 4 << 20;
+/** How long a last page can be asked for again, in case it was lost on its way to the reader. */
+const RELEASE_DELAY_MS = 5_000;
+
+/** With a cursor, the range, `reverse`, `consistent` and `forWatch` must be absent or as for the first page. */
+export interface ScanPageOptions extends SnapshotScanOptions {
+  /** Entries at most: 1 to 10,000, default 1,000. A page also ends once it has 4 MiB. */
+  readonly limit?: number | undefined;
+  /** From the page before, which any client of the same user may have read. */
+  readonly cursor?: string | undefined;
+  /** Default false. True: from the end to the start. */
+  readonly reverse?: boolean | undefined;
+  /** Default true: all pages show one instant, and must follow within 60 s of each other. False: the current state. */
+  readonly consistent?: boolean | undefined;
+  /** Default false. True: each page has a `position`. */
+  readonly forWatch?: boolean | undefined;
+}
+
+/** The result of `scanPage`. */
+export interface ScanPage {
+  readonly entries: Entry[];
+  /** Absent on the last page. */
+  readonly cursor?: string;
+  /** With `forWatch`: a watch with this `from` reports exactly the changes after the pages. */
+  readonly position?: string;
+}
+
+/** The client's call for paging across processes. */
+export interface ScanPageCalls {
+  /** Reads one page. Rejects with SNAPSHOT_EXPIRED if the cursor's instant is gone. Needs feature level 9. */
+  scanPage(options?: ScanPageOptions): Promise<ScanPage>;
+}
+
+async function readPage(call: ReadCall, plan: ScanPlan, scan: PagedScan, from: Range | undefined): Promise<ScanPage> {
+  const { cluster } = call.ctx;
+  const { parts } = scan;
+  const entries: Entry[] = [];
+  const page = { entries, ...(scan.forWatch && { position: encodePosition(positionOf(parts), cluster.clusterId) }) };
+  const groups = new ExpiryGroups();
+  let bytes = 0;
+  for (let range = from; range !== undefined;) {
+    // One more row tells whether another page follows.
+    const request = { ...plan, ...range, isReverse: scan.reverse, limit: plan.limit - entries.length + 1 };
+    const read: Page = await (parts.length > 0
+      ? readPageAt(call, parts, request)
+      : readCurrentPage(call, request, false));
+    for (const row of read.rows.filter(groups.isVisible)) {
+      const last = entries.at(-1);
+      if (last !== undefined && (entries.length === plan.limit || bytes >= PAGE_BYTES))
+        return {
+          ...page,
+          cursor: encodeCursor({ ...scan, clusterId: cluster.clusterId, lastKey: toLatin1(last.key) }),
+        };
+      entries.push(entryOf(call.ctx, row));
+      bytes += row.key.length + row.value.length;
+    }
+    range = read.rest;
+  }
+  return page;
+}
+
+async function firstPage(call: ReadCall, plan: ScanPlan, options: ScanPageOptions): Promise<ScanPage> {
+  const { consistent = true, forWatch = false, reverse = false } = options;
+  if (forWatch && !consistent) throw new RheaError("INVALID_ARGUMENT", "option forWatch needs consistent pages");
+  const range = { start: plan.start, end: plan.end };
+  if (forWatch) await startRecording(call, range);
+  const parts = consistent ? await takeCut(call, range, true) : [];
+  let page: ScanPage | undefined;
+  try {
+    page = await readPage(call, plan, { ...range, parts, reverse, forWatch }, range);
+    return page;
+  } finally {
+    if (page?.cursor === undefined) void releasePins(call.ctx, parts);
+  }
+}
+
+function requireSameScan(cursor: Cursor, plan: ScanPlan, options: ScanPageOptions): void {
+  const hasRange = (options.prefix ?? options.start ?? options.end) !== undefined;
+  const fixed = { ...cursor, consistent: cursor.parts.length > 0 };
+  const changed =
+    hasRange && (plan.start !== cursor.start || plan.end !== cursor.end)
+      ? "the range"
+      : (["reverse", "consistent", "forWatch"] as const).find((name) => options[name] === !fixed[name]);
+  if (changed !== undefined)
+    throw new RheaError("INVALID_ARGUMENT", `option cursor: ${changed} must be as for the first page, or left out`);
+}
+
+async function nextPage(call: ReadCall, plan: ScanPlan, options: ScanPageOptions): Promise<ScanPage> {
+  const { ctx } = call;
+  const cursor = decodeCursor(options.cursor);
+  requireSameScan(cursor, plan, options);
+  // This client may never have heard of the stores that hold the pins.
+  for (const { start, stamp } of cursor.parts)
+    if (ctx.router.addressOf(stamp.storeId) === undefined) await ctx.router.lookup(start).catch(ignoreTransient);
+  if (cursor.parts.length > 0 && ![0, cursor.clusterId].includes(ctx.cluster.clusterId))
+    throw new RheaError("SNAPSHOT_EXPIRED", "option cursor: it is of another cluster: start with the first page");
+  void renewPins(ctx, cursor.parts, ctx.options.timeoutMs);
+  const whole = { ...plan, start: cursor.start, end: cursor.end, isReverse: cursor.reverse };
+  const page = await readPage(call, plan, cursor, restAfter(whole, whole, fromLatin1(cursor.lastKey)));
+  if (page.cursor === undefined && cursor.parts.length > 0) releaseSoon(ctx, cursor.parts);
+  return page;
+}
+
+function releaseSoon(ctx: CallContext, parts: readonly Part[]): void {
+  const timer = ctx.scheduler.setTimer(RELEASE_DELAY_MS, () => void held.close());
+  const held = {
+    close(): Promise<void> {
+      timer.cancel();
+      ctx.openSnapshots.delete(held);
+      return releasePins(ctx, parts);
+    },
+  };
+  ctx.openSnapshots.add(held);
+}
+
+export function createScanPageCalls(ctx: CallContext): ScanPageCalls {
+  return {
+    scanPage: (options = {}) =>
+      ReadCall.run(ctx, "scan", options, (call) => {
+        const limit = integerOption(options.limit, "limit", DEFAULT_LIMIT, 1, MAX_BUF_SIZE);
+        const plan = planScan(ctx, { ...options, limit }, false);
+        ctx.sender.requireCapacity(1);
+        return (options.cursor === undefined ? firstPage : nextPage)(call, plan, options);
+      }),
+  };
+}

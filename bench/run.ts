@@ -6,6 +6,8 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   cluster: () => import("./cluster.js"),
   matrix: () => import("./matrix.js"),
   datasets: () => import("./datasets.js"),
+  "slow-disks": () => import("./cloud/slow-disks.js"),
+  "scale-out": () => import("./cloud/scale-out.js"),
   failover: () => import("./failover.js"),
   locks: () => import("./locks.js"),
   commands: () => import("./commands.js"),

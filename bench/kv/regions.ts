@@ -47,12 +47,12 @@ export async function splitFurther(admin: Admin, keys: readonly string[]): Promi
   return routes.length > keys.length;
 }
 
-async function isBalanced(admin: Admin): Promise<boolean> {
+async function isBalanced(admin: Admin, stores: number): Promise<boolean> {
   const [{ routes, health }, running] = await Promise.all([admin.regions({ withHealth: true }), admin.operations()]);
   const leaders = routes.map(({ leader }) => leader?.storeId ?? 0);
   if (running.length > 0 || leaders.includes(0) || !health.every((one) => one.fullyReplicated)) return false;
   const counts = [...new Set(leaders)].map((storeId) => leaders.filter((each) => each === storeId).length);
-  return counts.length === Math.min(STORES, routes.length) && Math.max(...counts) - Math.min(...counts) <= 1;
+  return counts.length === Math.min(stores, routes.length) && Math.max(...counts) - Math.min(...counts) <= 1;
 }
 
 /** Resolves when there are `count` equal regions; or about equal ones, on the way to `finalCount`. */
@@ -62,7 +62,7 @@ export async function splitEvenly(admin: Admin, count: number, finalCount = coun
 }
 
 /** Resolves when there are `count` equal regions, all replicated, and no store leads two more than another. */
-export async function makeRegions(admin: Admin, count: number): Promise<void> {
+export async function makeRegions(admin: Admin, count: number, stores = STORES): Promise<void> {
   await splitEvenly(admin, count);
-  await until("the leaders are balanced", () => isBalanced(admin), LIMIT_MS);
+  await until("the leaders are balanced", () => isBalanced(admin, stores), LIMIT_MS);
 }

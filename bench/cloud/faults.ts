@@ -16,7 +16,7 @@ export type DelaySyncs = (pid: number, ms: number) => void;
  * so it returns only in that second run. Needs `cc`.
  */
 export async function interceptSyncs(name: string): Promise<DelaySyncs> {
-  const delays = process.env.BENCH_SYNC_DELAYS;
+  const delays = process.env["BENCH_SYNC_DELAYS"];
   if (delays !== undefined) {
     return (pid, ms) => {
       writeFileSync(join(delays, String(pid)), String(ms));

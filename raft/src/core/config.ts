@@ -121,6 +121,12 @@ export interface RaftConfig {
    */
   readonly countReaderInQuorum?: boolean;
   /**
+   * With `asyncStorageWrites`, hands out committed entries before this peer's own storage has them (thesis 10.2.1): up
+   * to 1,024 entries or 1 MiB, and never a membership change. The host must not persist their effects before the
+   * entries themselves, or a crash leaves it with an applied index beyond its log. Default false.
+   */
+  readonly applyUnstable?: boolean;
+  /**
    * This peer's election priority, a whole number; an entry for this peer in `RawNode.setPriorities` overrides it. Default -1: priorities
    * are ignored. With 0 the peer never campaigns on a timeout. Above 0 it campaigns on a timeout only if no voter is known to have a higher
    * priority; that bar drops with every second timeout that passes without a leader.
@@ -193,6 +199,7 @@ export function resolveRaftConfig(config: RaftConfig): ResolvedRaftConfig {
     checkQuorum: config.checkQuorum ?? false,
     preVote: config.preVote ?? false,
     readOnlyOption: config.readOnlyOption ?? "safe",
+    applyUnstable: config.applyUnstable ?? false,
     countReaderInQuorum: config.countReaderInQuorum ?? false,
     priority: config.priority ?? NO_PRIORITY,
     disableProposalForwarding: config.disableProposalForwarding ?? false,

@@ -83,7 +83,7 @@ export class Peer {
     const { storage, applied, maxCommittedSizePerReady } = this.config;
     const { readOnlyOption, electionTick } = this.config;
     this.lease = readOnlyOption === "leaseBased" ? new Lease(electionTick) : undefined;
-    this.log = new RaftLog(storage, maxCommittedSizePerReady, this.emit);
+    this.log = new RaftLog(storage, maxCommittedSizePerReady, this.emit, this.config.applyUnstable);
     const { hardState, confState } = storage.initialState();
     this.hasRunBefore = hardState.term > 0;
     const last = this.log.last();

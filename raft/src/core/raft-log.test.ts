@@ -24,6 +24,26 @@ function logOf(stored: number, last: number, maxApplyingBytes = NO_LIMIT): { log
 }
 
 describe("RaftLog", () => {
+  for (const [limit, tail, commit, expected] of [
+    ["the commit index", range(1, 5), 3, 3],
+    ["a membership change", [entry(1, 1), { ...entry(2, 1), type: "confChangeV2" }, entry(3, 1)], 3, 1],
+    ["1,024 entries", range(1, 1_100), 1_100, 1_024],
+    ["1 MiB", [entry(1, 1, 600_000), entry(2, 1, 600_000)], 2, 1],
+  ] as const) {
+    it(`applies unstable entries up to ${limit}`, () => {
+      const storage = new MemoryStorage();
+      const log = new RaftLog(storage, NO_LIMIT, undefined, true);
+      log.append(tail);
+      log.commitTo(commit);
+      assert.equal(log.nextCommitted(false).length, expected);
+      log.acceptApplying(expected, 0, false);
+      assert.equal(log.hasNextCommitted(false), false);
+      storage.append(tail);
+      log.unstable.stableTo(tail.length, 1);
+      assert.equal(log.nextCommitted(false).length, commit - expected);
+    });
+  }
+
   it("reads across the boundary between storage and the unstable tail, within a size limit", () => {
     const { log } = logOf(3, 6);
     const one = entriesSize([entry(1, 1)]);

@@ -6,6 +6,9 @@ import { UnstableLog, type EmitEvent } from "./unstable.js";
 import type { LogMarks, LogPosition } from "./events.js";
 import { NO_LIMIT, type Entry, type Snapshot, type Storage } from "./types.js";
 
+/** How far apply may run ahead of storage. Beyond it, a slow disk applies backpressure to proposals again. */
+const MAX_APPLIED_UNSTABLE = { entries: 1024, bytes: 1 << 20 } as const;
+
 /**
  * The log as the algorithm sees it: the stored entries, overlaid with the unstable tail.
  * Invariant: applied <= applying <= committed <= lastIndex.
@@ -24,9 +27,11 @@ export class RaftLog {
   #applyingPaused = false;
   readonly #storage: Storage;
   readonly #emit: EmitEvent;
+  readonly #appliesUnstable: boolean;
 
   /** Opens the log over `storage`; `maxApplyingBytes` bounds what is handed out and not yet applied. */
-  constructor(storage: Storage, maxApplyingBytes: number, emit: EmitEvent) {
+  constructor(storage: Storage, maxApplyingBytes: number, emit: EmitEvent, appliesUnstable = false) {
+    this.#appliesUnstable = appliesUnstable;
     this.#storage = storage;
     this.#emit = emit;
     this.maxApplyingBytes = maxApplyingBytes;
@@ -192,7 +197,7 @@ export class RaftLog {
   hasNextCommitted(allowUnstable: boolean): boolean {
     // What a pending snapshot holds must be installed before anything after it is applied.
     if (this.#applyingPaused || this.unstable.snapshot !== undefined) return false;
-    return this.applying < this.#maxAppliable(allowUnstable);
+    return this.applying < this.committed && this.applying < this.#maxAppliable(allowUnstable);
   }
 
   /** Returns the next entries to apply; with `allowUnstable` also those storage does not have yet. */
@@ -255,7 +260,17 @@ export class RaftLog {
   }
 
   #maxAppliable(allowUnstable: boolean): number {
-    return allowUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1);
+    const { offset, entries } = this.unstable;
+    if (allowUnstable || this.committed < offset) return this.committed;
+    if (!this.#appliesUnstable) return offset - 1;
+    const last = Math.min(this.committed, offset - 1 + MAX_APPLIED_UNSTABLE.entries);
+    let bytes = 0;
+    for (const { index, type, data } of entries) {
+      bytes += data.length;
+      // A membership change waits, because a peer must not act on a configuration that a crash can erase from its log.
+      if (index > last || type !== "normal" || bytes > MAX_APPLIED_UNSTABLE.bytes) return index - 1;
+    }
+    return last;
   }
 
   /** Returns the index of the first entry that this log lacks or has with another term, or 0. */

@@ -161,6 +161,8 @@ export interface RaftLog {
    * Rejects with DISK_FAILED once the log has failed.
    */
   append(records: readonly LogRecord[]): Promise<void>;
+  /** Settles as the newest append does. Absent where nothing outlives the process. */
+  whenDurable?(): Promise<void>;
   /**
    * Number of the newest durable frame; grows over all processes that write the log, so that a stale copy of it is known by a lower one. Absent
    * where nothing outlives the process.

@@ -18,8 +18,8 @@ async function gatedLog() {
   const gate = new Gate();
   disk.intercept = (call) => (call === "datasync" ? gate.wait() : undefined);
   const finished: number[] = [];
-  const append = (index: number): Promise<void> =>
-    log.append([entries(7, index, index)]).then(() => void finished.push(index));
+  const append = (index: number, bytes?: number): Promise<void> =>
+    log.append([entries(7, index, index, 1, bytes)]).then(() => void finished.push(index));
   return { disk, log, failures, gate, finished, append };
 }
 
@@ -35,7 +35,20 @@ describe("FramePipeline", () => {
     assert.equal(log.stats().syncs, before + 1);
   });
 
-  it("has at most two frames in flight, syncs one at a time, and gathers what comes meanwhile", async () => {
+  it("covers all that was appended during one sync with the next", async () => {
+    const { gate, append, finished } = await gatedLog();
+    for (const index of [1, 2, 3, 4]) {
+      void append(index);
+      await settle();
+    }
+    for (const expected of [[1], [1, 2, 3, 4]]) {
+      gate.held.at(-1)?.release();
+      await settle();
+      assert.deepEqual(finished, expected);
+    }
+  });
+
+  it("writes one full frame ahead, and syncs one at a time", async () => {
     const { disk, gate, append, finished } = await gatedLog();
     let written = 0;
     disk.intercept = (call, path) => {
@@ -44,10 +57,10 @@ describe("FramePipeline", () => {
     };
     const all: Promise<void>[] = [];
     for (let index = 1; index <= 10; index++) {
-      all.push(append(index));
+      all.push(append(index, 200_000));
       await settle();
     }
-    for (const frames of [2, 3, 3]) {
+    for (const frames of [2, 2, 3]) {
       assert.equal(written, frames);
       const syncs = gate.held.length;
       gate.held.at(-1)?.release();
@@ -60,15 +73,15 @@ describe("FramePipeline", () => {
 
   it("counts nothing as durable when the kernel tells an error to one sync only, and that one ends last", async () => {
     const { gate, append, finished, failures } = await gatedLog();
-    const both = [append(1)];
+    const all = [append(1)];
     await settle();
-    both.push(append(2));
+    all.push(append(2, 1 << 20), append(3));
     await settle();
     const [told, ...untold] = gate.held.toReversed();
     for (const sync of untold) sync.release();
     await settle();
     told?.fail(new Error("EIO"));
-    for (const done of both) await assert.rejects(done, { code: "DISK_FAILED" });
+    for (const done of all) await assert.rejects(done, { code: "DISK_FAILED" });
     assert.deepEqual(finished, []);
     assert.equal(failures.length, 1);
   });

@@ -158,8 +158,16 @@ export class FramePipeline {
     });
   }
 
+  /**
+   * A full frame is written while the one before it is synced. The open frame stays open until its own sync can start:
+   * if it were sealed earlier, later appends would wait for three syncs instead of two.
+   */
+  #hasCapacity(): boolean {
+    return this.#inFlight.length < (this.#queue.length === 0 ? 1 : MAX_IN_FLIGHT);
+  }
+
   #pump(): void {
-    while (this.failure === undefined && !this.#isMakingSegment && this.#inFlight.length < MAX_IN_FLIGHT) {
+    while (this.failure === undefined && !this.#isMakingSegment && this.#hasCapacity()) {
       if (this.#queue.length === 0 && this.#open !== undefined) this.#seal(this.#open);
       const next = this.#queue[0];
       if (next === undefined) return;

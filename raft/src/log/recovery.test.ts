@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
 import { deferred } from "@rhea/common";
-import { TestDisk } from "@rhea/testkit";
+import { settle, TestDisk } from "@rhea/testkit";
 import type { RaftLog } from "./api.js";
 import { viewOf } from "./byte-io.js";
 import { markPath } from "./durable-mark.js";
@@ -18,6 +18,7 @@ import {
   newTestLog,
   openTestLog,
   recoveredFrom,
+  sealOpenFrame,
   segmentFile,
   segmentsOf,
   truncate,
@@ -87,14 +88,12 @@ describe("recovery after a crash", () => {
     const acknowledged = dumpLog(log);
     const atAcknowledgement = disk.clone();
     // Both are written before either is durable.
-    const held = deferred();
-    disk.intercept = (call) => (call === "datasync" ? held.promise : undefined);
-    const first = log.append([entries(1, 4, 5)]);
-    for (let i = 0; i < 20; i++) await Promise.resolve();
-    const second = log.append([entries(1, 6, 7)]);
-    for (let i = 0; i < 20; i++) await Promise.resolve();
-    held.resolve();
-    await Promise.all([first, second]);
+    disk.intercept = (call) => (call === "datasync" ? deferred().promise : undefined);
+    void log.append([entries(1, 4, 5)]);
+    await settle();
+    void log.append([entries(1, 6, 7)]);
+    sealOpenFrame(log, 1);
+    await settle();
     const torn = frameAt(disk, 1, -2);
     assert.equal(frameAt(disk, 1, -1).durable, torn.sequence - 1);
     for (let at = torn.offset; at < frameEnd(torn); at++) {

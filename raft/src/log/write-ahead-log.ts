@@ -77,6 +77,10 @@ export class WriteAheadLog implements RaftLog {
     return pipeline.whenDurable();
   }
 
+  whenDurable(): Promise<void> {
+    return this.#deps.pipeline.whenDurable();
+  }
+
   durableFrame(): number {
     return this.#deps.pipeline.durableSequence;
   }

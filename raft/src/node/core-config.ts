@@ -2,7 +2,7 @@
 import type { RaftConfig } from "../core/config.js";
 import { raftEventLevel, type RaftEvent } from "../core/index.js";
 import type { PeerId, Storage } from "../core/types.js";
-import type { HostLimits, RaftHostOptions } from "./api.js";
+import type { HostLimits, RaftHostOptions, StateMachine } from "./api.js";
 import type { StoreLoads } from "./messages/store-loads.js";
 
 /** Committed entry bytes handed out and not yet applied. */
@@ -13,6 +13,7 @@ export interface CoreGroup {
   readonly groupId: number;
   readonly peerId: PeerId;
   readonly applied: number;
+  readonly stateMachine: StateMachine;
   readonly host: { readonly limits: HostLimits; readonly options: RaftHostOptions; readonly loads: StoreLoads };
   storeOf(peerId: PeerId): number;
 }
@@ -38,6 +39,7 @@ export function coreConfig(owner: CoreGroup, storage: Storage, priority: number)
     storage,
     applied,
     asyncStorageWrites: true,
+    applyUnstable: owner.stateMachine.appliesUnstable ?? false,
     maxSizePerMsg: limits.maxMessageBytes,
     maxCommittedSizePerReady: MAX_APPLYING_BYTES,
     maxUncommittedEntriesSize: limits.maxUncommittedBytes,

@@ -63,6 +63,12 @@ export interface CommittedConfChange {
 /** The replicated state of one group. All but `onApply` are optional, as in JRaft. Called on the event loop, never re-entrantly. */
 export interface StateMachine {
   /**
+   * Whether entries may be applied once a majority has synced them, although this peer has not, so that its slow disk
+   * delays neither writes nor reads. The state machine must then await `RaftLog.whenDurable` before it persists what it
+   * has applied. Cannot be combined with the `snapshots` option. Default false.
+   */
+  readonly appliesUnstable?: boolean;
+  /**
    * Applies committed entries, in order, in batches. A returned promise holds back this group's later entries until it
    * resolves. Throwing puts the group in `error` permanently.
    */

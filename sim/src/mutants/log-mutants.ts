@@ -88,8 +88,8 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: "manyInFlight",
     file: `${LOG}/frame-pipeline.ts`,
-    find: "const MAX_IN_FLIGHT = 2;",
-    replace: "const MAX_IN_FLIGHT = 6;",
+    find: "(this.#queue.length === 0 ? 1 : MAX_IN_FLIGHT)",
+    replace: "6",
     breaks: "more frames are in flight than recovery expects",
     profile: "crashes",
     caughtWithin: 50,

@@ -4,6 +4,14 @@ import type { TestedMutant } from "./mutant.js";
 /** Most were found from outside once. */
 export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
+    name: "engineAheadOfLog",
+    file: "store/src/overlay/overlay.ts",
+    find: "await this.#whenLogDurable();",
+    replace: "void 0;",
+    breaks: "the engine stores the effects of entries that the log has not synced",
+    test: ["sim/src/slow-log.test.ts", "power loss"],
+  },
+  {
     name: "adoptsAnyProcess",
     file: "operator/src/platforms/process/process-identity.ts",
     find: " && identityOfFile(named, pid) === file",

@@ -65,6 +65,7 @@ export async function openEngine(
     batchMs: limits.batchMs,
     scheduler: env.scheduler,
     pause: () => yieldBeforeLongStep(env.scheduler),
+    whenLogDurable: () => log.whenDurable?.(),
     startWriteTimer: () => counters.engineWriteTimes.startTimer(env.clock),
     onFailed: fatal,
   });

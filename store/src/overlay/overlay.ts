@@ -40,6 +40,8 @@ export interface OverlayOptions {
   readonly scheduler: Scheduler;
   /** Awaited between the slices in which a large batch is made. */
   readonly pause: () => Promise<void>;
+  /** Awaited before a batch is written: entries may be applied before the local log has synced them. */
+  readonly whenLogDurable?: () => Promise<void> | undefined;
   /** For metrics. Its result is called when the engine has written a batch. */
   readonly startWriteTimer?: () => () => void;
   /** Called once at the first failed batch: the process must stop. */
@@ -73,6 +75,7 @@ export class Overlay {
   readonly #batchMs: number;
   readonly #scheduler: Scheduler;
   readonly #startWriteTimer: OverlayOptions["startWriteTimer"];
+  readonly #whenLogDurable: OverlayOptions["whenLogDurable"];
   readonly #pause: () => Promise<void>;
   readonly #onFailed: (error: RheaError) => void;
   /** All that is sealed and not durable, oldest first. */
@@ -98,6 +101,7 @@ export class Overlay {
     this.#maxBytes = options.maxBytes;
     this.#batchMs = options.batchMs;
     this.#scheduler = options.scheduler;
+    this.#whenLogDurable = options.whenLogDurable;
     this.#pause = options.pause;
     this.#onFailed = options.onFailed;
   }
@@ -329,6 +333,7 @@ export class Overlay {
         else batch.put(key, value);
       }
     }
+    if (this.#whenLogDurable !== undefined) await this.#whenLogDurable();
     const stopTimer = this.#startWriteTimer?.();
     await this.#kv.write(batch);
     stopTimer?.();

@@ -14,6 +14,7 @@ import { saveSnapshot } from "./snapshot-save.js";
 export function createRegionMachine(region: Region): StateMachine {
   const { context } = region;
   return {
+    appliesUnstable: true, // the overlay waits for the log
     onApply: (entries) => context.overlay.whenWritable(() => applyEntries(region, entries)),
     onConfChange: (change) => validateConfChange(region, change),
     onConfigurationCommitted: (confState, peers, index) => takeConfiguration(region, confState, peers, index),

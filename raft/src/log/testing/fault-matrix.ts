@@ -19,6 +19,7 @@ import {
   hardState,
   newTestLog,
   openTestLog,
+  sealOpenFrame,
   segmentFile,
   truncate,
 } from "./test-log.js";
@@ -90,8 +91,9 @@ export async function makeFixture(name: Fixture["name"]): Promise<Fixture> {
     disk.intercept = (call) => (call === "datasync" ? new Promise(() => undefined) : undefined);
     for (let i = 0; i < 2; i++) {
       void append();
-      await settle();
       states.push(dumpLog(log));
+      if (i === 1) sealOpenFrame(log, 1);
+      await settle();
       inFlight.push(lastWriterIncarnation(disk, newest).at(-1)?.sequence ?? 0);
     }
   }

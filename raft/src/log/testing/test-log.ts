@@ -106,3 +106,10 @@ export function flipBit(disk: TestDisk, path: string, offset: number): void {
   bytes.writeUInt8(bytes.readUInt8(offset) ^ 0x10, offset);
   disk.put(path, bytes);
 }
+
+/** Has the open frame written during the previous frame's sync, by appending an entry that does not fit in it. */
+export function sealOpenFrame(log: RaftLog, groupId: number): void {
+  const group = log.group(groupId);
+  const last = group?.lastIndex ?? 0;
+  void log.append([entries(groupId, last + 1, last + 1, group?.term(last), 1 << 20)]);
+}

@@ -34,5 +34,6 @@ export function resolveSnapshotOptions(options: GroupOptions): ResolvedSnapshotO
   if (stateMachine.durableIndex !== undefined || applied !== 0) {
     refuse("they are for state in memory: leave out durableIndex and applied, or this option");
   }
+  if (stateMachine.appliesUnstable === true) refuse("one could be saved ahead of the log: leave out appliesUnstable");
   return resolved;
 }

@@ -31,6 +31,7 @@ export { withClosers } from "./closers.js";
 export type { Closers } from "./closers.js";
 export { clusterIdFrom, randomClusterId } from "./cluster-id.js";
 export { deferred, type Deferred } from "./deferred.js";
+export { TransientMap, TransientSet } from "./transient.js";
 export { firstWhere } from "./first-where.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Environment, Rng, Scheduler, TimerHandle } from "./env.js";

@@ -2,7 +2,7 @@
  * A store's entry point for etcd keyspaces (virtual etcd clusters). It owns the local replicas, opens client sessions, and serves calls that other
  * stores forward.
  */
-import { RheaError, deferred, type Deferred, type RpcServer, type TimerHandle } from "@rhea/common";
+import { RheaError, deferred, TransientSet, type Deferred, type RpcServer, type TimerHandle } from "@rhea/common";
 import type { AdmissionController, Tenant } from "@rhea/common/admission";
 import {
   KEYSPACE_SETTINGS,
@@ -44,7 +44,6 @@ import { ServiceCall, type ServiceMethod } from "./local-services/service-call.j
 import type { Identity } from "./state/client-access.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
-import { TransientSet } from "./transient.js";
 
 const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
 const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyUrl: "" };

@@ -3,7 +3,7 @@
  * `calls/` submit operations. `ResponseHandler` interprets each attempt's outcome, and `FailureDetector` handles attempts that get none.
  * An operation's state never changes from within a stream's `send`.
  */
-import { RheaError, type TimerHandle } from "@rhea/common";
+import { RheaError, TransientMap, type TimerHandle } from "@rhea/common";
 import { backoffMs, type ClientEnvironment } from "../environment.js";
 import type { ClientOptions } from "../options.js";
 import type { KnownCluster } from "../known-cluster.js";
@@ -14,7 +14,6 @@ import { ConcurrencyLimiter } from "./concurrency-limiter.js";
 import { ConnectionPool } from "./connection-pool.js";
 import { FailureDetector } from "./failure-detector.js";
 import type { Operation } from "./operation.js";
-import { TransientMap } from "./transient-map.js";
 import { ReplicaReads } from "./replica-reads.js";
 import { MAX_BACKOFF_MS, ResponseHandler } from "./response-handler.js";
 import { Sessions } from "./session.js";
@@ -51,7 +50,7 @@ export class Sender {
   };
   readonly #replicas: ReplicaReads;
   /** By {@link Operation.serial}. */
-  readonly #outstanding = new TransientMap<number, Operation>();
+  readonly #outstanding = new TransientMap<number, Operation>(1_024);
   #serials = 0;
   readonly #limiter = new ConcurrencyLimiter();
   /** Operations in backoff. */
@@ -95,7 +94,7 @@ export class Sender {
     this.#detector = new FailureDetector({
       attemptTimeoutMs: options.attemptTimeoutMs,
       router,
-      outstanding: this.#outstanding,
+      outstanding: { values: () => [...this.#outstanding.values()] },
       retry,
       submit: (search) => {
         if (this.#closedWith === undefined) this.#start(search);
@@ -183,7 +182,7 @@ export class Sender {
     if (this.#closedWith !== undefined) return;
     this.#closedWith = new RheaError("SHUTTING_DOWN", "the client was closed");
     this.#timer?.cancel();
-    for (const operation of this.#outstanding.values()) {
+    for (const operation of Array.from(this.#outstanding.values())) {
       if (operation.state === "done") continue; // ended by an earlier operation's callback
       this.#detach(operation);
       this.#reject(operation, describeFailure(operation, "SHUTTING_DOWN", "the client was closed"));
@@ -230,7 +229,7 @@ export class Sender {
       this.#armFor(1);
       return;
     }
-    for (const operation of this.#outstanding.values()) {
+    for (const operation of Array.from(this.#outstanding.values())) {
       // An earlier operation's callback may have ended it.
       if (this.#outstanding.get(operation.serial) !== operation) continue;
       if (now >= operation.deadlineMs) this.#expire(operation, now);

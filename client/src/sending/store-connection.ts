@@ -5,10 +5,11 @@
 import {
   RheaError,
   isUnknownCall,
+  errorFromWire,
+  TransientMap,
   type Environment,
   type RpcChannel,
   type RpcStream,
-  errorFromWire,
 } from "@rhea/common";
 import {
   KvMethods,
@@ -22,7 +23,6 @@ import { OPENING_MS } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
 import type { AttemptConnection, Operation } from "./operation.js";
-import { TransientMap } from "./transient-map.js";
 import { RoundTrip } from "./round-trip.js";
 import type { BatchedConnection, SendBatcher } from "./send-batcher.js";
 
@@ -107,7 +107,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   #queue: Operation[] = [];
   /** The request id under which each queued operation joined: an operation that left meanwhile has another one. */
   #queuedIds: number[] = [];
-  #inflight = new TransientMap<number, Operation>();
+  readonly #inflight = new TransientMap<number, Operation>(1_024);
   /** In-flight long polls. They do not count towards `maxInflight`, because the unlock that they wait for may be queued behind them. */
   #longPolls = 0;
   /** When the pending ping should have reached the store; undefined if none is pending. */
@@ -240,8 +240,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   }
 
   #loseAll(error: RheaError): void {
-    const lost = this.#inflight.values();
-    this.#inflight = new TransientMap();
+    const lost = [...this.#inflight.values()];
+    this.#inflight.clear();
     this.#longPolls = 0;
     const queued = this.#takeQueue();
     for (const operation of lost) this.#lose(operation, error, true);

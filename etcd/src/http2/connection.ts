@@ -2,9 +2,8 @@
  * One HTTP/2 connection of the etcd port, after its preface. It schedules parsing, writes and listener events in the keyspace's CPU share, and enforces
  * timeouts.
  */
-import { InvariantError, RheaError, type Logger } from "@rhea/common";
+import { InvariantError, RheaError, TransientMap, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
-import { TransientMap } from "../transient.js";
 import { ByteSemaphore } from "./byte-semaphore.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";

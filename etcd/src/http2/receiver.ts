@@ -2,8 +2,7 @@
  * Handles a Connection's incoming frames in small steps (RFC 9113, section 6). Nearly every protocol error closes the connection, as no gRPC client
  * makes one.
  */
-import { EMPTY_BYTES } from "@rhea/common";
-import type { TransientMap } from "../transient.js";
+import { EMPTY_BYTES, type TransientMap } from "@rhea/common";
 import { FrameReader } from "./frame-reader.js";
 import { HeaderDecoder, type Field } from "./hpack.js";
 import { PER_CALL, PER_CONNECTION } from "./limits.js";

@@ -3,7 +3,7 @@
  * rows, so it is recreated when a snapshot replaces them.
  */
 import { isDeepStrictEqual } from "node:util";
-import { RheaError, deferred, rateLimitedLogger, type Deferred, type Logger } from "@rhea/common";
+import { RheaError, deferred, rateLimitedLogger, TransientSet, type Deferred, type Logger } from "@rhea/common";
 import { WriteWindow, type QueueName, type Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
@@ -22,7 +22,6 @@ import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, WatchedReplica } from "../watch/stream.js";
 import { perform, waitFor, type Work } from "../work.js";
-import { TransientSet } from "../transient.js";
 import { FollowerCapacity } from "./follower-capacity.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";

@@ -2,9 +2,8 @@
  * Accounts for one keyspace's unsent responses on this store. Above a limit, range reads and watches wait, and calls whose clients do not read are
  * aborted.
  */
-import { deferred, type Deferred } from "@rhea/common";
+import { deferred, TransientSet, type Deferred } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";
-import { TransientSet } from "../transient.js";
 
 /** Estimated memory. Above `soft`, reads wait. Writes cannot, so once the budget is exhausted, responses larger than `small` fail. */
 const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;

@@ -1,4 +1,5 @@
 /** The response queue of one call. It sends in order, subject to the client's backpressure and the keyspace's share of CPU time. */
+import type { TransientSet } from "@rhea/common";
 import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
 import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
@@ -6,7 +7,6 @@ import { laterQueue } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
 import { unpooled } from "../unpooled.js";
-import type { TransientSet } from "../transient.js";
 import type { Backlog, QueuedCall } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
 

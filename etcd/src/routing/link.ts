@@ -1,11 +1,10 @@
 /** Client side of the relay stream, over which this store forwards etcd calls to replicas on another store. */
-import type { Clock, RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
+import { TransientMap, type Clock, type RpcChannel, type RpcStream, type TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type QueueDelay, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
 import { WATCH_PATH, requestMemoryBytes, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
-import { TransientMap } from "../transient.js";
 import { FrameSender, FlowWindow } from "./flow-control.js";
 
 const HELLO_MS = 1_000;

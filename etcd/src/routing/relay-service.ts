@@ -1,11 +1,10 @@
 /** Server side of the relay stream (see link.ts): serves etcd calls that another store forwards to this store's replicas. */
-import { RheaError, type RpcStream, type StreamListener } from "@rhea/common";
+import { RheaError, TransientMap, type RpcStream, type StreamListener } from "@rhea/common";
 import type { QueueDelay, RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 import type { CallListener } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
-import { TransientMap } from "../transient.js";
 import { FrameSender, FlowWindow } from "./flow-control.js";
 import { InFlightLimiter } from "./in-flight-limiter.js";
 

@@ -22,4 +22,25 @@ describe("transient collections", () => {
     }
     assert.deepEqual([seen, set.size], [[0, 50, 100, 150], 0]);
   });
+
+  it("take a new Map at the given interval, and less often the more they have to copy", () => {
+    const mapsFor = (staying: number): number => {
+      const map = new TransientMap<number, object>(1_024);
+      for (let i = 1; i <= staying; i++) map.set(-i, {});
+      let made = 0;
+      const real = Map;
+      globalThis.Map = new Proxy(real, { construct: (_, [from]: [[]]) => (made++, new real(from)) });
+      try {
+        for (let i = 0; i < 100_000; i++) {
+          map.set(i, {});
+          map.delete(i);
+        }
+      } finally {
+        globalThis.Map = real;
+      }
+      return made;
+    };
+    const [empty, full] = [mapsFor(0), mapsFor(10_000)];
+    assert.ok(empty >= 50 && empty <= 200 && full >= 1 && full <= 10, `${empty} and ${full} maps`);
+  });
 });

@@ -5,12 +5,15 @@
  * all later ones as reachable, and promote nearly every call that passes through. These classes cut that chain by moving to a new Map now and then.
  */
 
-/** Deletions between two copies, beyond the number of entries. */
-const MIN_DELETIONS = 32;
-
 export class TransientMap<K, V extends object> {
   #entries = new Map<K, V>();
   #deletions = 0;
+  readonly #minDeletions: number;
+
+  /** @param minDeletions deletions between two copies, beyond the number of entries */
+  constructor(minDeletions = 32) {
+    this.#minDeletions = minDeletions;
+  }
 
   get size(): number {
     return this.#entries.size;
@@ -30,7 +33,7 @@ export class TransientMap<K, V extends object> {
 
   delete(key: K): boolean {
     if (!this.#entries.delete(key)) return false;
-    if (++this.#deletions >= MIN_DELETIONS + this.#entries.size) {
+    if (++this.#deletions >= this.#minDeletions + this.#entries.size) {
       this.#entries = new Map(this.#entries);
       this.#deletions = 0;
     }

@@ -1,6 +1,9 @@
 /** Keys and values as callers give them, turned into bytes and checked before anything is sent. */
-import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, toLatin1, prefixEnd } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
+
+/** A caller's {@link KeyRange} once it is encoded. */
+export type { KeyRange as Range } from "@rhea/common";
 
 /** A key: a string is taken as its UTF-8 bytes, so it must be well-formed. 1 to 4,096 bytes. */
 export type Key = string | Uint8Array;
@@ -115,13 +118,6 @@ export function lastKeyBelow(end: string): string {
 /** Returns the least key above `key` (Latin-1), or undefined where there is none: a longest key has none that begins with it. */
 export function keyAfter(key: string): string | undefined {
   return key.length < LIMITS.keyBytes ? `${key}\0` : prefixEnd(key);
-}
-
-/** Returns the least key above all that begin with `key` (Latin-1), or undefined where there is none. */
-function prefixEnd(key: string): string | undefined {
-  let length = key.length;
-  while (length > 0 && key.charCodeAt(length - 1) === 255) length--;
-  return length === 0 ? undefined : key.slice(0, length - 1) + String.fromCharCode(key.charCodeAt(length - 1) + 1);
 }
 
 /**

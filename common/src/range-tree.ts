@@ -1,5 +1,6 @@
 /** Finds the ranges that contain a key. It is a treap ordered by start, in which each node stores the greatest end in its subtree. */
 import type { Rng } from "./env.js";
+import type { KeyRange } from "./key-range.js";
 
 /** Above every Latin-1 key. */
 const NO_END = "\u0100";
@@ -17,7 +18,7 @@ interface Node<T> {
 }
 
 /** An interval tree of ranges [start, end) of Latin-1 keys. An empty `end` means no upper bound. */
-export class RangeTree<T extends { readonly start: string; readonly end: string }> {
+export class RangeTree<T extends KeyRange> {
   readonly #nodes = new Map<T, Node<T>>();
   #root: Node<T> | undefined;
   #serials = 0;

@@ -1,10 +1,5 @@
 /** A consistent cut is a snapshot of all regions at one instant, pinned on their leaders' stores. Keys are Latin-1 strings. */
-
-/** An empty `end` is the end of the key space. */
-export interface KeyRange {
-  readonly start: string;
-  readonly end: string;
-}
+import type { KeyRange } from "@rhea/common";
 
 /** The counters of a region at a cut. */
 export interface RangeState extends KeyRange {

@@ -1,14 +1,11 @@
 /** Compares and formats half-open key ranges. An empty `end` is unbounded. */
-import type { Cut, KeyRange } from "./cut.js";
+import type { KeyRange } from "@rhea/common";
+import type { Cut } from "./cut.js";
 
 const MAX_DESCRIBED_GAPS = 10;
 
 export function endsAfter({ end }: KeyRange, key: string): boolean {
   return end === "" || end > key;
-}
-
-export function overlaps(a: KeyRange, b: KeyRange): boolean {
-  return endsAfter(a, b.start) && endsAfter(b, a.start);
 }
 
 export function byStart(a: KeyRange, b: KeyRange): number {

@@ -2,10 +2,9 @@
  * Decides which regions belong to a consistent cut (a cluster-wide snapshot). Stores pause writes from a hold request until a release request, and a
  * region counts if it was pinned in its state at T, the instant the release was sent. docs/internals/backup.md gives the argument.
  */
-import { toLatin1 } from "@rhea/common";
+import { toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import { PeerRole, type CutLeader, type Peer, type ReleaseCutResponse } from "@rhea/proto";
-import type { Cut, CutRegion, KeyRange } from "./cut.js";
-import { overlaps } from "./key-ranges.js";
+import type { Cut, CutRegion } from "./cut.js";
 
 export interface StoreReport extends Pick<ReleaseCutResponse, "leaders" | "replicas"> {
   readonly storeId: number;

@@ -1,9 +1,8 @@
 /** Which keyspaces had a name over time, and their last users and revisions. */
-import { RheaError, type RowChange } from "@rhea/common";
+import { RheaError, type RowChange, type KeyRange } from "@rhea/common";
 import { ROW, readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
 import { KeyspaceRecord, KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
-import type { KeyRange } from "../cut/cut.js";
 import type { RestorePoint } from "../repository/restore-point.js";
 import { NAMESPACE } from "../restore/materialize.js";
 import { describeLastPoint, readPeriods } from "./periods.js";

@@ -1,6 +1,5 @@
 /** Replays a chain point by point, and reads only the blocks of the regions that somebody tracks. */
-import { RheaError, decodeRowBlock, isInRange, type RowChange } from "@rhea/common";
-import type { KeyRange } from "../cut/cut.js";
+import { RheaError, decodeRowBlock, isInRange, type RowChange, type KeyRange } from "@rhea/common";
 import type { Chain } from "../repository/catalog.js";
 import { readLineage } from "../repository/lineage.js";
 import type { Manifest } from "../repository/manifest.js";

@@ -1,6 +1,6 @@
 /** A manifest describes one restore point. It is a line of JSON, followed by row blocks too small for an object of their own. */
-import { RheaError } from "@rhea/common";
-import type { Cut, KeyRange, RangeState } from "../cut/cut.js";
+import { RheaError, type KeyRange } from "@rhea/common";
+import type { Cut, RangeState } from "../cut/cut.js";
 import { corruptObject } from "../objects/object-header.js";
 import { chainOfData, parseChain, parseManifestName, type ManifestEntry } from "./names.js";
 import { objectRef, readObject } from "./read-blocks.js";

@@ -1,8 +1,8 @@
 /** Maps each key range to its archived blocks, by replaying the manifests of a backup chain (a base backup and its increments). */
-import { firstWhere } from "@rhea/common";
-import type { KeyRange, RangeState } from "../cut/cut.js";
+import { firstWhere, overlaps, type KeyRange } from "@rhea/common";
+import type { RangeState } from "../cut/cut.js";
 import { corruptObject } from "../objects/object-header.js";
-import { byStart, describeRange, endsAfter, overlaps } from "../cut/key-ranges.js";
+import { byStart, describeRange, endsAfter } from "../cut/key-ranges.js";
 import type { Manifest } from "./manifest.js";
 import type { BlockRef, PointRange } from "./restore-point.js";
 

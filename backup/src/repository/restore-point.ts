@@ -1,6 +1,7 @@
 /** What readers of a repository work with. */
+import type { KeyRange } from "@rhea/common";
 import type { ClusterConfigInit } from "@rhea/proto";
-import type { Cut, KeyRange, RangeState } from "../cut/cut.js";
+import type { Cut, RangeState } from "../cut/cut.js";
 import type { ObjectCodec } from "../objects/object-codec.js";
 import type { ObjectStore } from "../objects/object-store.js";
 

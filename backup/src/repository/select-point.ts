@@ -1,7 +1,7 @@
 /** Chooses the point that a selector means. Damage is an error, and skipping newer partial points gives a warning. */
-import { RheaError } from "@rhea/common";
+import { RheaError, overlaps } from "@rhea/common";
 import { entriesOf, type Chain } from "./catalog.js";
-import { describeGaps, overlaps } from "../cut/key-ranges.js";
+import { describeGaps } from "../cut/key-ranges.js";
 import { readManifest, type Manifest } from "./manifest.js";
 import { pointId, rfc3339, type ManifestEntry } from "./names.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";

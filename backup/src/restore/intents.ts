@@ -2,9 +2,8 @@
  * Completes the transactions that were in flight at a restore point. A point is one instant in all regions, so an intent is committed
  * exactly if the point also holds its transaction record (docs/internals/transactions.md).
  */
-import { RheaError, asBuffer, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { RheaError, asBuffer, fromLatin1, isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import { TxnIntent, TxnOp, TxnRecord } from "@rhea/proto";
-import type { KeyRange } from "../cut/cut.js";
 import type { RestorePoint } from "../repository/restore-point.js";
 import type { Batches } from "./layers.js";
 

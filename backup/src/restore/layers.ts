@@ -1,6 +1,5 @@
 /** Sorted rows in layers, where a newer layer hides the older ones, as in an LSM tree. Keys are engine keys, and no range has an empty end. */
-import { firstWhere, type RowChange } from "@rhea/common";
-import type { KeyRange } from "../cut/cut.js";
+import { firstWhere, type RowChange, type KeyRange } from "@rhea/common";
 
 export type KeyChange = Exclude<RowChange, { kind: "deleteRange" }>;
 /** Rows are passed in batches, because an `await` for each would cost more than the work on it. A batch may be empty. */

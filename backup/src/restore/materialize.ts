@@ -2,8 +2,7 @@
  * Merges a restore point's full copies and increments into sorted rows. Full copies are sorted already and are streamed; only the increments go through
  * scratch space.
  */
-import { decodeRowBlock, firstWhere, isInRange, type RowChange } from "@rhea/common";
-import type { KeyRange } from "../cut/cut.js";
+import { decodeRowBlock, firstWhere, isInRange, type RowChange, type KeyRange } from "@rhea/common";
 import { readBlocks, readPoint } from "../repository/read-blocks.js";
 import type { BlockRef, PointRange, Repository, RestorePoint } from "../repository/restore-point.js";
 import { ChangeSorter } from "./change-sorter.js";

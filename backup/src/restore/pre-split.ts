@@ -1,7 +1,6 @@
 /** Splits the target at the source's region boundaries while it is empty, when splitting and scattering move no data. */
-import { RheaError, firstWhere, fromLatin1, toLatin1 } from "@rhea/common";
+import { RheaError, firstWhere, fromLatin1, toLatin1, type KeyRange } from "@rhea/common";
 import { ALL_KEYSPACES } from "@rhea/proto";
-import type { KeyRange } from "../cut/cut.js";
 import type { RestoreDependencies } from "./request.js";
 
 const KEYS_PER_SPLIT = 16;

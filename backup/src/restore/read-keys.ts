@@ -1,8 +1,7 @@
 /** Reads the keys that a restore of a point would write, without a cluster. */
-import { asBuffer, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { asBuffer, fromLatin1, isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import type { KeyspaceContents } from "@rhea/etcd/files";
 import { KeyspaceState, keyspaceRange } from "@rhea/proto";
-import type { KeyRange } from "../cut/cut.js";
 import { missingKeyspace } from "../history/keyspace-history.js";
 import type { RestorePoint } from "../repository/restore-point.js";
 import { ChangeSorter } from "./change-sorter.js";

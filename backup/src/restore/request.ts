@@ -1,7 +1,7 @@
 /** The options and dependencies of a restore. */
 import type { RheaClient } from "@rhea/client";
+import type { KeyRange } from "@rhea/common";
 import { keyspaceRange } from "@rhea/proto";
-import type { KeyRange } from "../cut/cut.js";
 import type { PointSelector, Repository } from "../repository/restore-point.js";
 import { ALL_KEYS } from "./materialize.js";
 import type { Scratch } from "./scratch.js";

@@ -1,6 +1,5 @@
 /** The backup's side of a restore: the chosen restore point for the data, and the newest one for counters and permissions. */
-import { RheaError } from "@rhea/common";
-import type { KeyRange } from "../cut/cut.js";
+import { RheaError, type KeyRange } from "@rhea/common";
 import { newestPoints, resolvePoint } from "../repository/resolve.js";
 import type { PointSummary, Repository, RestorePoint } from "../repository/restore-point.js";
 import { MAX_POINT_GAP_MS } from "../repository/select-cluster.js";

@@ -1,6 +1,6 @@
 /** For tests: a cluster in memory whose splits, merges, restarts and read failures happen exactly when a test says. */
-import { RheaError, decodeRowBlock, encodeRowBlock, type Clock, type RowChange } from "@rhea/common";
-import type { Cut, CutRegion, CutSource, KeyRange } from "../cut/cut.js";
+import { RheaError, decodeRowBlock, encodeRowBlock, type Clock, type RowChange, type KeyRange } from "@rhea/common";
+import type { Cut, CutRegion, CutSource } from "../cut/cut.js";
 import { endsAfter } from "../cut/key-ranges.js";
 import { readPoint } from "../repository/read-blocks.js";
 import { resolvePoint } from "../repository/resolve.js";

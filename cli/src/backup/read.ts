@@ -1,9 +1,9 @@
 /** `rheactl backup get` and `scan`, which print as `get` and `scan` do. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { lastPointWithKey, readKeys, resolvePoint, type ArchivedKey, type KeyRange } from "@rhea/backup";
+import { lastPointWithKey, readKeys, resolvePoint, type ArchivedKey } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
 import { optionalNumber, type CommandContext } from "../commands/context.js";
 import { printEntries, printValue, rangeOf, type ScanCommandOptions } from "../commands/data.js";
 import { rangeOfKey, withReader, type ReadFlags, type Reader } from "./reader.js";

@@ -1,6 +1,6 @@
 /** What `backup get`, `scan` and `history` share: their flags, and the point that those select. */
-import { parseAt, type HistoryDependencies, type KeyRange, type PointSelector } from "@rhea/backup";
-import { RheaError, toLatin1 } from "@rhea/common";
+import { parseAt, type HistoryDependencies, type PointSelector } from "@rhea/backup";
+import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
 import { keyspaceNameProblem, keyspaceRange } from "@rhea/proto";
 import { optionalNumber, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";

@@ -1,7 +1,7 @@
 /** Commands on keys: put, append, get, ttl, execute, del, scan, seq. */
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { RheaError, decodeText } from "@rhea/common";
+import { RheaError, decodeText, prefixEnd } from "@rhea/common";
 import type { Entry } from "@rhea/client";
 import { jsonBytes, keyText, renderRecord, write, writeLines } from "../output.js";
 import { decodeBase64, optionalNumber, printText, type CommandContext } from "./context.js";
@@ -155,16 +155,6 @@ export interface RangeOptions {
   readonly end?: string;
 }
 
-/** The least key above all that begin with `prefix`; undefined if there is none. */
-function endOfPrefix(prefix: Buffer): Buffer | undefined {
-  let length = prefix.length;
-  while (length > 0 && prefix[length - 1] === 0xff) length--;
-  if (length === 0) return undefined;
-  const end = Buffer.from(prefix.subarray(0, length));
-  end[length - 1] = (end[length - 1] ?? 0) + 1;
-  return end;
-}
-
 /** Turns options into [start, end). Throws INVALID_ARGUMENT where prefix and bounds are mixed. */
 export function rangeOf(options: RangeOptions): {
   start: Buffer | string | undefined;
@@ -176,7 +166,8 @@ export function rangeOf(options: RangeOptions): {
     throw new RheaError("INVALID_ARGUMENT", "--prefix and --start/--end are mutually exclusive");
   }
   const bytes = Buffer.from(prefix);
-  return { start: bytes, end: endOfPrefix(bytes) };
+  const after = prefixEnd(bytes.toString("latin1"));
+  return { start: bytes, end: after === undefined ? undefined : Buffer.from(after, "latin1") };
 }
 
 /** `del KEY...`, or all keys of a range. */

@@ -1,5 +1,5 @@
 /** `verify`: a consistency check, in which the stores compare the replicas of each region. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
 import { startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
@@ -46,7 +46,7 @@ async function compareAllRegions(context: CommandContext, admin: Admin): Promise
     const failed = new Set(found.filter(({ result }) => result === "failed").map(({ regionId }) => regionId));
     const now = failed.size > 0 && round < ROUNDS ? await listRegions(admin).catch(() => []) : [];
     const present = new Set(now.map(({ regionId }) => regionId));
-    const mergeTargetsOf = (gone: RegionRange) => now.filter((other) => overlap(gone, other));
+    const mergeTargetsOf = (gone: RegionRange) => now.filter((other) => overlaps(gone, other));
     const gone = wanted.filter(
       (one) => failed.has(one.regionId) && !present.has(one.regionId) && mergeTargetsOf(one).length > 0,
     );
@@ -61,15 +61,9 @@ async function compareAllRegions(context: CommandContext, admin: Admin): Promise
   return findings;
 }
 
-/** Latin-1 keys; an empty end is the end of the keyspace. */
-interface RegionRange {
+interface RegionRange extends KeyRange {
   readonly regionId: number;
-  readonly start: string;
-  readonly end: string;
 }
-
-const overlap = (a: RegionRange, b: RegionRange): boolean =>
-  (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 
 async function listRegions(admin: Admin): Promise<RegionRange[]> {
   const listed: RegionRange[] = [];

@@ -1,8 +1,8 @@
 /** The contents of a cache. Every method is synchronous, so a reader never sees part of an update. */
 import { fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { ChangeKind, type KeyChange } from "@rhea/proto";
+import type { Range } from "../keys.js";
 import { encodeVersion, type Version } from "../version.js";
-import type { Range } from "../watch/position.js";
 
 /** A key in a cache. All readers share its buffers, so do not modify them. */
 export interface CacheEntry {

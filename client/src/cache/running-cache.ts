@@ -1,19 +1,18 @@
 /** Fills a cache from a snapshot, and keeps it current. */
-import { RheaError, fromLatin1, isInRange, sleep, toLatin1, type ErrorCode } from "@rhea/common";
+import { RheaError, fromLatin1, isInRange, sleep, toLatin1, intersection, type ErrorCode } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { CACHE_RANGE } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
 import type { CallContext } from "../calls/call-context.js";
 import { planScan } from "../calls/scan-options.js";
 import { iteratePages } from "../calls/scan-pages.js";
-import { encodeKey, encodeRange, quoteKey, type Key, type KeyRange } from "../keys.js";
-import { intersection } from "../snapshots/parts.js";
+import { encodeKey, encodeRange, quoteKey, type Key, type KeyRange, type Range } from "../keys.js";
 import { positionOf } from "../snapshots/cut.js";
 import { ReadCall } from "../snapshots/read-call.js";
 import { pinRange } from "../snapshots/snapshot.js";
 import { encodeVersion } from "../version.js";
 import { BatchReader } from "../watch/batch-reader.js";
-import type { Position, Range } from "../watch/position.js";
+import type { Position } from "../watch/position.js";
 import { Retries, type RetryDependencies } from "../watch/retries.js";
 import type { Cache, CacheCalls, CacheOptions } from "./cache.js";
 import { CachedEntries, type CacheEntry } from "./cached-entries.js";

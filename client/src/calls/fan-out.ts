@@ -14,9 +14,9 @@
  *   again; the merged region keeps the two ranges' tables apart while one of the seqs is outstanding.)
  * The seq stays outstanding until its last part has an answer.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, coversRange } from "@rhea/common";
 import type { KvResult } from "@rhea/proto";
-import { covers, coversRange, type Route } from "../routing/route.js";
+import { covers, type Route } from "../routing/route.js";
 import type { CallOptions } from "../options.js";
 import { Operation, type Span } from "../sending/operation.js";
 import { encodeCommand, submit, type CommandBody, type CallContext } from "./call-context.js";

@@ -4,9 +4,8 @@
  *
  * Invariant: the pages that were read, the parts in progress and the parts that wait cover the range, and no two overlap.
  */
-import { RheaError } from "@rhea/common";
-import { coversRange } from "../routing/route.js";
-import type { Range } from "../watch/position.js";
+import { RheaError, coversRange } from "@rhea/common";
+import type { Range } from "../keys.js";
 import type { CallContext } from "./call-context.js";
 
 /** A store works on this many scans of one user at a time; more would make that user's other calls wait behind them. */

@@ -1,7 +1,7 @@
 /** Moves counters forward after a restore or a forced recovery. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { CommandKind, Raise, toBytes } from "@rhea/proto";
-import { encodeKey, encodeRange, type Key, type KeyRange } from "../keys.js";
+import { encodeKey, encodeRange, type Key, type KeyRange, type Range } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { fanOut, type FanOutWork } from "./fan-out.js";
 import { commandResult, type CallContext } from "./call-context.js";
@@ -34,7 +34,7 @@ export function createRaiseCalls(ctx: CallContext): RaiseCalls {
   return {
     async raiseCounters(request) {
       const value = toBytes(Raise, request);
-      const work: FanOutWork<{ readonly start: string; readonly end: string }> = {
+      const work: FanOutWork<Range> = {
         name: "raiseCounters",
         clip: (_, start, end) => ({ start, end }),
         command: ([part]) => ({

@@ -1,12 +1,11 @@
 /** Reads a range page by page, from the regions' current state or from a cut. */
-import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, toLatin1, intersection } from "@rhea/common";
 import { ReadKind, SnapshotStep, type KeyValue, type ReadInit } from "@rhea/proto";
-import { keyAfter, lastKeyBelow } from "../keys.js";
+import { keyAfter, lastKeyBelow, type Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
-import { intersection, partAt, partOf, sendTo, type Part } from "../snapshots/parts.js";
+import { partAt, partOf, sendTo, type Part } from "../snapshots/parts.js";
 import { readPinned } from "../snapshots/pins.js";
 import type { ReadCall, Response } from "../snapshots/read-call.js";
-import type { Range } from "../watch/position.js";
 import type { CallContext } from "./call-context.js";
 import { scanInParallel } from "./parallel-scan.js";
 import { entryOf, type Entry, type ScanPlan } from "./scan-options.js";

@@ -1,7 +1,7 @@
 /** Lists sequences. They have a namespace of their own, so scans do not return them. */
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
-import { detach, encodeRange, keyAfter, type KeyRange } from "../keys.js";
+import { detach, encodeRange, keyAfter, type KeyRange, type Range } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
@@ -26,12 +26,6 @@ export interface SequenceCalls {
 }
 
 const PAGE_ROWS = 1_000;
-
-/** Latin-1, as in {@link Route}. An empty `end` is unbounded. */
-interface Range {
-  readonly start: string;
-  readonly end: string;
-}
 
 interface Page {
   readonly entries: readonly SequenceEntry[];

@@ -1,7 +1,7 @@
 /** Chooses the replicas that a forced recovery keeps. Pure. docs/internals/recovery.md explains the rules. */
 import { PeerRole, type Peer, type ReplicaReport } from "@rhea/proto";
 
-/** Latin-1 keys. The end of the key space is {@link END}. */
+/** Latin-1 keys. Unlike in a `KeyRange`, no upper bound is {@link END}, so that ends sort like any other key. */
 export interface Range {
   readonly start: string;
   readonly end: string;

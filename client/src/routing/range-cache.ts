@@ -1,6 +1,6 @@
 /** The ordered cache of regions: pure, no I/O. Callers are the router (inserts) and the sender (lookups, evictions). */
-import { createOrderedMap } from "@rhea/common";
-import { covers, coversRange, isNewer, type Route } from "./route.js";
+import { createOrderedMap, coversRange } from "@rhea/common";
+import { covers, isNewer, type Route } from "./route.js";
 
 /**
  * Start key -> region. Invariants: no two entries overlap; a region id stands there at most once; knowledge never goes back to an older epoch.

@@ -43,11 +43,6 @@ export function covers(route: Route, key: string): boolean {
   return key >= route.start && (route.end === "" || key < route.end);
 }
 
-/** Whether [start, end) lies in the region (Latin-1; an empty end is the end of the keyspace). */
-export function coversRange(route: Route, start: string, end: string): boolean {
-  return start >= route.start && (route.end === "" || (end !== "" && end <= route.end));
-}
-
 /** Whether `a` has a later epoch than `b`. The regions must be the same or overlap. */
 export function isNewer(a: Route, b: Route): boolean {
   return a.version !== b.version ? a.version > b.version : a.confVer > b.confVer;

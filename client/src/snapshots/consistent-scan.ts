@@ -1,4 +1,5 @@
 /** Scans a range at one instant. A short scan is read and then validated; a long or contended one reads from pins. */
+import { intersection } from "@rhea/common";
 import { entryOf, type Entry, type ScanPlan } from "../calls/scan-options.js";
 import {
   MAX_BUF_SIZE,
@@ -8,10 +9,10 @@ import {
   type Page,
   type StampedPage,
 } from "../calls/scan-pages.js";
-import type { Range } from "../watch/position.js";
+import type { Range } from "../keys.js";
 import { backOff, takeCut } from "./cut.js";
 import { ExpiryGroups, withWholeGroups } from "./expiry-groups.js";
-import { areOneInstant, areStamped, belowSnapshotsLevel, intersection, partAt, type Part } from "./parts.js";
+import { areOneInstant, areStamped, belowSnapshotsLevel, partAt, type Part } from "./parts.js";
 import { withPins } from "./pins.js";
 import type { ReadCall } from "./read-call.js";
 

@@ -1,9 +1,9 @@
 /** The state of a paged scan as a token. It grants nothing: pins belong to a user, and stores check every read. */
 import { RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { ScanCursor } from "@rhea/proto";
+import type { Range } from "../keys.js";
 import type { Route } from "../routing/route.js";
 import { decodeToken, encodeToken } from "../token.js";
-import type { Range } from "../watch/position.js";
 import type { Part } from "./parts.js";
 
 /** What the first page fixes for all pages. */

@@ -1,12 +1,13 @@
 /** Takes a cut: a stamp from every region of a read, such that all held at one instant (docs/internals/snapshots.md). */
-import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, fromLatin1, intersection } from "@rhea/common";
 import { LIMITS, ReadCut, ReadKind, SnapshotStep, toBytes, type ReadCutPartInit, type ReadInit } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import { scanInParallel } from "../calls/parallel-scan.js";
+import type { Range } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
-import type { Position, Range } from "../watch/position.js";
-import { areOneInstant, belowSnapshotsLevel, ignoreTransient, intersection, partOf, type Part } from "./parts.js";
+import type { Position } from "../watch/position.js";
+import { areOneInstant, belowSnapshotsLevel, ignoreTransient, partOf, type Part } from "./parts.js";
 import { releasePins } from "./pins.js";
 import { ReadCall } from "./read-call.js";
 

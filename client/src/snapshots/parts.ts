@@ -1,9 +1,9 @@
 /** The part of a read that one region has answered, and the second round that validates it. */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { ReadKind, SnapshotStep, type ReadInit, type ReadStamp } from "@rhea/proto";
+import type { Range } from "../keys.js";
 import type { Route } from "../routing/route.js";
 import { classifyReadError } from "../sending/retry-policy.js";
-import type { Range } from "../watch/position.js";
 import type { ReadCall, Response } from "./read-call.js";
 
 /** Keys in one region: a list, or else the whole range. */
@@ -61,11 +61,6 @@ export async function areOneInstant(call: ReadCall, parts: readonly Part[]): Pro
 export function belowSnapshotsLevel({ name }: ReadCall): RheaError {
   const why = "reading at one instant needs feature level 9: upgrade all stores and PD members";
   return new RheaError("VERSION_UNSUPPORTED", `${name}: ${why}`);
-}
-
-export function intersection(a: Range, b: Range): Range {
-  const end = b.end === "" || (a.end !== "" && a.end < b.end) ? a.end : b.end;
-  return { start: a.start > b.start ? a.start : b.start, end };
 }
 
 /** The last of `parts`, which are in key order, that starts at or before the key. */

@@ -1,14 +1,13 @@
 /** A range as it was at one instant, kept readable by renewing its pins. */
-import { RheaError, fromLatin1, isInRange, toLatin1, type TimerHandle } from "@rhea/common";
+import { RheaError, fromLatin1, isInRange, toLatin1, intersection, type TimerHandle } from "@rhea/common";
 import { SNAPSHOT_LIMITS, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import type { ScanPlan } from "../calls/scan-options.js";
 import { readPageAt, type Page } from "../calls/scan-pages.js";
-import { quoteKey } from "../keys.js";
-import type { Range } from "../watch/position.js";
+import { quoteKey, type Range } from "../keys.js";
 import { takeCut } from "./cut.js";
 import { ExpiryGroups } from "./expiry-groups.js";
-import { intersection, type Part } from "./parts.js";
+import type { Part } from "./parts.js";
 import { releasePins, renewPins } from "./pins.js";
 import type { ReadCall } from "./read-call.js";
 import { inOrderOf, readKeysAt } from "./read-rows.js";

@@ -2,11 +2,12 @@
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
+import type { Range } from "../keys.js";
 import { currentPosition } from "../snapshots/cut.js";
 import { compactedAt } from "./compacted.js";
 import { pageBytesFor } from "./first-pages.js";
 import { PageRequests, type Halves, type Page } from "./page-requests.js";
-import { advance, clipTo, isSameMark, rangeOf, type Part, type Position, type Range } from "./position.js";
+import { advance, clipTo, isSameMark, rangeOf, type Part, type Position } from "./position.js";
 import type { Retries } from "./retries.js";
 
 /** A contended cut delays writers, so the next one waits for a multiple of its duration, within these bounds. */

@@ -1,10 +1,9 @@
 /** The requests of one watch for pages of changes, each with the sender's retries. */
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, coversRange } from "@rhea/common";
 import { ReadKind, type ChangeMark, type KeyChange, type KvResult } from "@rhea/proto";
 import { readResult, type CallContext } from "../calls/call-context.js";
-import { coversRange } from "../routing/route.js";
+import type { Range } from "../keys.js";
 import { Operation } from "../sending/operation.js";
-import type { Range } from "./position.js";
 
 /** A leader that a quorum has confirmed within this time serves a watch without another ReadIndex. */
 const CONFIRMED_MS = 1_000;

@@ -2,15 +2,10 @@
  * The resume position of a watch, and its encoding as a token. Each region has its own change log, so there is one log position (mark) per subrange.
  * Pure.
  */
-import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { RheaError, fromLatin1, intersection, overlaps, toLatin1 } from "@rhea/common";
 import { WatchPosition, type ChangeMark } from "@rhea/proto";
+import type { Range } from "../keys.js";
 import { decodeToken, encodeToken } from "../token.js";
-
-/** Latin-1; an empty end is the end of the keyspace. */
-export interface Range {
-  readonly start: string;
-  readonly end: string;
-}
 
 /** The changes of the range before `from` have been seen. */
 export interface Part extends Range {
@@ -20,18 +15,11 @@ export interface Part extends Range {
 /** Parts in key order, without gaps; at least one. */
 export type Position = readonly Part[];
 
-const endsBy = (end: string, key: string): boolean => end !== "" && end <= key;
-const lesserEnd = (a: string, b: string): string => (b === "" || endsBy(a, b) ? a : b);
-
 /** Clips a position to a range. */
 export function clipTo(position: Position, range: Range): Position {
   return position
-    .filter(({ start, end }) => !endsBy(end, range.start) && !endsBy(range.end, start))
-    .map(({ start, end, from }) => ({
-      start: start > range.start ? start : range.start,
-      end: lesserEnd(end, range.end),
-      from,
-    }));
+    .filter((part) => overlaps(part, range))
+    .map((part) => ({ ...intersection(part, range), from: part.from }));
 }
 
 /** Moves a range within one of the parts to another mark, in place. */

@@ -1,10 +1,10 @@
 /** The options of a watch, and their validation. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
-import { encodeBound, encodeKey, encodeRange, keyAfter, type Key, type KeyRange } from "../keys.js";
+import { encodeBound, encodeKey, encodeRange, keyAfter, type Key, type KeyRange, type Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
 import type { CallOptions } from "../options.js";
-import { clipTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
+import { clipTo, decodePosition, rangeOf, type Position } from "./position.js";
 import type { StalenessOptions } from "./retries.js";
 
 /** What to watch: one of `key`, `prefix` and `range`, or `from` alone. `timeoutMs` is the time for it to begin; `signal` also ends it later. */

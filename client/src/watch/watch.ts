@@ -1,8 +1,7 @@
 /** A running watch: long-polls each region for pages of changes, and queues them for the caller's iterator. */
-import { RheaError } from "@rhea/common";
+import { RheaError, coversRange } from "@rhea/common";
 import type { ChangeMark, KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
-import { coversRange } from "../routing/route.js";
 import { compactedAt, type CompactedError } from "./compacted.js";
 import { eventOf, type WatchEvent } from "./events.js";
 import { pageBytesFor } from "./first-pages.js";

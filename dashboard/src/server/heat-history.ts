@@ -1,3 +1,4 @@
+import { overlaps } from "@rhea/common";
 import type { HeatMap } from "../api.js";
 import type { Rates } from "../cluster/rates.js";
 import type { RegionSummary } from "../cluster/regions.js";
@@ -40,9 +41,7 @@ export class HeatHistory {
     });
     for (const [column, { ranges }] of this.#columns.entries()) {
       for (const { start, end, perSecond } of ranges) {
-        const overlapping = rows.filter(
-          (row) => (end === "" || row.start < end) && (row.end === "" || start < row.end),
-        );
+        const overlapping = rows.filter((row) => overlaps(row, { start, end }));
         for (const { values } of overlapping)
           values[column] = (values[column] ?? 0) + measure(perSecond) / overlapping.length;
       }

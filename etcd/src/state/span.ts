@@ -4,7 +4,7 @@ import { toLatin1 } from "@rhea/common";
 /** Above every key. */
 export const NO_END = "\uffff";
 
-/** [start, end); empty unless `start < end`. */
+/** [start, end); empty unless `start < end`. Unlike in a `KeyRange`, an empty `end` has no special meaning. */
 export interface Span {
   readonly start: string;
   readonly end: string;

@@ -1,4 +1,5 @@
 /** The subset of Rhea's client that the random workload (`Mix`) calls. It is declared here so that this package need not import the client. */
+import type { KeyRange } from "@rhea/common";
 import type { Bytes, ReadOptions, RegisterCalls, WriteOptions } from "../models/register.js";
 
 export interface Entry {
@@ -6,9 +7,7 @@ export interface Entry {
   readonly value: Bytes;
 }
 
-export interface Range extends ReadOptions {
-  readonly start: string;
-  readonly end: string;
+export interface Range extends KeyRange, ReadOptions {
   readonly limit?: number;
 }
 

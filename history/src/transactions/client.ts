@@ -1,4 +1,5 @@
 /** The calls that the transaction workload makes. They are declared here so that this package need not import the client. */
+import type { KeyRange } from "@rhea/common";
 import type { Entry, MixClient } from "../mix/client.js";
 import type { Bytes } from "../models/register.js";
 
@@ -8,11 +9,6 @@ interface Builder {
   delete(key: string): Builder;
   get(key: string): Builder;
   commit(): Promise<{ readonly ok: boolean; readonly values?: readonly (Bytes | undefined)[] | undefined }>;
-}
-
-export interface Bounds {
-  readonly start: string;
-  readonly end: string;
 }
 
 interface Snapshot {
@@ -35,8 +31,8 @@ export interface TransactionClient extends MixClient {
   atomic(): Builder;
   transaction<T>(callback: (tx: Interactive) => Promise<T>): Promise<T>;
   getEntry(key: string): Promise<{ readonly value: Bytes; readonly version: string } | undefined>;
-  snapshot(range: Bounds): Promise<Snapshot>;
-  cache(options: Bounds & { onChange(): void; onError(error: Error): void }): Promise<Cache>;
+  snapshot(range: KeyRange): Promise<Snapshot>;
+  cache(options: KeyRange & { onChange(): void; onError(error: Error): void }): Promise<Cache>;
 }
 
 /** Undefined stands for an absent key. */

@@ -1,9 +1,10 @@
 /** Reads of a range, in the ways that must each see one instant. */
+import type { KeyRange } from "@rhea/common";
 import type { Entry } from "../mix/client.js";
-import type { Bounds, TransactionClient } from "./client.js";
+import type { TransactionClient } from "./client.js";
 
 /** What a read saw: a key within the bounds that has no row was absent. */
-export interface Observation extends Bounds {
+export interface Observation extends KeyRange {
   readonly rows: ReadonlyMap<string, string>;
 }
 

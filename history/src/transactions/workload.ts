@@ -1,8 +1,8 @@
 /** A random workload of list appends and bank transfers, through transactions and single-key calls. Callers supply clients, concurrency and faults. */
-import { RheaError, type Clock } from "@rhea/common";
+import { RheaError, type Clock, type KeyRange } from "@rhea/common";
 import { createHistory, type History } from "../record.js";
 import { checkBank } from "./bank.js";
-import { commit, type Bounds, type Cache, type TransactionClient, type Values } from "./client.js";
+import { commit, type Cache, type TransactionClient, type Values } from "./client.js";
 import { checkListAppend, type ListResult, type Lists, type ListTransaction } from "./list-append.js";
 import { observeScan, observeSnapshot, rowsOf, type Observation } from "./range-reads.js";
 
@@ -84,7 +84,7 @@ export class TransactionWorkload {
   readonly #accounts: readonly string[];
   readonly #history: History<ListTransaction, ListResult>;
   readonly #listKeys = new Set<string>();
-  readonly #range: Bounds;
+  readonly #range: KeyRange;
   /** By id, the reads that took effect while another operation ran, or at least not before it began. */
   readonly #intervals = new Map<number, { readonly from: number; readonly to: number }>();
   readonly #caches: Cache[] = [];

@@ -6,6 +6,7 @@ import { fromLatin1, toLatin1 } from "@rhea/common";
 import type { StoreLearners, StoreLearnersInit } from "@rhea/proto";
 import { rangesOverlap, type RegionDescriptor } from "./region.js";
 
+/** Has the field names of PD's region records, so that a region can be passed as a range. */
 export type KeyRange = Pick<RegionDescriptor, "startKey" | "endKey">;
 
 /** Read access to {@link PinTable}. */

@@ -1,6 +1,6 @@
 /** Each region's rows after every log entry, with the time at which a replica first applied it. A write is acknowledged or read only after that, and is sent before. */
-import type { KeyRange, RangeState } from "@rhea/backup";
-import { isInRange } from "@rhea/common";
+import type { RangeState } from "@rhea/backup";
+import { isInRange, type KeyRange } from "@rhea/common";
 import type { RunningStore } from "@rhea/store";
 import type { SimStore } from "../world/sim-store.js";
 

@@ -1,6 +1,5 @@
 /** What clients sent and saw of counters, which are keys whose values only rise. It checks a restore point without looking into the stores. */
-import type { KeyRange } from "@rhea/backup";
-import { isInRange } from "@rhea/common";
+import { isInRange, type KeyRange } from "@rhea/common";
 import { ROUNDING_MS, type RestoredRow } from "./applied-states.js";
 
 interface CounterEvent {

@@ -1,7 +1,6 @@
 /** Encodes a region's rows from a backup snapshot as row blocks: all of them, or the changes since a revision. */
-import { RowBlockWriter, firstWhere, isInRange, type Environment } from "@rhea/common";
+import { RowBlockWriter, firstWhere, isInRange, type Environment, type KeyRange } from "@rhea/common";
 import { SLICE_MS, nextTurn } from "../base/time-slices.js";
-import type { KeyRange } from "../format/descriptor.js";
 import { DATA, INTENTS, KEYSPACES, SEQUENCES, TXN_RECORDS, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices, type KvRange, type KvSnapshot } from "../kv/engine.js";

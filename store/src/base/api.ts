@@ -1,5 +1,5 @@
 /** The store engine's public interface and options, used by the store process, PD (for its metadata region) and the simulator. */
-import type { Environment, RheaError, RpcServer, AuditLog } from "@rhea/common";
+import type { Environment, RheaError, RpcServer, AuditLog, KeyRange } from "@rhea/common";
 import type {
   CommandInit,
   CommandResult,
@@ -10,7 +10,7 @@ import type {
   ProcedureCode,
 } from "@rhea/proto";
 import type { AdmissionSettings, HostLimits, LogStats, RaftHost, RaftObserver } from "@rhea/raft";
-import type { Epoch, RegionDescriptor, KeyRange } from "../format/descriptor.js";
+import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
 
 /** What the engine takes from outside. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { overlaps } from "../format/descriptor.js";
+import { overlaps } from "@rhea/common";
 import { RangeIndex, type RangeHolder } from "./range-index.js";
 
 const holderOf = (start: string, end: string, regionId = 0): RangeHolder => ({

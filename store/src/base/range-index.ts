@@ -1,6 +1,6 @@
 /** The ranges that this store's regions hold or claim, by key. Invariant: no two overlap. */
-import { firstWhere } from "@rhea/common";
-import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
+import { firstWhere, overlaps, type KeyRange } from "@rhea/common";
+import type { RegionDescriptor } from "../format/descriptor.js";
 
 /** Something with a range: a region. */
 export interface RangeHolder {

@@ -1,8 +1,7 @@
 /** Builds one page of a watch response from changelog entries, filtered by key range and limited in size. Pure. */
-import { fromLatin1, isInRange } from "@rhea/common";
+import { fromLatin1, isInRange, type KeyRange } from "@rhea/common";
 import type { ChangeMarkInit, ChangesPageInit, KeyChangeInit } from "@rhea/proto";
 import { isBefore, sizeOf, type KeyChange, type LogPosition } from "../format/changes.js";
-import type { KeyRange } from "../format/descriptor.js";
 
 /** A page ends when this many bytes of changes have been examined, whether they were in its range or not. */
 export const SEEN_BYTES = 4 << 20;

@@ -2,7 +2,7 @@
  * The watch history of a merged region, by key range. Segments from before the merge name the keys that they cover, and precede those for all keys.
  * Steps (changelog positions) are not renumbered, because they only need to increase per key. Pure.
  */
-import { overlaps, type KeyRange } from "../format/descriptor.js";
+import { overlaps, type KeyRange } from "@rhea/common";
 import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
 
 /** Beyond this many, the segments that ended first are dropped, and positions in them are COMPACTED. */

@@ -1,5 +1,5 @@
 /** A region's changelog in its snapshot: a replica that is made from one serves the same positions as the leader. */
-import { isInRange } from "@rhea/common";
+import { isInRange, type KeyRange } from "@rhea/common";
 import {
   decodeChangeLog,
   decodeChunk,
@@ -9,7 +9,6 @@ import {
   type ChangeLogRecord,
   type LogPosition,
 } from "../format/changes.js";
-import type { KeyRange } from "../format/descriptor.js";
 import { changeLogKey } from "../format/keys.js";
 import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
 import type { KvSnapshot } from "../kv/engine.js";

@@ -1,5 +1,5 @@
 /** A region as this store knows it, in memory. The wire form is `Region` of meta.proto. */
-import { RheaError, fromLatin1, toLatin1, type RegionDetail } from "@rhea/common";
+import { RheaError, fromLatin1, toLatin1, overlaps, type RegionDetail, type KeyRange } from "@rhea/common";
 import { PeerRole, Region, type Peer } from "@rhea/proto";
 import type { PeerInfo } from "@rhea/raft";
 
@@ -11,12 +11,6 @@ export interface Epoch {
 
 /** Added to `confVer` by a forced membership reset, to exceed anything that the discarded history can have reached. */
 export const FORCED_CONF_VERSIONS = 1_000;
-
-/** A range of user keys, Latin-1; an empty end is the end of the keyspace. */
-export interface KeyRange {
-  readonly start: string;
-  readonly end: string;
-}
 
 /** A member of a region. */
 export interface PeerDescriptor {
@@ -73,11 +67,6 @@ export function raftPeersOf({ peers }: RegionDescriptor): PeerInfo[] {
     storeId,
     role: role === PeerRole.LEARNER ? "learner" : "voter",
   }));
-}
-
-/** Whether two ranges share a key. */
-export function overlaps(a: KeyRange, b: KeyRange): boolean {
-  return (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 }
 
 /** What is left of `range` without the ranges of `others`, in key order. */

@@ -1,7 +1,7 @@
 /** A region's two metadata records, like TiKV's RegionLocalState (JSON, rarely written) and RaftApplyState (binary, written with every batch). */
-import { RheaError, crc32 } from "@rhea/common";
+import { RheaError, crc32, type KeyRange } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
-import { descriptorFromBase64, descriptorToBase64, type KeyRange, type RegionDescriptor } from "./descriptor.js";
+import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "./descriptor.js";
 import type { MergeState } from "./merge-state.js";
 
 const VERSION = 1;

@@ -1,10 +1,10 @@
 /** The integrity check behind `rheactl offline data verify`: decodes everything in a stopped store's engine, and continues past corruption. */
-import type { Disk } from "@rhea/common";
+import { overlaps, type Disk, type KeyRange } from "@rhea/common";
 import { TxnIntent, TxnRecord } from "@rhea/proto";
 import { readChunks } from "../changelog/change-log.js";
 import { readFeatureLevel } from "../base/feature-level.js";
 import { decodeChangeLog } from "../format/changes.js";
-import { overlaps, type KeyRange, subtractRanges } from "../format/descriptor.js";
+import { subtractRanges } from "../format/descriptor.js";
 import * as keys from "../format/keys.js";
 import { decodeLock } from "../format/lock-record.js";
 import { verifyChecksum, decodeJsonRecord } from "../format/region-record.js";

@@ -1,4 +1,5 @@
 /** The ordered map that regions live in. Keys are Latin-1 strings (one char per byte), so `<` is unsigned byte order. */
+import type { KeyRange } from "@rhea/common";
 
 /** A key with its value, as iterators give them. */
 export interface KvEntry {
@@ -6,10 +7,8 @@ export interface KvEntry {
   readonly value: Buffer;
 }
 
-/** Which keys to scan: [start, end); an empty `end` is the end of the keyspace. */
-export interface KvRange {
-  readonly start: string;
-  readonly end: string;
+/** Which keys to scan. */
+export interface KvRange extends KeyRange {
   /** From the greatest key down. Default false. */
   readonly reverse?: boolean;
 }

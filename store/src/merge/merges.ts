@@ -1,9 +1,9 @@
 /** Coordinates region merges on one store: starts and resumes those whose target it leads, and cleans up merged sources. */
-import { RheaError, type RegionDetail, type RpcServer } from "@rhea/common";
+import { RheaError, overlaps, type RegionDetail, type RpcServer } from "@rhea/common";
 import { CommandKind, MergeMethods } from "@rhea/proto";
 import type { RaftLog } from "@rhea/raft";
 import type { GroupLog } from "../peers/startup-plan.js";
-import { descriptorToProto, overlaps, type Epoch, type RegionDescriptor } from "../format/descriptor.js";
+import { descriptorToProto, type Epoch, type RegionDescriptor } from "../format/descriptor.js";
 import { regionKey, sessionRange } from "../format/keys.js";
 import { readMergeTombstone, type MergeTombstone } from "../format/merge-record.js";
 import type { KvEngine } from "../kv/engine.js";

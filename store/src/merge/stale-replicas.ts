@@ -3,8 +3,9 @@
  * removed, or if the replica missed its own removal. Its region has no quorum left to tell it, and it blocks its range. Only another store's merge
  * tombstone counts as proof, so a rolled-back source is never collected.
  */
+import { overlaps } from "@rhea/common";
 import { MERGE_LEVEL, MergeMethods, type RegionFatesResponse } from "@rhea/proto";
-import { descriptorFromProto, overlaps, type RegionDescriptor } from "../format/descriptor.js";
+import { descriptorFromProto, type RegionDescriptor } from "../format/descriptor.js";
 import type { MergeTombstone } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
 import { MAX_STATUS_REGIONS } from "./merge-service.js";

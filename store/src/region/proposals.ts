@@ -1,8 +1,8 @@
 /** Validates a region's write commands, applies backpressure, and batches them into raft proposals. */
-import { RheaError, toLatin1, type TimerHandle } from "@rhea/common";
+import { RheaError, toLatin1, type TimerHandle, type KeyRange } from "@rhea/common";
 import { CommandKind, TxnStepKind, type Command, type TxnStep } from "@rhea/proto";
 import type { BatchTask, Batcher } from "./batcher.js";
-import type { Epoch, KeyRange } from "../format/descriptor.js";
+import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
 import { checkCommand, isKeyspaceCommand, levelOf, needsSpace, needsOwnEntry } from "./commands/table.js";

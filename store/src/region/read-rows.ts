@@ -1,8 +1,7 @@
 /** Reads values, lists of keys and pages of ranges, from a region's applied state or from a pinned one. */
-import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1, type KeyRange } from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createYielder, eachInSlices } from "../base/time-slices.js";
-import type { KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { expiryGroupOf, revisionOf, valueIn } from "../format/value-envelope.js";
 import type { KvSnapshot } from "../kv/engine.js";

@@ -2,7 +2,7 @@
  * One replica (peer) of a region, a key range replicated by one raft group. Holds its in-memory state and request queues, and persists its metadata
  * atomically with its writes.
  */
-import { InvariantError, type RheaError } from "@rhea/common";
+import { InvariantError, type RheaError, type KeyRange } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
 import type { CommittedEntry, ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import { ChangedKeys } from "../key-tracking/changed-keys.js";
@@ -14,7 +14,7 @@ import type { RegionState } from "../base/api.js";
 import type { DiskReservations } from "../base/disk-reservations.js";
 import type { RangeIndex } from "../base/range-index.js";
 import { ExpiryHint } from "./expiry/expiry-hint.js";
-import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
+import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import type { MergeState } from "../format/merge-state.js";

@@ -1,5 +1,5 @@
 /** The interfaces through which the request path (proposals and reads) sees a region and its store. `Region` implements `RegionView`. */
-import type { RheaError } from "@rhea/common";
+import type { RheaError, KeyRange } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
 import type { RegionChanges } from "./watch/region-changes.js";
 import type { WatchWaits } from "./watch/watch-waits.js";
@@ -12,7 +12,6 @@ import type { LargeResults } from "../sessions/large-results.js";
 import type { RangeDeletions } from "./range-deletions.js";
 import type { RewriteBudget } from "../sessions/rewrite-budget.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
-import type { KeyRange } from "../format/descriptor.js";
 import type { ExpiryHint } from "./expiry/expiry-hint.js";
 import type { RecentWrites } from "./snapshot-reads/recent-writes.js";
 import type { HotRanges } from "./hot-ranges.js";

@@ -1,7 +1,6 @@
 /** The rows of a keyspace's replica without their prefix and envelopes, in key order. A damaged row throws CORRUPTION. */
-import { readWholeFile, type Disk } from "@rhea/common";
+import { readWholeFile, type Disk, type KeyRange } from "@rhea/common";
 import type { Row } from "@rhea/etcd";
-import type { KeyRange } from "../format/descriptor.js";
 import { KEYSPACES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { inSlices, type KvSnapshot } from "../kv/engine.js";

@@ -1,8 +1,8 @@
 /** Queries other stores for the regions that they hold, as evidence before a peer or its data is deleted. A timeout or error is no evidence. */
-import { fromLatin1, type RpcChannel } from "@rhea/common";
+import { fromLatin1, type RpcChannel, type KeyRange } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
-import { descriptorFromProto, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
+import { descriptorFromProto, type RegionDescriptor } from "../format/descriptor.js";
 import type { RegionsByStore } from "./proof.js";
 import { identifyStore } from "./identify-store.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { silentLogger } from "@rhea/common";
+import { silentLogger, type KeyRange } from "@rhea/common";
 import { settle } from "@rhea/testkit";
-import { type KeyRange, subtractRanges } from "../format/descriptor.js";
+import { subtractRanges } from "../format/descriptor.js";
 import { PENDING_CLEAR_RANGE } from "../format/keys.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import { PendingClears } from "./pending-clears.js";

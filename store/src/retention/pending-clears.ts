@@ -2,8 +2,8 @@
  * A durable queue of key ranges to delete in the background after their region is gone. Keys carry no region id, so a range must be cleared before a
  * snapshot is installed on it.
  */
-import { deferred, RheaError, type Deferred, type Logger } from "@rhea/common";
-import { overlaps, type KeyRange, subtractRanges } from "../format/descriptor.js";
+import { deferred, RheaError, overlaps, type Deferred, type Logger, type KeyRange } from "@rhea/common";
+import { subtractRanges } from "../format/descriptor.js";
 import {
   PENDING_CLEAR_RANGE,
   USER_NAMESPACES,

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
-import { fromLatin1 } from "@rhea/common";
+import { fromLatin1, type KeyRange } from "@rhea/common";
 import { Command } from "@rhea/proto";
 import { nodeDisk } from "@rhea/common/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { DiskReservations } from "../base/disk-reservations.js";
 import { freezeEachStep, keptRows, over } from "../env-node/testing/crash-states.js";
-import type { KeyRange } from "../format/descriptor.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";

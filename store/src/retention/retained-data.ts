@@ -3,11 +3,11 @@
  * the whole range. If a new peer needs the range earlier, they move to snapshot files. Only {@link RetainedData.rows} reads them. The CLI and logs call
  * this "kept" data. See docs/internals/data-safety.md.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, overlaps, type KeyRange } from "@rhea/common";
 import type { StoreEnvironment } from "../base/api.js";
 import type { DiskReservations } from "../base/disk-reservations.js";
 import type { PendingClears } from "./pending-clears.js";
-import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
+import type { RegionDescriptor } from "../format/descriptor.js";
 import { RUNNING_TIME_KEY, retainedKey, retainedSessionKey, retainedSessionRange } from "../format/keys.js";
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";

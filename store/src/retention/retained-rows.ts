@@ -1,6 +1,5 @@
 /** Decodes a replica's values and sequences for export, from the engine or from the snapshot files of retained data. */
-import { fromLatin1, readWholeFile, type Disk } from "@rhea/common";
-import type { KeyRange } from "../format/descriptor.js";
+import { fromLatin1, readWholeFile, type Disk, type KeyRange } from "@rhea/common";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvSnapshot } from "../kv/engine.js";

@@ -2,7 +2,8 @@
  * Protects data when a peer is removed: confirms the removal with other stores, retains the data, and clears it once quorums elsewhere hold the range.
  * Called by the engine; see docs/internals/data-safety.md.
  */
-import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
+import type { KeyRange } from "@rhea/common";
+import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { MembershipReport } from "./idle-peer.js";
 import { RetainedData, type RetainedDataOptions } from "./retained-data.js";
 import { OtherStores, type OtherStoresOptions } from "./other-stores.js";

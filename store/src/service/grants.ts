@@ -1,8 +1,7 @@
 /** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
-import { isInRange, toLatin1 } from "@rhea/common";
+import { isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import { CommandKind, ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
 import type { Permissions } from "../base/api.js";
-import type { KeyRange } from "../format/descriptor.js";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
 

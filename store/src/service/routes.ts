@@ -1,9 +1,9 @@
 /** Routes as this store knows them: its own regions, for clients that reach no PD. */
-import { toLatin1 } from "@rhea/common";
+import { toLatin1, overlaps } from "@rhea/common";
 import { PeerRole, type StoreRoutesRequest, type StoreRoutesResponseInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import { requireCluster } from "../base/protocol.js";
-import { descriptorToProto, overlaps } from "../format/descriptor.js";
+import { descriptorToProto } from "../format/descriptor.js";
 import type { ServedEngine } from "./served-engine.js";
 
 /** Routes in one response at most. */

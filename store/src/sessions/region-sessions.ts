@@ -5,9 +5,8 @@
  * separate tables, and a command is a duplicate only for the keys of a table that has it. Old tables are eventually merged. A merged table stores a
  * checksum of each part's keys, and reports an unknown outcome for any other part with that seq.
  */
-import { crc32, fromLatin1, toLatin1 } from "@rhea/common";
+import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import { CommandKind, TRANSACTIONS_LEVEL, type Command } from "@rhea/proto";
-import { overlaps, type KeyRange } from "../format/descriptor.js";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
 import { shifted, mergeTables } from "./merge-tables.js";

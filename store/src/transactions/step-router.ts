@@ -1,10 +1,20 @@
 /** Delivers the steps of two-phase commit to the leaders of their keys, on this store or another. It does not depend on PD. */
-import { RheaError, errorFromWire, errorToWire, isInRange, sleep, toLatin1, type RpcServer } from "@rhea/common";
+import {
+  RheaError,
+  errorFromWire,
+  errorToWire,
+  isInRange,
+  sleep,
+  toLatin1,
+  overlaps,
+  type RpcServer,
+  type KeyRange,
+} from "@rhea/common";
 import { Command, CommandKind, CommandResult, TransactionMethods, TxnStepKind, toBytes } from "@rhea/proto";
 import type { KeyValueInit, TxnStepInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { RangeIndex } from "../base/range-index.js";
-import { descriptorToProto, overlaps, type KeyRange } from "../format/descriptor.js";
+import { descriptorToProto } from "../format/descriptor.js";
 import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 import type { Region } from "../region/region.js";
 import { requireCluster } from "../base/protocol.js";

@@ -1,7 +1,6 @@
 /** Determines which keys a command touches and whether they are inside a region's range. Pure, so all replicas agree. */
-import { toLatin1 } from "@rhea/common";
+import { toLatin1, type KeyRange } from "@rhea/common";
 import type { Command } from "@rhea/proto";
-import type { KeyRange } from "../../format/descriptor.js";
 import { ruleOf } from "./table.js";
 import { localEntries } from "../transactions/operations.js";
 

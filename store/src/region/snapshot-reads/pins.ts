@@ -2,10 +2,9 @@
  * The engine snapshots that a store holds for clients. A pin blocks nothing, and outlives its region's splits, merges
  * and moves. It ends when it is released, or when its lease runs out.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, coversRange, type KeyRange } from "@rhea/common";
 import { ReadKind, SNAPSHOT_LIMITS, type Read, type ReadResultInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../../base/api.js";
-import type { KeyRange } from "../../format/descriptor.js";
 import { DATA, namespaceRange } from "../../format/keys.js";
 import type { KvSnapshot } from "../../kv/engine.js";
 import { ExpiryFilter } from "../expiry/expiry-filter.js";
@@ -75,7 +74,7 @@ export class Pins {
     if (pin === undefined || pin.region.fault !== undefined)
       throw new RheaError("SNAPSHOT_EXPIRED", "the store no longer holds the snapshot");
     const [{ region, range, state, time }, { start, end }] = [pin, rangeOfRead(read)];
-    if (start < range.start || (range.end !== "" && (end === "" || end > range.end)))
+    if (!coversRange(range, start, end))
       throw new RheaError("INVALID_ARGUMENT", "the keys lie outside the pinned range");
     this.renew(id, user);
     pin.references++;

@@ -1,7 +1,6 @@
 /** Serves a region's part of a read of several regions, once the read has passed ReadIndex and no intent blocks it. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
 import { ReadKind, SnapshotStep, type Read, type ReadResultInit, type SnapshotRead } from "@rhea/proto";
-import type { KeyRange } from "../../format/descriptor.js";
 import { checkRange } from "../commands/checks.js";
 import { boundOutOfRange } from "../commands/command-range.js";
 import { keyError } from "../epoch-errors.js";

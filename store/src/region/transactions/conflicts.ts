@@ -1,8 +1,7 @@
 /** Which requests an intent blocks. Pure: every replica decides the same for a command at apply. */
-import { isInRange, toLatin1 } from "@rhea/common";
+import { isInRange, toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import { CommandKind, ReadKind, TxnFailure, TxnShareKind, TxnStepKind } from "@rhea/proto";
 import type { Command, Read, TxnShare } from "@rhea/proto";
-import { overlaps, type KeyRange } from "../../format/descriptor.js";
 import { DATA } from "../../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
 import type { KvEngine } from "../../kv/engine.js";

@@ -1,7 +1,6 @@
 /** An in-memory index of a region's intents and transaction records, so that other requests need no engine read to find a conflict. */
-import { isInRange } from "@rhea/common";
+import { isInRange, type KeyRange } from "@rhea/common";
 import { TxnIntent, type TxnShare } from "@rhea/proto";
-import type { KeyRange } from "../../format/descriptor.js";
 import { INTENTS, TXN_RECORDS, namespaceRange } from "../../format/keys.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
 import { inSlices, type KvEngine } from "../../kv/engine.js";

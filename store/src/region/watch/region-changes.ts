@@ -2,11 +2,10 @@
  * Records a region's changes for watches. Recording starts when a `keepChanges` lease is applied and stops when it expires, at the same log index on
  * every replica. Invariant: while recording, the logs hold every change from {@link RegionChanges.oldest} on.
  */
-import { InvariantError } from "@rhea/common";
+import { InvariantError, type KeyRange } from "@rhea/common";
 import { TRANSACTION_IDS_LEVEL, type KeepChanges } from "@rhea/proto";
 import type { ExpiryHint } from "../expiry/expiry-hint.js";
 import { isBefore, positionAt, type LogPosition } from "../../format/changes.js";
-import type { KeyRange } from "../../format/descriptor.js";
 import type { Recording, RecordingLease, Segment } from "../../format/region-record.js";
 import type { Overlay } from "../../overlay/overlay.js";
 import type { ChangeLog } from "../../changelog/change-log.js";

@@ -12,7 +12,7 @@ const SHORT_ROWS = 100;
 export async function* scanEntries(
   context: CommandContext,
   client: RheaClient,
-  { consistent = true, ...range }: IteratorOptions,
+  { consistent = true, ...range }: Omit<IteratorOptions, "versions">,
 ): AsyncGenerator<Entry> {
   if (consistent && (range.limit ?? Infinity) <= SHORT_ROWS) {
     yield* await (range.reverse === true ? client.reverseScan(range) : client.scan(range));
@@ -27,7 +27,7 @@ export async function* scanEntries(
       throw new RheaError(code, `${why}: repeat the command, or pass --no-consistent`, { cause });
     }
     // Taking the snapshot failed, so no entry has been given yet.
-    if (code !== "VERSION_UNSUPPORTED" || !consistent || range.versions === true) throw cause;
+    if (code !== "VERSION_UNSUPPORTED" || !consistent) throw cause;
     warn(context, "the cluster is below feature level 9, so the keys are not read at one instant");
     yield* client.iterator({ ...range, bufSize: PAGE_ROWS });
   }

@@ -1,5 +1,5 @@
 /** Fills a cache from a snapshot, and keeps it current. */
-import { RheaError, fromLatin1, isInRange, sleep, toLatin1, intersection, type ErrorCode } from "@rhea/common";
+import { RheaError, fromLatin1, isInRange, sleep, toLatin1, type ErrorCode } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { CACHE_RANGE } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
@@ -7,6 +7,7 @@ import type { CallContext } from "../calls/call-context.js";
 import { planScan } from "../calls/scan-options.js";
 import { iteratePages } from "../calls/scan-pages.js";
 import { encodeKey, encodeRange, quoteKey, type Key, type KeyRange, type Range } from "../keys.js";
+import { isWithin, outsideError } from "../snapshots/bounds.js";
 import { positionOf } from "../snapshots/cut.js";
 import { ReadCall } from "../snapshots/read-call.js";
 import { pinRange } from "../snapshots/snapshot.js";
@@ -94,16 +95,15 @@ class RunningCache implements Cache {
   getEntry(key: Key): CacheEntry | undefined {
     const bytes = encodeKey(key);
     const name = toLatin1(bytes);
-    if (!isInRange(name, this.#range.start, this.#range.end)) throw this.#outsideError(`key ${quoteKey(bytes)}`);
+    if (!isInRange(name, this.#range.start, this.#range.end))
+      throw outsideError(`key ${quoteKey(bytes)}`, "cache", this.#range);
     return this.#contents.get(name);
   }
 
   entries(range?: KeyRange): CacheEntry[] {
     const given = encodeRange(checkOptions(CACHE_RANGE, range, "entries") ?? {});
     const wanted = { start: given.start || this.#range.start, end: given.end || this.#range.end };
-    const { start, end } = intersection(wanted, this.#range);
-    if (start !== wanted.start || end !== wanted.end || (end !== "" && start >= end))
-      throw this.#outsideError("the range");
+    if (!isWithin(wanted, this.#range)) throw outsideError("the range", "cache", this.#range);
     return this.#contents.inRange(wanted);
   }
 
@@ -194,11 +194,5 @@ class RunningCache implements Cache {
     } finally {
       void pinned.close();
     }
-  }
-
-  #outsideError(what: string): RheaError {
-    const { start, end } = this.#range;
-    const bounds = `from ${quoteKey(fromLatin1(start))} ${end === "" ? "on" : `up to ${quoteKey(fromLatin1(end))}`}`;
-    return new RheaError("INVALID_ARGUMENT", `${what} is not within the cache, which has the keys ${bounds}`);
   }
 }

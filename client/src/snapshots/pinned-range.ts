@@ -1,10 +1,11 @@
 /** A range as it was at one instant, kept readable by renewing its pins. */
-import { RheaError, fromLatin1, isInRange, toLatin1, intersection, type TimerHandle } from "@rhea/common";
+import { RheaError, isInRange, toLatin1, type TimerHandle } from "@rhea/common";
 import { SNAPSHOT_LIMITS, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import type { ScanPlan } from "../calls/scan-options.js";
 import { readPageAt, type Page } from "../calls/scan-pages.js";
 import { quoteKey, type Range } from "../keys.js";
+import { isWithin, outsideError } from "./bounds.js";
 import { takeCut } from "./cut.js";
 import { ExpiryGroups } from "./expiry-groups.js";
 import type { Part } from "./parts.js";
@@ -37,15 +38,13 @@ export class PinnedRange {
   async readKeys(call: ReadCall, keys: readonly Buffer[]): Promise<(KeyValue | undefined)[]> {
     this.#requireOpen(call);
     const outside = keys.find((key) => !isInRange(toLatin1(key), this.range.start, this.range.end));
-    if (outside !== undefined) throw this.#outsideError(call, `key ${quoteKey(outside)}`);
+    if (outside !== undefined) throw outsideError(`${call.name}: key ${quoteKey(outside)}`, "snapshot", this.range);
     return inOrderOf(keys, (await readKeysAt(call, this.parts, keys)).filter(this.#groups.isVisible));
   }
 
   async readPage(call: ReadCall, request: ScanPlan): Promise<Page> {
     this.#requireOpen(call);
-    const { start, end } = intersection(request, this.range);
-    if (start !== request.start || end !== request.end || (end !== "" && start >= end))
-      throw this.#outsideError(call, "the range");
+    if (!isWithin(request, this.range)) throw outsideError(`${call.name}: the range`, "snapshot", this.range);
     const { rows, rest } = await readPageAt(call, this.parts, request);
     return { rows: rows.filter(this.#groups.isVisible), rest };
   }
@@ -74,14 +73,5 @@ export class PinnedRange {
     if (this.#ctx.sender.isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
     if (this.#whyClosed !== undefined)
       throw new RheaError("SNAPSHOT_EXPIRED", `${name}: the snapshot ${this.#whyClosed}: take a new one`);
-  }
-
-  #outsideError({ name }: ReadCall, what: string): RheaError {
-    const { start, end } = this.range;
-    const bounds = `from ${quoteKey(fromLatin1(start))} ${end === "" ? "on" : `up to ${quoteKey(fromLatin1(end))}`}`;
-    return new RheaError(
-      "INVALID_ARGUMENT",
-      `${name}: ${what} is not within the snapshot, which has the keys ${bounds}`,
-    );
   }
 }

@@ -115,3 +115,19 @@ export interface TlsFiles {
   /** The own private key. */
   readonly keyFile: string;
 }
+
+/** Makes one unary call over a connection of its own. For calls that are too rare to keep a channel open. */
+export async function callOnce<ReqInit, Req, ResInit, Res>(
+  net: Net,
+  address: string,
+  method: RpcMethod<ReqInit, Req, ResInit, Res>,
+  request: ReqInit,
+  timeoutMs: number,
+): Promise<Res> {
+  const channel = net.connect(address);
+  try {
+    return await channel.unary(method, request, { timeoutMs });
+  } finally {
+    channel.close();
+  }
+}

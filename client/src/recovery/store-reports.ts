@@ -1,5 +1,5 @@
 /** Finds the stores of a cluster that may have lost its quorum, and collects their reports. */
-import { RheaError, isUnknownCall, sleep, toLatin1, type Environment, type RpcMethod } from "@rhea/common";
+import { RheaError, isUnknownCall, sleep, toLatin1, callOnce, type Environment, type RpcMethod } from "@rhea/common";
 import { PdMethods, RAISE_LEVEL, RecoveryMethods, StoreState, type Store, type StoreReport } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
 import type { RecoveryOptions } from "./api.js";
@@ -38,12 +38,7 @@ export async function callStore<Init, Request, ResponseInit, Response>(
   request: NoInfer<Init>,
   timeoutMs: number,
 ): Promise<Response> {
-  const channel = net.connect(address);
-  try {
-    return await channel.unary(method, { ...request, clusterId: pd.header.clusterId, storeId }, { timeoutMs });
-  } finally {
-    channel.close();
-  }
+  return callOnce(net, address, method, { ...request, clusterId: pd.header.clusterId, storeId }, timeoutMs);
 }
 
 /** Collects a report from each store. Without `named`, the unreachable ones count as lost. */

@@ -2,7 +2,7 @@
  * Announces this PD member's address to the others: at startup, while its record is outdated, and while it has no leader. Members whose addresses
  * changed find each other this way. A response lists the other members, or says that this one was removed.
  */
-import { RheaError, isUnknownCall, type Net } from "@rhea/common";
+import { RheaError, isUnknownCall, callOnce, type Net } from "@rhea/common";
 import { PdMethods, type AnnounceMemberRequestInit } from "@rhea/proto";
 import type { MemberRegistry } from "./member-registry.js";
 import { memberFromProto, type MemberView } from "./member.js";
@@ -61,16 +61,13 @@ export class Announcer {
     learn: (members: readonly MemberView[]) => void,
   ): Promise<void> {
     const { net, onRefused } = this.#options;
-    const channel = net.connect(address);
     try {
-      const { members } = await channel.unary(PdMethods.AnnounceMember, request, { timeoutMs: CALL_MS });
+      const { members } = await callOnce(net, address, PdMethods.AnnounceMember, request, CALL_MS);
       if (!this.#isClosed) learn(members.map(memberFromProto));
     } catch (thrown) {
       const error = RheaError.from(thrown);
       // Unreachable members learn of it in a later round.
       if (!this.#isClosed && isFinal(error)) onRefused(error);
-    } finally {
-      channel.close();
     }
   }
 }

@@ -1,5 +1,5 @@
-/** Calls to other stores for merges and transactions, over one channel per store. A timeout or error yields undefined. */
-import type { RpcChannel } from "@rhea/common";
+/** Calls to other stores, over one channel per store. */
+import { RheaError, type RpcChannel } from "@rhea/common";
 import type { StoreEngineOptions } from "./api.js";
 
 export const CALL_TIMEOUT = { timeoutMs: 1_000 } as const;
@@ -12,11 +12,10 @@ export class StoreCalls {
     this.#options = options;
   }
 
+  /** A timeout or error yields undefined. */
   async tryCall<T>(storeId: number, call: (channel: RpcChannel) => Promise<T>): Promise<T | undefined> {
-    const address = this.#options.resolveStore(storeId);
-    if (address === undefined) return undefined;
     try {
-      return await call(this.#channelTo(storeId, address));
+      return await call(this.channelTo(storeId));
     } catch {
       return undefined;
     }
@@ -27,8 +26,13 @@ export class StoreCalls {
     this.#channels.clear();
   }
 
-  /** A channel outlives a failed call: it reconnects by itself, and closing it would fail all other calls in flight. */
-  #channelTo(storeId: number, address: string): RpcChannel {
+  /**
+   * Throws UNAVAILABLE if the store's address is unknown. A channel outlives a failed call: it reconnects by itself,
+   * and closing it would fail all other calls in flight.
+   */
+  channelTo(storeId: number): RpcChannel {
+    const address = this.#options.resolveStore(storeId);
+    if (address === undefined) throw new RheaError("UNAVAILABLE", `the address of store ${storeId} is unknown`);
     const known = this.#channels.get(storeId);
     if (known?.address === address) return known;
     known?.close();

@@ -2,7 +2,7 @@
  * The registry of this store's stored procedures. Before a call is proposed, it checks that the region's other stores have the same code, so that a name
  * and version mean the same under every leader. Apply does not use it, because entries carry their code.
  */
-import { RheaError, type RpcServer } from "@rhea/common";
+import { RheaError, callOnce, type RpcServer } from "@rhea/common";
 import { PeerRole, VerifyMethods, type Command, type ProcedureDigest, type ProcedureName } from "@rhea/proto";
 import type { StoreEngineOptions, Procedure } from "../base/api.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
@@ -118,12 +118,7 @@ export class Procedures {
     const { env, clusterId } = this.#options;
     const address = this.#options.resolveStore(storeId);
     if (address === undefined) return undefined;
-    const channel = env.net.connect(address);
-    try {
-      const request = { clusterId, storeId };
-      return (await channel.unary(VerifyMethods.Procedures, request, { timeoutMs: RESPONSE_TIMEOUT_MS })).procedures;
-    } finally {
-      channel.close();
-    }
+    const request = { clusterId, storeId };
+    return (await callOnce(env.net, address, VerifyMethods.Procedures, request, RESPONSE_TIMEOUT_MS)).procedures;
   }
 }

@@ -1,5 +1,5 @@
 /** Raises the feature level (the cluster version) in a static cluster without PD, by polling the other stores for the level that they support. */
-import type { Net, Scheduler } from "@rhea/common";
+import { callOnce, type Net, type Scheduler } from "@rhea/common";
 import { FEATURE_LEVEL, KvMethods } from "@rhea/proto";
 import type { StoreEngine } from "../base/api.js";
 import type { FakePd } from "./fake-pd.js";
@@ -46,13 +46,10 @@ async function fetchLevel(
   { net, clusterId }: FeatureLevelPollOptions,
   { storeId, address }: FakePd["stores"][number],
 ): Promise<number> {
-  const channel = net.connect(address);
   try {
-    const { stores } = await channel.unary(KvMethods.Routes, { limit: 1, clusterId }, { timeoutMs: CALL_MS });
+    const { stores } = await callOnce(net, address, KvMethods.Routes, { limit: 1, clusterId }, CALL_MS);
     return stores.find((store) => store.storeId === storeId)?.featureLevel ?? 0;
   } catch {
     return 0; // asked again
-  } finally {
-    channel.close();
   }
 }

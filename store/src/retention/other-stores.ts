@@ -23,7 +23,10 @@ interface Connection {
   readonly storeId: Promise<number>;
 }
 
-/** The other stores of the cluster. */
+/**
+ * Unlike `StoreCalls`, this checks which store answers on each connection and drops the connection after a failure,
+ * because the responses justify deleting data.
+ */
 export class OtherStores {
   readonly #options: OtherStoresOptions;
   readonly #channels = new Map<string, Connection>();

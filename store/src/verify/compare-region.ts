@@ -2,7 +2,7 @@
  * One replica consistency check, run by the region's leader. A log entry pins the state on every replica, the leader collects their digests, and a
  * second entry quarantines replicas that differ from a quorum.
  */
-import { RheaError, sleep, type RpcChannel } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import {
   CommandKind,
   DigestStatus,
@@ -12,6 +12,7 @@ import {
   type DigestResponse,
 } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
+import { StoreCalls } from "../base/store-calls.js";
 import type { PeerDescriptor } from "../format/descriptor.js";
 import { digestFromProto, type RegionDigest } from "../region/verify/digest.js";
 import type { PinnedPosition } from "../region/verify/pinned-states.js";
@@ -113,14 +114,18 @@ async function gather(
   request: DigestRequest,
 ): Promise<RegionDigest | string> {
   const { clock, scheduler } = store.env;
-  const other = digestClient(store, storeId, request);
+  const calls = new StoreCalls(store);
+  const fetchDigest = async () =>
+    storeId === store.storeId
+      ? store.digest(request)
+      : calls.channelTo(storeId).unary(VerifyMethods.Digest, request, { timeoutMs: REQUEST_TIMEOUT_MS });
   let applied = 0;
   let movedMs = clock.monotonicMs();
   try {
     for (let pauseMs = INITIAL_BACKOFF_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BACKOFF_MS)) {
       let why: string;
       try {
-        const response = await other.fetch();
+        const response = await fetchDigest();
         if (response.status === DigestStatus.DIGEST_DONE && response.digest) return digestFromProto(response.digest);
         if (response.status === DigestStatus.DIGEST_MISSING) return response.message;
         const isMoving = response.status === DigestStatus.DIGEST_READING || response.applied > applied;
@@ -134,27 +139,6 @@ async function gather(
       await sleep(scheduler, pauseMs);
     }
   } finally {
-    other.close();
+    calls.close();
   }
-}
-
-/** A client for a store's digest: a direct call for this store, and a dedicated channel for others. */
-function digestClient(
-  store: ComparingStore,
-  storeId: number,
-  request: DigestRequest,
-): { fetch(): Promise<DigestResponse>; close(): void } {
-  if (storeId === store.storeId) return { fetch: async () => store.digest(request), close: () => undefined };
-  let channel: RpcChannel | undefined;
-  return {
-    fetch: async () => {
-      if (channel === undefined) {
-        const address = store.resolveStore(storeId);
-        if (address === undefined) throw new RheaError("UNAVAILABLE", `the address of store ${storeId} is unknown`);
-        channel = store.env.net.connect(address);
-      }
-      return channel.unary(VerifyMethods.Digest, request, { timeoutMs: REQUEST_TIMEOUT_MS });
-    },
-    close: () => channel?.close(),
-  };
 }

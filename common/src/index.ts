@@ -33,6 +33,7 @@ export { clusterIdFrom, randomClusterId } from "./cluster-id.js";
 export { deferred, type Deferred } from "./deferred.js";
 export { TransientMap, TransientSet } from "./transient.js";
 export { coversRange, intersection, overlaps, prefixEnd, type KeyRange } from "./key-range.js";
+export { GRPC_PREFIX_BYTES, MessageAssembler, withGrpcPrefix } from "./grpc-framing.js";
 export { firstWhere } from "./first-where.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";
 export type { Clock, Disk, DiskFile, DiskStat, Environment, Rng, Scheduler, TimerHandle } from "./env.js";

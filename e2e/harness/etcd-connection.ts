@@ -1,5 +1,6 @@
 /** As much of an etcd client as tests and benchmarks need, on Node's HTTP/2: it can name a keyspace, and throw answers away unread. */
 import { connect, type ClientHttp2Session, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
+import { GRPC_PREFIX_BYTES, MessageAssembler, withGrpcPrefix } from "@rhea/common";
 import { encodeRequest, pathOf, type Name, type Request } from "@rhea/etcd/testing";
 import {
   PutRequest,
@@ -12,7 +13,6 @@ import {
 } from "@rhea/proto/etcd";
 import { dial } from "./proxy.js";
 
-const PREFIX_BYTES = 5;
 /** With HTTP/2's own 64 KiB, the client would set the pace of a list. */
 const WINDOW_BYTES = 16 << 20;
 
@@ -20,11 +20,7 @@ interface Encoded {
   finish(): Uint8Array;
 }
 
-function frame(message: Encoded): Buffer {
-  const framed = Buffer.concat([Buffer.alloc(PREFIX_BYTES), message.finish()]);
-  framed.writeUInt32BE(framed.length - PREFIX_BYTES, 1);
-  return framed;
-}
+const frame = (message: Encoded): Buffer => withGrpcPrefix(message.finish());
 
 /** Resolves when a call has ended well, rejects with its status otherwise. */
 function outcomeOf(stream: ClientHttp2Stream): Promise<void> {
@@ -76,7 +72,7 @@ export class Connection {
   async range(request: RangeRequestInit): Promise<RangeResponse> {
     const chunks: Buffer[] = [];
     await this.#call("KV/Range", RangeRequest.encode(request), (chunk) => chunks.push(chunk));
-    return RangeResponse.decode(Buffer.concat(chunks).subarray(PREFIX_BYTES));
+    return RangeResponse.decode(Buffer.concat(chunks).subarray(GRPC_PREFIX_BYTES));
   }
 
   /** Lists the keys {@link below} a name in one answer. */
@@ -89,14 +85,14 @@ export class Connection {
     const stream = this.#open("Watch/Watch");
     stream.write(Buffer.concat(Array<Buffer>(count).fill(frame(WatchRequest.encode({ createRequest: request })))));
     return new Promise((resolve, reject) => {
-      let [created, rest] = [0, Buffer.alloc(0)];
+      let created = 0;
+      const messages = new MessageAssembler();
       outcomeOf(stream).then(() => reject(new Error("the watch has ended")), reject);
       stream.on("data", (chunk: Buffer) => {
         if (created === count && onResponse === undefined) return;
-        rest = Buffer.concat([rest, chunk]);
-        for (let end; rest.length >= PREFIX_BYTES && rest.length >= (end = PREFIX_BYTES + rest.readUInt32BE(1));) {
-          const response = WatchResponse.decode(rest.subarray(PREFIX_BYTES, end));
-          rest = rest.subarray(end);
+        messages.push(chunk);
+        for (let message; (message = messages.shift());) {
+          const response = WatchResponse.decode(message);
           if (response.canceled) reject(new Error(`a watcher was refused: ${response.cancelReason}`));
           else if (!response.created) onResponse?.(response);
           else if (++created === count) resolve();

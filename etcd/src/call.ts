@@ -26,9 +26,6 @@ const OVERLOADED: Status = { code: 14, message: "rhea: the keyspace has no room 
 export const resumable = (path: string, status: Status): Status =>
   status.code === RESOURCE_EXHAUSTED && /\/(?:Watch|Authenticate)$/.test(path) ? OVERLOADED : status;
 
-/** Before each gRPC message: whether it is compressed, and its length. */
-export const PREFIX_BYTES = 5;
-
 /** Like etcd, the port reads this much more than `maxRequestBytes`, so that a slightly larger request gets etcd's error instead of gRPC's. */
 export const MESSAGE_OVERHEAD_BYTES = 512 << 10;
 

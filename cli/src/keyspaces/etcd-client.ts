@@ -1,4 +1,7 @@
-/** Reads from a running etcd: as much of a client as an import needs. */
+/**
+ * Reads from a running etcd for an import. Unlike `EtcdChannel`, which writes to Rhea's own keyspaces, it faces foreign
+ * servers: it uses grpc-js, limits the size of responses, and checks that all endpoints belong to one cluster.
+ */
 import { isIP } from "node:net";
 import { Client, Metadata, credentials, status, type ChannelCredentials, type ServiceError } from "@grpc/grpc-js";
 import { RheaError, asBuffer, type ErrorCode } from "@rhea/common";

@@ -1,5 +1,5 @@
+import { MessageAssembler } from "@rhea/common";
 import type { Status } from "../call.js";
-import { MessageAssembler } from "../grpc-framing.js";
 import { CODE, ERRORS } from "../status.js";
 import { JSON_TYPE, httpStatusOf, sendError, type HttpExchange } from "./http-exchange.js";
 import type { JsonRoute } from "./routes.js";

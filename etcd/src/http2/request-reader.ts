@@ -2,8 +2,8 @@
  * Reassembles a Stream's gRPC requests and manages its receive window. A request longer than the window first reserves its whole length from the
  * connection's semaphore, so it can always finish, however many others wait.
  */
-import { EMPTY_BYTES } from "@rhea/common";
-import { PREFIX_BYTES, messageTooLarge, type Status } from "../call.js";
+import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
+import { messageTooLarge, type Status } from "../call.js";
 import type { ByteSemaphore } from "./byte-semaphore.js";
 import { decompress } from "./decompress.js";
 import type { FrameReader } from "./frame-reader.js";
@@ -57,7 +57,7 @@ export class RequestReader {
 
   /** Reads a frame up to the end of one request. Returns it if it is whole, or the status with which the call must end. */
   read(frame: FrameReader, encoding: string): Buffer | Status | undefined {
-    while (this.#prefixBytes < PREFIX_BYTES) {
+    while (this.#prefixBytes < GRPC_PREFIX_BYTES) {
       if (frame.at === frame.end) return undefined;
       const byte = frame.bytes[frame.at++] ?? 0;
       if (this.#prefixBytes++ > 0) this.#length = this.#length * 256 + byte;
@@ -86,7 +86,7 @@ export class RequestReader {
   /** Sends a WINDOW_UPDATE if one is due, after reserving memory for a large request. */
   replenishWindow(): void {
     if (this.#isHeld) return;
-    if (this.#hasReservation || this.#prefixBytes < PREFIX_BYTES || this.#length <= WINDOW_BYTES) {
+    if (this.#hasReservation || this.#prefixBytes < GRPC_PREFIX_BYTES || this.#length <= WINDOW_BYTES) {
       this.#growWindow();
     } else if (this.#release === undefined) {
       this.onResponse();

@@ -1,5 +1,5 @@
 /** Send-side flow control: frames the responses of a Connection's streams, round-robin and one DATA frame at a time. */
-import { PREFIX_BYTES } from "../call.js";
+import { GRPC_PREFIX_BYTES } from "@rhea/common";
 import { unpooled } from "../unpooled.js";
 import type { FrameWriter } from "./frame-writer.js";
 import {
@@ -151,7 +151,7 @@ export class SendQueue {
 
   #followMessages(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length;) {
-      if (this.#prefixBytes < PREFIX_BYTES) {
+      if (this.#prefixBytes < GRPC_PREFIX_BYTES) {
         if (this.#prefixBytes++ > 0) this.#missingBytes = this.#missingBytes * 256 + (bytes[at] ?? 0);
         at++;
       } else {
@@ -159,7 +159,7 @@ export class SendQueue {
         this.#missingBytes -= count;
         at += count;
       }
-      if (this.#prefixBytes === PREFIX_BYTES && this.#missingBytes === 0) this.#prefixBytes = 0;
+      if (this.#prefixBytes === GRPC_PREFIX_BYTES && this.#missingBytes === 0) this.#prefixBytes = 0;
     }
   }
 }

@@ -1,8 +1,7 @@
-import { deferred, type Environment } from "@rhea/common";
+import { deferred, MessageAssembler, type Environment } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import * as pb from "@rhea/proto/etcd";
 import { UNTRUSTED_CA, WATCH_PATH, type Call, type Session } from "../call.js";
-import { MessageAssembler } from "../grpc-framing.js";
 import { SUCCESS } from "../replica-call.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 
@@ -15,7 +14,10 @@ export interface ClientDependencies extends Pick<Session, "serve" | "tenant">, P
 
 type Credentials = Pick<Call, "token" | "requiresLeader">;
 
-/** The in-process etcd client with which a Lock or Election call acts for its caller. Methods reject with an EtcdError. */
+/**
+ * The etcd client with which a Lock or Election call acts for its caller. Unlike the other etcd clients, it has no
+ * connection or login: it calls the caller's session in process. Methods reject with an EtcdError.
+ */
 export class KeyspaceClient {
   readonly #dependencies: ClientDependencies;
   readonly #credentials: Credentials;

@@ -1,10 +1,9 @@
-import { deferred, type Deferred, type TimerHandle } from "@rhea/common";
+import { deferred, withGrpcPrefix, type Deferred, type TimerHandle } from "@rhea/common";
 import type { MemoryBudget, Tenant } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
 import { CALL_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
-import { withPrefix } from "../grpc-framing.js";
 import { SUCCESS } from "../replica-call.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { KeyspaceClient, type ClientDependencies } from "./keyspace-client.js";
@@ -61,7 +60,7 @@ export class ServiceCall implements CallListener {
   /** Throws if the call was aborted. Await {@link drained} before sending another response. */
   send<Init>(codec: MessageCodec<unknown, Init>, response: Init): void {
     this.#abort.signal.throwIfAborted();
-    if (!this.#call.write(withPrefix(toBytes(codec, response)))) this.#drained = deferred();
+    if (!this.#call.write(withGrpcPrefix(toBytes(codec, response)))) this.#drained = deferred();
   }
 
   async drained(): Promise<void> {

@@ -2,8 +2,7 @@
  * A lazily encoded protobuf response. It holds references to key versions and reads their values only while it is sent, so a GiB range takes a few bytes
  * per key until then.
  */
-import { EMPTY_BYTES } from "@rhea/common";
-import { PREFIX_BYTES } from "../call.js";
+import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import type { Version } from "../state/key-index.js";
 import { unpooled } from "../unpooled.js";
 import type { Work } from "../work.js";
@@ -116,7 +115,7 @@ export class ReplyReader {
   constructor(reply: Reply, read: (version: Version) => Uint8Array) {
     this.#read = read;
     this.#path = [{ parts: reply.parts, at: 0 }];
-    this.#left = PREFIX_BYTES + reply.size;
+    this.#left = GRPC_PREFIX_BYTES + reply.size;
   }
 
   get isDone(): boolean {
@@ -139,7 +138,7 @@ export class ReplyReader {
   #fill(): Uint8Array {
     const [piece, maxBytes] = [SCRATCH, Math.min(this.#left, CHUNK.bytes)];
     let [end, rows] = [0, 0];
-    if (!this.#isBegun) end = piece.writeUInt32BE(this.#left - PREFIX_BYTES, piece.writeUInt8(0));
+    if (!this.#isBegun) end = piece.writeUInt32BE(this.#left - GRPC_PREFIX_BYTES, piece.writeUInt8(0));
     this.#isBegun = true;
     // The longest varint has 8 bytes.
     while (end < maxBytes && end + 8 <= CHUNK.bytes && rows < CHUNK.rows) {
@@ -180,5 +179,5 @@ export function* readOnce(reply: Reply, read: (version: Version) => Uint8Array):
   if (reply.isTooLarge) return reply;
   const pieces: Uint8Array[] = [];
   for (const reader = new ReplyReader(reply, read); !reader.isDone; yield) pieces.push(reader.next());
-  return new Reply().raw(unpooled(Buffer.concat(pieces).subarray(PREFIX_BYTES)));
+  return new Reply().raw(unpooled(Buffer.concat(pieces).subarray(GRPC_PREFIX_BYTES)));
 }

@@ -2,9 +2,9 @@
  * Streams a Watch call's responses to the client, and completes a torn (partly sent) response after a replica fails. A watcher's events encode to the
  * same bytes on every replica, so the next replica resends them and the bytes that the client already has are skipped.
  */
-import { EMPTY_BYTES } from "@rhea/common";
+import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { WatchResponse } from "@rhea/proto/etcd";
-import { PREFIX_BYTES, type Call } from "../call.js";
+import type { Call } from "../call.js";
 import { ERRORS, decode } from "../status.js";
 
 /** The first bytes of a response's fields. */
@@ -25,16 +25,16 @@ interface Message {
 /** Parses a response's first chunk. A replica encodes events last, after a header of under 128 bytes and at most two varints. */
 function messageOf(piece: Uint8Array): Message {
   let length = 0;
-  for (let at = 1; at < PREFIX_BYTES; at++) length = 256 * length + (piece[at] ?? 0);
-  let at = PREFIX_BYTES + 2 + (piece[PREFIX_BYTES + 1] ?? 0);
+  for (let at = 1; at < GRPC_PREFIX_BYTES; at++) length = 256 * length + (piece[at] ?? 0);
+  let at = GRPC_PREFIX_BYTES + 2 + (piece[GRPC_PREFIX_BYTES + 1] ?? 0);
   while (piece[at] === TAG.watchId || piece[at] === TAG.fragment) {
     do at++;
     while ((piece[at] ?? 0) >= 128);
     at++;
   }
   const headBytes = piece[at] === TAG.events ? at : piece.length;
-  const head = decode(WatchResponse, piece.subarray(PREFIX_BYTES, headBytes));
-  return { head, headBytes, missingBytes: PREFIX_BYTES + length - headBytes };
+  const head = decode(WatchResponse, piece.subarray(GRPC_PREFIX_BYTES, headBytes));
+  return { head, headBytes, missingBytes: GRPC_PREFIX_BYTES + length - headBytes };
 }
 
 /** The position in the next replica's output while a torn response is completed. */
@@ -108,7 +108,7 @@ export class Responses {
     if (repair.missingBytes === 0) return hasCapacity;
     // The new response has more events than the torn one, so the remainder becomes a separate response.
     const rest = Buffer.concat([repair.start, events]);
-    rest.writeUInt32BE(repair.start.length - PREFIX_BYTES + repair.missingBytes, 1);
+    rest.writeUInt32BE(repair.start.length - GRPC_PREFIX_BYTES + repair.missingBytes, 1);
     return this.#forward(rest);
   }
 

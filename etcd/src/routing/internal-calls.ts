@@ -1,7 +1,7 @@
 /** Calls that a store issues itself: for administrators, for health checks, and for each renewal of a LeaseKeepAlive stream. */
-import { fromLatin1, toLatin1 } from "@rhea/common";
+import { fromLatin1, toLatin1, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
-import { CALL_BYTES, PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
+import { CALL_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { SUCCESS } from "../replica-call.js";
 import { ERRORS, EtcdError } from "../status.js";
 import { unpooled } from "../unpooled.js";
@@ -53,7 +53,7 @@ function callFramed(route: Route, path: string, request: Uint8Array): Promise<Ui
 
 /** Makes a unary call and resolves to the encoded response. Rejects with an EtcdError. */
 export async function callUnary(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
-  return (await callFramed(route, path, request)).subarray(PREFIX_BYTES);
+  return (await callFramed(route, path, request)).subarray(GRPC_PREFIX_BYTES);
 }
 
 /** A LeaseKeepAlive stream. Each renewal finds the leader by itself, so the stream outlives leaders. Answers keep the order of the requests. */

@@ -2,9 +2,9 @@
  * etcd's HTTP endpoints: /health, /livez, /readyz, /version and /metrics. Each is built from internal probe calls, which are routed and limited like any
  * other call.
  */
-import { EMPTY_BYTES } from "@rhea/common";
+import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { StatusResponse } from "@rhea/proto/etcd";
-import { PREFIX_BYTES, type CallListener, type Session, type Page, type Pages } from "../call.js";
+import type { CallListener, Session, Page, Pages } from "../call.js";
 import { VERSION } from "../replica/maintenance-service.js";
 import { PROBE } from "../replica/methods.js";
 import { internalCall } from "./internal-calls.js";
@@ -112,7 +112,7 @@ export function pagesOf(session: Session, residentBytes: () => number): Pages {
     const sendProbe = (path: string): void => {
       const call = internalCall(path, PROBE_MS, ({ code, message }, response) => {
         probe = undefined;
-        advance(code === 0 ? StatusResponse.decode(response.subarray(PREFIX_BYTES)) : message);
+        advance(code === 0 ? StatusResponse.decode(response.subarray(GRPC_PREFIX_BYTES)) : message);
       });
       probe = session.serve(call);
       probe.onMessage(EMPTY_BYTES);

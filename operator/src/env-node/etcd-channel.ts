@@ -5,11 +5,10 @@
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { RheaError, type ErrorCode } from "@rhea/common";
+import { RheaError, MessageAssembler, asBuffer, withGrpcPrefix, type ErrorCode } from "@rhea/common";
 import { checkServerIdentity } from "@rhea/rpc";
 import type { KeyspaceTarget } from "../data/index.js";
 
-const HEADER_BYTES = 5;
 const TIMEOUT_MS = 5_000;
 /** By gRPC status. All others are OPERATION_REFUSED. */
 const CODES: Readonly<Record<string, ErrorCode>> = {
@@ -50,8 +49,7 @@ export class EtcdChannel {
       let status: IncomingHttpHeaders = {};
       for (const event of ["response", "trailers"])
         stream.on(event, (received: IncomingHttpHeaders) => (status = received));
-      const frame = Buffer.concat([Buffer.alloc(HEADER_BYTES), request]);
-      frame.writeUInt32BE(request.length, 1);
+      const frame = withGrpcPrefix(request);
       if (signal === undefined) stream.end(frame);
       else stream.write(frame);
       for await (const message of splitMessages(stream)) {
@@ -117,14 +115,9 @@ function openSocket({ name, dial, tls }: KeyspaceTarget, address: string): Socke
 }
 
 async function* splitMessages(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let rest = Buffer.alloc(0);
+  const messages = new MessageAssembler();
   for await (const chunk of chunks) {
-    rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= HEADER_BYTES) {
-      const end = HEADER_BYTES + rest.readUInt32BE(1);
-      if (rest.length < end) break;
-      yield rest.subarray(HEADER_BYTES, end);
-      rest = rest.subarray(end);
-    }
+    messages.push(chunk);
+    for (let message; (message = messages.shift());) yield asBuffer(message);
   }
 }

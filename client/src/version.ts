@@ -3,7 +3,7 @@
  * tells apart clusters that were restored from one backup, whose revisions may meet.
  */
 import { RheaError } from "@rhea/common";
-import { VERSIONS_LEVEL } from "@rhea/proto";
+import { VERSIONS_LEVEL, needsLevel } from "@rhea/proto";
 import { mismatch } from "./arguments/checks.js";
 
 /** Identifies one write of a key, and never repeats for that key. Opaque: compare versions only for equality. */
@@ -27,7 +27,7 @@ export const isVersion = (value: unknown): boolean => typeof value === "string" 
 
 /** The error for a store whose build has no versions. */
 export function versionsUnsupported(cause?: unknown): RheaError {
-  const message = `versions and lock checks need feature level ${VERSIONS_LEVEL}: upgrade all stores and PD members`;
+  const message = needsLevel("using versions or lock checks", VERSIONS_LEVEL);
   return new RheaError("VERSION_UNSUPPORTED", message, { cause });
 }
 

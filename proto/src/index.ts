@@ -31,6 +31,7 @@ export {
   TRANSACTIONS_LEVEL,
   VERSIONS_LEVEL,
   WEIGHTS_LEVEL,
+  needsLevel,
 } from "./feature-level.js";
 export { TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "./tenant-weight.js";
 export {

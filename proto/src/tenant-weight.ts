@@ -1,5 +1,5 @@
 /** The weight of a native user or a keyspace. Busy tenants share a store's time in proportion to their weights. */
-import { WEIGHTS_LEVEL } from "./feature-level.js";
+import { WEIGHTS_LEVEL, needsLevel } from "./feature-level.js";
 
 /** Inclusive bounds, and the default. */
 export const TENANT_WEIGHT = { min: 1, max: 100, default: 1 } as const;
@@ -21,6 +21,6 @@ export function weightProblem(
   if (!Number.isInteger(weight) || weight < min || weight > max)
     return { code: "INVALID_ARGUMENT", message: `weight is ${weight}; allowed: an integer from ${min} to ${max}` };
   if (weight === TENANT_WEIGHT.default || featureLevel >= WEIGHTS_LEVEL) return undefined;
-  const message = `a weight needs feature level ${WEIGHTS_LEVEL}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`;
+  const message = needsLevel("a weight", WEIGHTS_LEVEL, featureLevel);
   return { code: "VERSION_UNSUPPORTED", message };
 }

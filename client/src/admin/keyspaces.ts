@@ -9,12 +9,13 @@ import {
   StoreState,
   keyspaceNameProblem,
   keyspaceAt,
-  type KeyspaceAuthInit,
-  type KeyspaceInfo,
-  type KeyspaceSettingsInit,
   KEYSPACE_CLIENTS_LEVEL,
   KEYSPACE_REPLACE_LEVEL,
   needsClientsLevel,
+  needsLevel,
+  type KeyspaceAuthInit,
+  type KeyspaceInfo,
+  type KeyspaceSettingsInit,
   type ManageKeyspaceRequestInit,
 } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
@@ -135,10 +136,12 @@ async function listNames(pd: PdClient, options: ReturnType<WithTimeout>): Promis
 
 function levelNeededBy(request: ManageKeyspaceRequestInit): { level: number; what: string } | undefined {
   if (typeof (request.replacesId ?? request.originId) === "number")
-    return { level: KEYSPACE_REPLACE_LEVEL, what: "replacesId and originId" };
+    return { level: KEYSPACE_REPLACE_LEVEL, what: "replacesId or originId" };
   if ((request.endedLeases?.length ?? 0) > 0)
-    return { level: KEYSPACE_REPLACE_LEVEL, what: "leases that end during the copy" };
-  return needsClientsLevel(request.settings) ? { level: KEYSPACE_CLIENTS_LEVEL, what: "these settings" } : undefined;
+    return { level: KEYSPACE_REPLACE_LEVEL, what: "dropping leases that ended during the copy" };
+  return needsClientsLevel(request.settings)
+    ? { level: KEYSPACE_CLIENTS_LEVEL, what: "using these settings" }
+    : undefined;
 }
 
 /** Starts with the store that responded last: a restore makes hundreds of calls, and must not wait for a hung store each time. */
@@ -159,7 +162,7 @@ async function callAnyStore(
     if (featureLevel < needed.level)
       throw new RheaError(
         "VERSION_UNSUPPORTED",
-        `keyspace ${request.name ?? ""}: ${needed.what} need feature level ${needed.level}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
+        needsLevel(`keyspace ${request.name ?? ""}: ${needed.what}`, needed.level, featureLevel),
       );
   }
   const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);

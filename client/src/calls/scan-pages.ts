@@ -1,6 +1,6 @@
 /** Reads a range page by page, from the regions' current state or from a cut. */
 import { RheaError, fromLatin1, toLatin1, intersection } from "@rhea/common";
-import { ReadKind, SnapshotStep, type KeyValue, type ReadInit } from "@rhea/proto";
+import { ReadKind, SnapshotStep, VERSIONS_LEVEL, needsLevel, type KeyValue, type ReadInit } from "@rhea/proto";
 import { keyAfter, lastKeyBelow, type Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
 import { partAt, partOf, sendTo, type Part } from "../snapshots/parts.js";
@@ -68,10 +68,7 @@ function pageOf(request: ScanPlan, bounds: Range, response: Response): StampedPa
   if (more && last === undefined)
     throw new RheaError("INTERNAL", `region ${response.route.regionId}: an empty scan page says that there is more`);
   if (request.withVersions && rows[0]?.revision === 0)
-    throw new RheaError(
-      "VERSION_UNSUPPORTED",
-      "scan: versions need feature level 9: upgrade all stores and PD members",
-    );
+    throw new RheaError("VERSION_UNSUPPORTED", needsLevel("scan: reading versions", VERSIONS_LEVEL));
   const rest = restAfter(request, bounds, last);
   const { start, end, isReverse } = request;
   const covered = isReverse ? { start: rest?.end ?? start, end } : { start, end: rest?.start ?? end };

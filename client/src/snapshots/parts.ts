@@ -1,6 +1,6 @@
 /** The part of a read that one region has answered, and the second round that validates it. */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { ReadKind, SnapshotStep, type ReadInit, type ReadStamp } from "@rhea/proto";
+import { ReadKind, SnapshotStep, SNAPSHOTS_LEVEL, needsLevel, type ReadInit, type ReadStamp } from "@rhea/proto";
 import type { Range } from "../keys.js";
 import type { Route } from "../routing/route.js";
 import { classifyReadError } from "../sending/retry-policy.js";
@@ -59,8 +59,7 @@ export async function areOneInstant(call: ReadCall, parts: readonly Part[]): Pro
 }
 
 export function belowSnapshotsLevel({ name }: ReadCall): RheaError {
-  const why = "reading at one instant needs feature level 9: upgrade all stores and PD members";
-  return new RheaError("VERSION_UNSUPPORTED", `${name}: ${why}`);
+  return new RheaError("VERSION_UNSUPPORTED", needsLevel(`${name}: reading at one instant`, SNAPSHOTS_LEVEL));
 }
 
 /** The last of `parts`, which are in key order, that starts at or before the key. */

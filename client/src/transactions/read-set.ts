@@ -3,7 +3,7 @@
  * earlier keys again, at the same instant. If one has changed, the run ends before it sees the new key. Keys are Latin-1.
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
-import { SNAPSHOTS_LEVEL, TRANSACTION_LIMITS, type KeyValue } from "@rhea/proto";
+import { SNAPSHOTS_LEVEL, TRANSACTION_LIMITS, needsLevel, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import { quoteKey } from "../keys.js";
 import { readRows } from "../snapshots/read-rows.js";
@@ -106,11 +106,7 @@ export class ReadSet {
       options,
       "transaction",
     );
-    if (!isConsistent)
-      throw new RheaError(
-        "VERSION_UNSUPPORTED",
-        `transaction needs feature level ${SNAPSHOTS_LEVEL}: upgrade all stores and PD members`,
-      );
+    if (!isConsistent) throw new RheaError("VERSION_UNSUPPORTED", needsLevel("transaction", SNAPSHOTS_LEVEL));
     return new Map(keys.map((key, at) => [key, rows[at]]));
   }
 }

@@ -9,6 +9,7 @@ import {
   WEIGHTS_LEVEL,
   toBytes,
   weightOf,
+  needsLevel,
 } from "@rhea/proto";
 import {
   AlarmAction,
@@ -277,7 +278,7 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
   )
     throw new EtcdError(
       CODE.unimplemented,
-      `keyspace ${name}: this needs feature level ${KEYSPACE_AUTH_LEVEL}, and the cluster is at ${group.featureLevel}: upgrade all stores and PD members`,
+      needsLevel(`keyspace ${name}: this`, KEYSPACE_AUTH_LEVEL, group.featureLevel),
     );
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.health.catchUp();
   else yield* context.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });

@@ -12,6 +12,7 @@ import {
   needsClientsLevel,
   weightOf,
   weightProblem,
+  needsLevel,
   type KeyspaceInfoInit,
   type KeyspaceSettings,
 } from "@rhea/proto";
@@ -73,7 +74,7 @@ function checkReplacement(request: ManageKeyspaceRequest, featureLevel: number):
   const what = ids.length > 0 ? "replacing a keyspace" : "dropping leases that ended during the copy";
   throw new EtcdError(
     CODE.unimplemented,
-    `keyspace ${name}: ${what} needs feature level ${KEYSPACE_REPLACE_LEVEL}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
+    needsLevel(`keyspace ${name}: ${what}`, KEYSPACE_REPLACE_LEVEL, featureLevel),
   );
 }
 

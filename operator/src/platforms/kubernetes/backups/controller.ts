@@ -2,7 +2,7 @@
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { waitUntilListable } from "../wait-until-listable.js";
+import { withKind } from "../with-kind.js";
 import { BACKUPS, reconcileBackup } from "./on-demand.js";
 
 /** Adds RheaBackups to a controller of clusters. Nothing else waits for their CRD. */
@@ -19,28 +19,6 @@ export function withBackups(options: ClusterControllerOptions, clusters: Cluster
     clusters.hasSynced
       ? reconcileBackup({ ...options, caches }, informer.store.get(key), signal)
       : Promise.resolve({ requeueAfterMs: 1_000 });
-  const worker = createController({ name, queue, reconcile, clock, logger, metrics });
-  const closing = new AbortController();
-  const startOwn = async () => {
-    try {
-      await waitUntilListable(options, BACKUPS, closing.signal);
-      informer.start();
-      worker.start();
-    } catch (error) {
-      if (!closing.signal.aborted) throw error;
-    }
-  };
-  return {
-    caches,
-    get hasSynced() {
-      return clusters.hasSynced;
-    },
-    async start() {
-      await Promise.all([clusters.start(), startOwn()]);
-    },
-    async close() {
-      closing.abort();
-      await Promise.all([clusters.close(), worker.close(), informer.close()]);
-    },
-  };
+  const workers = createController({ name, queue, reconcile, clock, logger, metrics });
+  return withKind(options, clusters, { resource: BACKUPS, informer, workers });
 }

@@ -3,7 +3,7 @@ import { DataConnections } from "../../../data/index.js";
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { waitUntilListable } from "../wait-until-listable.js";
+import { withKind } from "../with-kind.js";
 import { reconcileData } from "./reconcile.js";
 import { DATA } from "./status.js";
 import type { TargetDeps } from "./target.js";
@@ -35,29 +35,6 @@ export function withData(
     return {};
   };
   const workers = createController({ name, queue, workers: WORKERS, reconcile, clock, logger, metrics });
-  const closing = new AbortController();
-  const startOwn = async () => {
-    try {
-      await waitUntilListable(options, DATA, closing.signal);
-      informer.start();
-      workers.start();
-    } catch (error) {
-      if (!closing.signal.aborted) throw error;
-    }
-  };
-  return {
-    caches,
-    get hasSynced() {
-      return clusters.hasSynced;
-    },
-    async start() {
-      await Promise.all([clusters.start(), startOwn()]);
-    },
-    async close() {
-      closing.abort();
-      const closed = Promise.all([clusters.close(), workers.close(), informer.close()]);
-      connections.close(); // ends the calls that workers are waiting for
-      await closed;
-    },
-  };
+  // Closing the connections ends the calls that workers are waiting for.
+  return withKind(options, clusters, { resource: DATA, informer, workers, onClosing: () => connections.close() });
 }

@@ -7,6 +7,7 @@ import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
 import type { KubeObject } from "./kinds.js";
 import { RESTRICTED, type Lane } from "./lane.js";
+import { HOST_ADDRESS } from "./nodes.js";
 import { until } from "./wait.js";
 
 /** The start of the namespace's UID range. */
@@ -14,7 +15,6 @@ export const FIRST_UID = 1_000_670_000;
 /** Sorts before Rhea's containers in a pod's status. */
 export const SIDECAR = "istio-proxy";
 
-const WEBHOOK_HOST = "10.90.0.1";
 const ID_FIELDS = ["runAsUser", "runAsGroup", "fsGroup"];
 const POD_CREATION = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }];
 const CONTAINER = { name: SIDECAR, image: "localhost/pause:1", securityContext: RESTRICTED };
@@ -38,7 +38,7 @@ function mutate({ request: { uid, object } }: Review): object {
 async function startWebhook(): Promise<object> {
   const validity = { nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng };
   const ca = await createCa({ ...validity, name: "webhook" });
-  const names = { commonName: "webhook", dnsNames: [], ipAddresses: [WEBHOOK_HOST] };
+  const names = { commonName: "webhook", dnsNames: [], ipAddresses: [HOST_ADDRESS] };
   const { certPem, keyPem } = await issue({ ...validity, ...names, ca, usages: "server" });
   const server = createServer({ cert: certPem, key: keyPem, keepAliveTimeout: 0 }, (request, response) => {
     json(request).then(
@@ -46,9 +46,9 @@ async function startWebhook(): Promise<object> {
       () => response.destroy(),
     );
   });
-  await once(server.listen(0, WEBHOOK_HOST).unref(), "listening");
+  await once(server.listen(0, HOST_ADDRESS).unref(), "listening");
   const { port } = server.address() as AddressInfo;
-  return { url: `https://${WEBHOOK_HOST}:${port}`, caBundle: Buffer.from(ca.certPem).toString("base64") };
+  return { url: `https://${HOST_ADDRESS}:${port}`, caBundle: Buffer.from(ca.certPem).toString("base64") };
 }
 
 /** Gives every new pod a sidecar as its first container, assigns the IDs that it leaves unset, and rejects IDs below the range. */

@@ -38,6 +38,7 @@ export { brokenImage, image, previousChart, previousImage } from "./images.js";
 export { enforcePlatformAdmission, FIRST_UID, SIDECAR } from "./admission.js";
 export { startFlux, type Flux } from "./flux.js";
 export { startGitServer, type GitServer } from "./git-server.js";
+export { startS3, type S3Server } from "./s3.js";
 export { note } from "./notes.js";
 export { connectEtcd, etcdEnableAuth, etcdGet, etcdPut, keyspaceFiles } from "./keyspace.js";
 export type { KeyspaceFiles } from "./keyspace.js";

@@ -18,6 +18,9 @@ export function needsNodes(context: Mocha.Context): void {
   context.skip();
 }
 
+/** This process's address in the test cluster's own network. */
+export const HOST_ADDRESS = "10.90.0.1";
+
 const stopped = new Set<number>();
 const cut = new Set<number>();
 /** All that had a fault, mended or not. */

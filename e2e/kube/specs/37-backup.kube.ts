@@ -4,7 +4,6 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hasSeaweedFs, startSeaweedFs } from "@rhea/testkit";
 import { stringify } from "yaml";
 import { CONFIG_MAPS, configMap, list } from "../../etcd-judges/kube-apiserver/config-maps.js";
 import { Apiserver, writeCredentials } from "../../etcd-judges/kube-apiserver/server.js";
@@ -15,20 +14,19 @@ import {
   etcdPut,
   keyspaceFiles,
   killContainer,
-  needsNodes,
   note,
   startNumberedWrites,
   timed,
   until,
   useLane,
+  startS3,
   type Checksum,
   type KubeObject,
   type NumberedWrites,
   type Pod,
+  type S3Server,
 } from "../harness/index.js";
 
-/** This process's address in the test cluster's own network. */
-const BRIDGE = "10.90.0.1";
 const MAX_LOSS_MS = 15_000;
 const DATA = { start: "data/", end: "data0" };
 
@@ -47,7 +45,7 @@ describe("backup and restore", () => {
   const folder = mkdtempSync(join(tmpdir(), "rhea-apiserver-"));
   const encryptionKey = randomBytes(32).toString("hex");
   const apiserver = new Apiserver();
-  let s3: Awaited<ReturnType<typeof startSeaweedFs>> | undefined;
+  let s3: S3Server | undefined;
   let native: NumberedWrites, objects: NumberedWrites;
   let data: Checksum;
   let atLoss: { readonly timeMs: number; readonly resourceVersion: number; readonly sequence: number };
@@ -92,12 +90,7 @@ describe("backup and restore", () => {
   }
 
   before(async function () {
-    needsNodes(this);
-    if (!hasSeaweedFs()) {
-      note("skipped", "SeaweedFS's program weed is not on the PATH");
-      this.skip();
-    }
-    s3 = await startSeaweedFs({ host: BRIDGE });
+    s3 = await startS3(this);
     writeCredentials(folder);
   });
   after(async () => {

@@ -1,22 +1,20 @@
 /** One manifest starts a cluster on an empty bucket, and brings its data back after each loss. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { hasSeaweedFs, startSeaweedFs } from "@rhea/testkit";
 import { stringify } from "yaml";
 import {
   conditionOf,
   etcdGet,
   etcdPut,
   keyspaceFiles,
-  needsNodes,
   note,
   timed,
   until,
   useLane,
+  startS3,
+  type S3Server,
 } from "../harness/index.js";
 
-/** This process's address in the test cluster's own network. */
-const BRIDGE = "10.90.0.1";
 /** A restore begins two minutes after the former cluster's last point. */
 const WAIT_MS = 300_000;
 
@@ -31,7 +29,7 @@ describe("one manifest for the first day and for a disaster", function () {
   this.timeout(2 * WAIT_MS);
   const lane = useLane({ operator: true });
   const demo = lane.rheaCluster("demo");
-  let s3: Awaited<ReturnType<typeof startSeaweedFs>> | undefined;
+  let s3: S3Server | undefined;
   const encryptionKey = randomBytes(32).toString("hex");
   const written: string[] = [];
 
@@ -102,12 +100,7 @@ describe("one manifest for the first day and for a disaster", function () {
   }
 
   before(async function () {
-    needsNodes(this);
-    if (!hasSeaweedFs()) {
-      note("skipped", "SeaweedFS's program weed is not on the PATH");
-      this.skip();
-    }
-    s3 = await startSeaweedFs({ host: BRIDGE });
+    s3 = await startS3(this);
   });
   after(() => s3?.close());
 

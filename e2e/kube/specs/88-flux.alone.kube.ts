@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hasSeaweedFs, startSeaweedFs } from "@rhea/testkit";
 import {
   conditionOf,
   etcdGet,
@@ -13,13 +12,13 @@ import {
   image,
   keyspaceFiles,
   mustRun,
-  needsNodes,
   note,
   startFlux,
   startGitServer,
   timed,
   until,
   useLane,
+  startS3,
   type Condition,
   type Flux,
   type GitServer,
@@ -27,11 +26,10 @@ import {
   type KubeObject,
   type Pod,
   type RheaClusterObject,
+  type S3Server,
 } from "../harness/index.js";
 
 const EXAMPLE = new URL("../../../examples/gitops", import.meta.url);
-/** This process's address in the test cluster's own network. */
-const BRIDGE = "10.90.0.1";
 const WAIT_MS = 6 * 60_000;
 
 interface Kustomization extends KubeObject {
@@ -48,7 +46,7 @@ async function makeCa(): Promise<Record<string, string>> {
 
 describe("examples/gitops under Flux", function () {
   this.timeout(2 * WAIT_MS);
-  let s3: Awaited<ReturnType<typeof startSeaweedFs>> | undefined;
+  let s3: S3Server | undefined;
   let flux: Flux | undefined;
   let repository: GitServer;
   /** Saved on the first day, as by a client outside Kubernetes. */
@@ -57,12 +55,7 @@ describe("examples/gitops under Flux", function () {
   // These hooks precede those of the lanes, because Flux would recreate their namespaces.
   before(async function () {
     repository = await startGitServer();
-    needsNodes(this);
-    if (!hasSeaweedFs()) {
-      note("skipped", "SeaweedFS's program weed is not on the PATH");
-      this.skip();
-    }
-    s3 = await startSeaweedFs({ host: BRIDGE });
+    s3 = await startS3(this);
     flux = await startFlux("flux-system");
   });
   after(async () => {

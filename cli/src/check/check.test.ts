@@ -46,6 +46,22 @@ describe("rheactl check", () => {
     assert.match(out, /^linearizable: \d{3,} reads and \d{3,} writes by 2 clients in 3 s; 0 more failed, 0 have/);
   });
 
+  it("passes a recovered or restored store, whose new sequences do not start at 0", async () => {
+    const used = new Set<string>();
+    store.serve = ({ name, key, isRead }, apply) => {
+      if (name.endsWith("Sequence") && !used.has(key)) {
+        used.add(key);
+        store.sequences.set(key, 36_000_000);
+      }
+      // An unknown outcome makes the next round use new names.
+      if (!isRead && store.calls % 100 === 0) throw timeout(true);
+      return apply();
+    };
+    const { verdict, witness } = await rounds({ seconds: 2 });
+    assert.equal(verdict, "linearizable", witness.join("\n"));
+    assert.ok(used.size > 2);
+  });
+
   it("prints the witness and ends with 6 when reads are stale", async () => {
     const first = new Map<string, unknown>();
     store.serve = ({ name, key }, apply) => {

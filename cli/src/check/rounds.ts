@@ -83,13 +83,17 @@ class Rounds {
     let mix: Mix | undefined;
     while (!this.#isOver()) {
       const unknownBefore = operations.unknown;
-      mix ??= this.#newMix();
+      if (mix === undefined) {
+        mix = this.#newMix();
+        // After a restore or a forced recovery, new sequences do not start at 0.
+        if (!(await this.#readBack(mix))) break;
+      }
+      mix.beginRound();
       await this.#work(mix);
       await this.#readBack(mix);
       const violation = this.#findViolation(mix);
       if (violation !== undefined) return { verdict: "violation", ...violation, operations };
       if (operations.unknown > unknownBefore) mix = undefined;
-      else mix.beginRound();
     }
     if (this.#failure !== undefined) throw this.#failure;
     if (operations.writes === 0) this.#inconclusive ??= { reason: "no write succeeded", witness: [] };
@@ -151,18 +155,18 @@ class Rounds {
     else this.#failure ??= error;
   }
 
-  /** Retries the final read until it succeeds or the run ends: the state after an outage matters most. */
-  async #readBack(mix: Mix): Promise<void> {
+  /** Reads all keys, and retries because the state after an outage matters most. False if the run ended first. */
+  async #readBack(mix: Mix): Promise<boolean> {
     for (let attempt = 0; ; attempt++) {
       const called = await mix.readBack(this.#callers[attempt % this.#callers.length] as MixCaller);
       await this.#record(called);
-      if (called.outcome === "read") return;
+      if (called.outcome === "read") return true;
       if (!this.#isOver()) continue;
       this.#inconclusive ??= {
         reason: "a key could not be read at the end, so a lost write would not show",
         witness: [],
       };
-      return;
+      return false;
     }
   }
 

@@ -1,4 +1,4 @@
-/** Counts the requests that docs/operating/backup.md gives, with the real agent in virtual time. */
+/** Counts the requests that docs/operating/s3.md gives, with the real agent in virtual time. */
 import assert from "node:assert/strict";
 import type { ObjectStore } from "../objects/object-store.js";
 import { archiveFixture } from "../testing/archive-fixture.js";

@@ -145,7 +145,7 @@ function describeResets({ regions, stores, regionCount, resetsAll, ...margins }:
       : `Regions without a quorum (${regions.length} of ${regionCount}):`,
     renderTable(["REGION", "KEYS", "VOTERS LEFT", "KEPT ON", "LAST INDEX", "KEPT UNTIL AT LEAST"], rows),
     ...(regions.length > rows.length ? [`${regions.length - rows.length} more are listed by --dry-run -o json.`] : []),
-    "Later writes may be lost, even if they were acknowledged. The times are early by each region's past downtime.",
+    "Later writes may be lost, even if they were acknowledged. An old time can also mean that the region was idle or down.",
     "Transactions across regions may be left partly applied: check the data that they keep consistent.",
     "Locks may be granted twice, and revoked access may return: repeat recent revocations and password changes.",
     `Revisions rise by at least ${margins.revisionMargin} and sequences by at least ${margins.sequenceMargin}. Watches must start again.`,

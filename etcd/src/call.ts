@@ -106,6 +106,8 @@ export interface Session {
   onRefused?(path: string, status: Status): void;
   /** The keyspace's metrics in Prometheus' text format. Never rejects. */
   scrape?(status: StatusResponse, residentBytes: number): Promise<string>;
+  /** For the audit log: whether the keyspace checks tokens, as far as this store knows. May reject. */
+  isAuthEnabled?(): Promise<boolean>;
   readonly keyspace: string;
   /** The store that has the connection. */
   readonly storeId: number;

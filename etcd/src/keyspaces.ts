@@ -265,6 +265,12 @@ export class Keyspaces implements Authenticator, RoutingContext {
     );
   }
 
+  async #isAuthEnabled(keyspace: string): Promise<boolean> {
+    const replica = this.#replicas.get(keyspace);
+    return (replica?.isServing === true ? replica.state.record : await this.#management.describeCached(keyspace))
+      .isAuthEnabled;
+  }
+
   #session(keyspace: string, identity: Identity, selectedBy: Partial<KeyspaceRoute> | undefined): Session {
     const tenant = this.#admission.tenant("keyspace", keyspace);
     const withoutToken = { keyspace, tenant, caller: { ...identity, token: "", route: null } };
@@ -300,6 +306,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
         onRefused(path, status);
         metrics.onRefused(path, status.code);
       },
+      isAuthEnabled: () => this.#isAuthEnabled(keyspace),
       maxMessageBytes: () => this.#maxMessageBytes(keyspace),
     };
   }

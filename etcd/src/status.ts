@@ -59,6 +59,7 @@ export const ERRORS = {
   roleNotFound: etcd(CODE.failedPrecondition, "role name not found"),
   roleEmpty: etcd(CODE.invalidArgument, "role name is empty"),
   authFailed: etcd(CODE.invalidArgument, "authentication failed, invalid user ID or password"),
+  noPassword: new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user"),
   permissionNotGiven: etcd(CODE.invalidArgument, "permission not given"),
   permissionDenied: etcd(CODE.permissionDenied, "permission denied"),
   roleNotGranted: etcd(CODE.failedPrecondition, "role is not granted to the user"),

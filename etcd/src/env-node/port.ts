@@ -2,11 +2,12 @@
 import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
-import { EMPTY_BYTES, RheaError, rateLimitedLogger } from "@rhea/common";
-import type { Logger, TimerHandle, TlsFiles } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, rateLimitedLogger, auditAddressOf } from "@rhea/common";
+import type { AuditEvent, AuditLog, Logger, TimerHandle, TlsFiles } from "@rhea/common";
 import { listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { ConnectionLimit } from "@rhea/rpc";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
+import { auditedSession } from "../audit/audited-session.js";
 import type { Authenticator, Pages, Session, Status } from "../call.js";
 import type { KeyspaceRoutes } from "../routing/keyspace-routes.js";
 import { pagesOf } from "../routing/pages.js";
@@ -29,6 +30,7 @@ export interface EtcdPortOptions {
   readonly tls: TlsFiles | undefined;
   readonly authenticator: Authenticator;
   readonly logger: Logger;
+  readonly audit?: AuditLog | undefined;
   /** Dedicated ports are opened on the host of `address`. */
   readonly routes?: KeyspaceRoutes;
 }
@@ -64,6 +66,8 @@ interface Authorization {
 interface Client {
   readonly session: Session;
   readonly authorization?: Authorization;
+  /** The common name of its certificate. */
+  readonly user?: string | undefined;
   /** Set if the connection is served only to report this error. */
   readonly refusal?: Status;
 }
@@ -78,6 +82,7 @@ function maxConnections(): number {
 class Port {
   readonly #authenticator: Authenticator;
   readonly #logger: Logger;
+  readonly #audit: AuditLog | undefined;
   readonly #time: Time;
   readonly #tls: TlsListener | undefined;
   readonly #servers: Server[] = [];
@@ -91,9 +96,10 @@ class Port {
   #tickTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor({ tls, authenticator, logger, routes }: EtcdPortOptions, time: Time) {
+  constructor({ tls, authenticator, logger, audit, routes }: EtcdPortOptions, time: Time) {
     this.#authenticator = authenticator;
     this.#logger = rateLimitedLogger(logger, time.clock);
+    this.#audit = audit;
     this.#time = time;
     this.#tls =
       tls &&
@@ -103,7 +109,10 @@ class Port {
         clientCas: (keyspace) => authenticator.clientCas(keyspace),
         tcpOf: (socket) => this.#limit.socketOf(socket),
         onSecured: (handshake) => void this.#onSecured(handshake),
-        onRefused: (remote, why) => this.#logRefusal(remote, why),
+        onRefused: (remote, why) => {
+          this.#logRefusal(remote, why);
+          if (remote !== undefined) this.#auditRefusal({ address: auditAddressOf({ remoteAddress: remote }) });
+        },
       });
   }
 
@@ -179,8 +188,10 @@ class Port {
 
   /** Nothing reads from the socket until the authenticator has answered. */
   async #onSecured({ socket, tcp, selected, chargeTo }: Handshake): Promise<void> {
+    const address = auditAddressOf(tcp);
+    let certificate: ReturnType<typeof readClientCertificate>;
     try {
-      const certificate = readClientCertificate(
+      certificate = readClientCertificate(
         socket.getPeerCertificate(),
         this.#time.clock,
         this.#signatures,
@@ -190,15 +201,22 @@ class Port {
       if (!isOpen(socket) || !isOpen(tcp)) return;
       chargeTo(session.keyspace);
       const authorization = { endsMs: certificate?.expiresMs ?? Infinity, isLockedOut: () => session.isLockedOut() };
-      this.#detectProtocol(socket, tcp, () => ({ session, authorization }));
+      this.#detectProtocol(socket, tcp, () => ({ session, authorization, user: certificate?.commonName }));
     } catch (error) {
       const { code, message } = RheaError.from(error);
       this.#logRefusal(tcp.remoteAddress, message);
       const refusal = { code: CODE.permissionDenied, message: `rhea: ${message}` };
-      if (code === "PERMISSION_DENIED")
+      if (code === "PERMISSION_DENIED") {
+        this.#auditRefusal({
+          address,
+          claimedUser: certificate?.commonName,
+          keyspace: selected?.keyspace ?? certificate?.issuer,
+        });
         this.#detectProtocol(socket, tcp, () => ({ session: this.#authenticator.refuse(refusal), refusal }));
-      // After a transient failure, the client should back off and try another store.
-      else tcp.destroy();
+      } else {
+        // After a transient failure, the client should back off and try another store.
+        tcp.destroy();
+      }
     }
   }
 
@@ -226,7 +244,7 @@ class Port {
     socket: Socket,
     tcp: Socket,
     protocol: "http1" | "http2",
-    { session, authorization, refusal }: Client,
+    { session, authorization, user = "", refusal }: Client,
   ): Connection | Http1Connection {
     const name = session.keyspace;
     const keyspace = this.#keyspaces.get(name) ?? new KeyspaceUsage(this.#load);
@@ -238,7 +256,10 @@ class Port {
     if (protocol === "http1") tcp.setKeepAlive(true, TCP_KEEPALIVE_MS);
     const connection = new (protocol === "http1" ? Http1Connection : Connection)(
       new SocketLink(socket, tcp),
-      session,
+      // A refused connection was recorded as a whole.
+      this.#audit === undefined || refusal !== undefined
+        ? session
+        : auditedSession(session, this.#audit, { user, address: auditAddressOf(tcp) }),
       dependencies,
     );
     keyspace.connections++;
@@ -283,6 +304,17 @@ class Port {
   #refuse(tcp: Socket, why: string): void {
     this.#logRefusal(tcp.remoteAddress, why);
     tcp.destroy();
+  }
+
+  #auditRefusal(peer: Pick<AuditEvent, "address" | "claimedUser" | "keyspace">): void {
+    this.#audit?.record({
+      api: "etcd",
+      user: "",
+      ...peer,
+      operation: "connect",
+      outcome: "denied",
+      code: "PERMISSION_DENIED",
+    });
   }
 
   #logRefusal(remote: string | undefined, why: string): void {

@@ -27,7 +27,6 @@ import type { CallContext, Service } from "./call-context.js";
 import { withHeapReservation } from "./kv-service.js";
 import { RECORD_COST } from "./write-cost.js";
 
-const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
 const WOULD_LOCK_OUT = new EtcdError(
   CODE.failedPrecondition,
   "rhea: disabling auth would lock this client out: use a certificate of the keyspace's own CA",
@@ -142,7 +141,7 @@ export function* authenticate(context: CallContext, request: Uint8Array): Work<R
   requireAccess(state, outbox.call.caller);
   if (!state.record.isAuthEnabled) throw ERRORS.authNotEnabled;
   const user = state.authStore.users.get(name);
-  if (user?.refusesPassword === true) throw NO_PASSWORD;
+  if (user?.refusesPassword === true) throw ERRORS.noPassword;
   const isRight = yield* waitFor(replica.passwords.matches(outbox, password, user?.password ?? EMPTY_BYTES));
   if (user === undefined || !isRight) throw ERRORS.authFailed;
   yield* addBcryptHash(context, name, user, password);

@@ -77,8 +77,14 @@ export function tokenFor(state: KeyspaceState, name: string, { password }: Keysp
   return `${named}.${createHmac("sha256", state.record.tokenSecret).update(`${named}.`).update(password).digest("base64url")}`;
 }
 
+/** The user that a token names, unverified. Undefined unless it has the form of {@link tokenFor}. */
+export function nameInToken(token: string): string | undefined {
+  const named = /^([\w-]*)\.[\w-]{43}$/.exec(token)?.[1];
+  return named === undefined ? undefined : Buffer.from(named, "base64url").toString();
+}
+
 function userOfToken(state: KeyspaceState, token: string): string {
-  const name = Buffer.from(token.slice(0, Math.max(0, token.indexOf("."))), "base64url").toString();
+  const name = nameInToken(token) ?? "";
   const user = state.authStore.users.get(name);
   if (user === undefined || user.password.length === 0) throw ERRORS.invalidToken;
   const [given, due] = [Buffer.from(token), Buffer.from(tokenFor(state, name, user))];

@@ -19,6 +19,15 @@ describe("what the user asked for", () => {
     assert.equal(describeDifference(before, "rhea:1", after), undefined);
   });
 
+  it("restarts stores and PD when the audit log is switched on or off", () => {
+    for (const component of ["store", "pd"] as const) {
+      const of = (audit: object) => podSettingsOf({ spec: { stores: { replicas: 3 }, audit } }, component, undefined);
+      assert.equal(describeDifference(of({}), "rhea:1", of({ enabled: false })), undefined);
+      assert.equal(describeDifference(of({}), "rhea:1", of({ enabled: true })), "audit.enabled default -> true");
+      assert.equal(describeDifference(of({ enabled: true }), "rhea:1", of({})), "audit.enabled true -> default");
+    }
+  });
+
   it("holds where procedures come from", () => {
     const differenceTo = (procedures: object) =>
       describeDifference(podSettings({}), "rhea:1", podSettings({ procedures }));

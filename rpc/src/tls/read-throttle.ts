@@ -195,12 +195,20 @@ export function throttleTlsReads(
     metered.once("refused", ({ message }: Error) => onRefused(socket.remoteAddress, message));
     for (const listener of listeners) listener.call(server, metered);
   });
-  const guarded = new WeakSet<TLSSocket>();
+  /** With each peer's address, which a destroyed socket no longer has. */
+  const guarded = new WeakMap<TLSSocket, string | undefined>();
   server.on("keylog", (line: Buffer, socket: TLSSocket) => {
     // This is the first event that exposes the TLS socket, and it precedes all application data.
-    if (!guarded.has(socket)) dropDataOnceDestroyed(socket);
-    guarded.add(socket);
+    if (!guarded.has(socket)) {
+      dropDataOnceDestroyed(socket);
+      guarded.set(socket, socket.destroyed ? undefined : meteredUnder(socket).socket.remoteAddress);
+    }
     if (!socket.destroyed) meteredUnder(socket).handshake?.onKeyLog(line);
+  });
+  server.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket: TLSSocket) => {
+    // A missing or expired certificate passes the filter, and OpenSSL refuses it.
+    const why: unknown = code === "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE" ? code : socket.authorizationError;
+    if (typeof why === "string") onRefused(guarded.get(socket), why);
   });
   server.prependListener("secureConnection", (socket: TLSSocket) => {
     if (socket.destroyed) return;

@@ -26,7 +26,7 @@ const INTERNAL = READ;
 const isDefault = (value: unknown): boolean =>
   Array.isArray(value) || value instanceof Uint8Array
     ? value.length === 0
-    : value === 0 || value === "" || value === false;
+    : value === null || value === 0 || value === "" || value === false;
 
 /** Records the named fields, unless they have protobuf's default. */
 const fields =

@@ -84,7 +84,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,
     openKv: (directory) => ballast.during(() => openStoreKv(config, directory, () => void threads.lowerNew())),
-    openEtcdPort: etcdPortOf(config, logger),
+    openEtcdPort: etcdPortOf(config, logger, audit),
     onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
     onPhase,
     onFatal: (error) => {
@@ -115,10 +115,10 @@ function printReady({ name }: StoreConfig, { storeId, address }: RunningStore, s
   process.stdout.write(`rhea-store ${name} ready: store ${storeId}, address ${address}, status ${status}\n`);
 }
 
-function etcdPortOf(config: StoreConfig, logger: Logger): OpenEtcdPort {
+function etcdPortOf(config: StoreConfig, logger: Logger, audit: ProcessAuditLog | undefined): OpenEtcdPort {
   const [caFile, certFile, keyFile] = [config["tls.caFile"], config["tls.certFile"], config["tls.keyFile"]];
   return (address, authenticator, routes) =>
-    openEtcdPort({ address, authenticator, routes, logger, tls: tlsFiles({ caFile, certFile, keyFile }) });
+    openEtcdPort({ address, authenticator, routes, logger, audit, tls: tlsFiles({ caFile, certFile, keyFile }) });
 }
 
 function cpuSeconds(): number {

@@ -1,0 +1,100 @@
+/** Records the calls of one connection. */
+import type { AuditActor, AuditLog } from "@rhea/common";
+import { KEEP_ALIVE_PATH, WATCH_PATH, type Call, type CallListener, type Session, type Status } from "../call.js";
+import { checkFieldCount } from "../field-limit.js";
+import { nameInToken } from "../state/authorizer.js";
+import { CODE, ERRORS } from "../status.js";
+import { observeUnary, observeWatch, type Observer, type Report } from "./observers.js";
+import { resultOf } from "./results.js";
+import { RULES, type Description, type Exchange, type Rule } from "./rules.js";
+
+const OK: Status = { code: CODE.ok, message: "" };
+const CANCELLED: Status = { code: CODE.cancelled, message: "" };
+
+/** `peer.user` is the common name of the connection's certificate, if it has one. */
+export function auditedSession(session: Session, log: AuditLog, peer: AuditActor): Session {
+  const serve = (call: Call): CallListener => {
+    const rule = RULES.get(call.path);
+    if (rule === undefined) return session.serve(call);
+    const report = reporterOf(call, rule, session, log, peer);
+    const observer = call.path === WATCH_PATH ? observeWatch(report) : observeUnary(report, rule.when === "always");
+    return serveObserved(session, call, observer);
+  };
+  return { ...session, serve };
+}
+
+function reporterOf({ path, token }: Call, rule: Rule, session: Session, log: AuditLog, peer: AuditActor): Report {
+  // While auth is off, any token passes. This is asked first, because the call itself may switch auth on or off.
+  const checksToken = token !== "" && rule.when === "always" ? session.isAuthEnabled?.() : undefined;
+  return (status, request, response) => {
+    const result = resultOf(path, status);
+    const [isOk, isDenied] = [result?.outcome === "ok", result?.outcome === "denied"];
+    if (result === undefined || (!isDenied && (rule.when === "if denied" || request === undefined))) return;
+    const description =
+      request === undefined ? {} : describe(path, rule, { request, response: isOk ? response : undefined, isDenied });
+    if (description === undefined) return;
+    const { login, ...target } = description;
+    const record = (isProved: boolean): void => {
+      const actor = actorOf(peer, login ?? nameInToken(token), isProved);
+      const operation = path.slice(path.lastIndexOf(".") + 1);
+      log.record({ api: "etcd", ...actor, keyspace: session.keyspace, operation, ...result, ...target });
+    };
+    if (login !== undefined) record(isOk);
+    else if (isOk && checksToken !== undefined) void checksToken.then(record, () => record(false));
+    // Permissions are checked after the token. Any other error may have come before it.
+    else record(status.message === ERRORS.permissionDenied.message);
+  };
+}
+
+function actorOf(peer: AuditActor, name: string | undefined, isProved: boolean): AuditActor {
+  if (name === undefined) return peer;
+  if (!isProved) return { ...peer, claimedUser: name };
+  return { ...peer, user: name, certificate: peer.user === "" ? undefined : peer.user };
+}
+
+/** A malformed request is recorded without arguments. */
+function describe(path: string, rule: Rule, exchange: Exchange): Description | undefined {
+  try {
+    checkFieldCount(path, exchange.request);
+    return rule.describe(exchange);
+  } catch {
+    return {};
+  }
+}
+
+function serveObserved(session: Session, call: Call, observer: Observer): CallListener {
+  const { path, token, requiresLeader, timeoutMs } = call;
+  let open: Observer | undefined = observer;
+  const finish = (status: Status): void => {
+    open?.onEnd(status);
+    open = undefined;
+  };
+  const listener = session.serve({
+    path,
+    token,
+    requiresLeader,
+    timeoutMs,
+    write: (bytes) => {
+      open?.onWrite(bytes);
+      return call.write(bytes);
+    },
+    end: (status) => {
+      finish(status ?? OK);
+      call.end(status);
+    },
+    hold: (isHeld) => call.hold(isHeld),
+  });
+  return {
+    onMessage: (request) => {
+      // A renewal would be kept for the life of its stream, outside any budget.
+      if (path !== KEEP_ALIVE_PATH) open?.onRequest(request);
+      listener.onMessage(request);
+    },
+    onEnd: () => listener.onEnd(),
+    onDrain: () => listener.onDrain(),
+    onCancel: () => {
+      finish(CANCELLED);
+      listener.onCancel();
+    },
+  };
+}

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import { withGrpcPrefix } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { WatchResponse } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
-import { withPrefix } from "../grpc-framing.js";
 import { ShortFields } from "./short-fields.js";
 
 const encoded = (...parts: object[]) => Buffer.concat(parts.map((part) => toBytes(WatchResponse, part)));
@@ -20,7 +20,7 @@ describe("ShortFields", () => {
       }));
       const found: Uint8Array[] = [];
       const fields = new ShortFields((message) => found.push(message));
-      const stream = Buffer.concat(messages.map(({ first, long, last }) => withPrefix(encoded(first, long, last))));
+      const stream = Buffer.concat(messages.map(({ first, long, last }) => withGrpcPrefix(encoded(first, long, last))));
       for (let at = 0; at < stream.length;) fields.push(stream.subarray(at, (at += below(below(2) === 0 ? 6 : 1_500))));
       assert.deepEqual(
         found,

@@ -1,4 +1,4 @@
-import { PREFIX_BYTES } from "../call.js";
+import { GRPC_PREFIX_BYTES } from "@rhea/common";
 
 const MAX_FIELD_BYTES = 512;
 const LENGTH_DELIMITED = 2;
@@ -39,7 +39,7 @@ export class ShortFields {
     this.#bytes.push(byte);
     if (this.#state === "copy") return;
     if (this.#state === "prefix") {
-      if (this.#bytes.length < PREFIX_BYTES) return;
+      if (this.#bytes.length < GRPC_PREFIX_BYTES) return;
       this.#leftInMessage = Buffer.from(this.#bytes).readUInt32BE(1);
       this.#endField();
       return;

@@ -17,7 +17,7 @@ const ARROWS = {
   embedded: ["client", "store", "pd", "raft", "rpc", "common", "proto"],
   history: ["common"],
   dashboard: ["client", "common"],
-  gateway: ["client", "rpc", "common", "embedded"], // embedded: the store of its tests
+  gateway: ["client", "rpc", "common", "proto", "embedded"], // embedded: the store of its tests
   operator: ["dashboard", "client", "rpc", "common", "proto"],
   cli: ["backup", "dashboard", "client", "operator", "history", "etcd", "rpc", "common", "proto"],
   sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "history", "operator"],

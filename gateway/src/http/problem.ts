@@ -1,8 +1,10 @@
 /** Errors as the HTTP API reports them (RFC 9457). */
+import { STATUS_CODES } from "node:http";
 import { RheaError, type ErrorCode } from "@rhea/common";
+import { Type, type Static } from "@sinclair/typebox";
 
 /** The status of each code that has its own. The first group exists only in the HTTP API. */
-const STATUSES = {
+export const STATUSES = {
   UNAUTHENTICATED: 401,
   UNKNOWN_PATH: 404,
   METHOD_NOT_ALLOWED: 405,
@@ -30,12 +32,25 @@ const STATUSES = {
 
 type ProblemCode = keyof typeof STATUSES | ErrorCode;
 
+export const PROBLEM_TYPE = "application/problem+json";
+
+export const PROBLEM = Type.Object(
+  {
+    title: Type.String({ description: "The status in words." }),
+    status: Type.Integer({ description: "The HTTP status." }),
+    code: Type.String({ description: "A stable name for the cause." }),
+    detail: Type.String({ description: "The cause, for people." }),
+    maybeApplied: Type.Boolean({ description: "False: the request changed nothing. True: its outcome is unknown." }),
+    failedCheck: Type.Optional(Type.Integer({ description: "For a transaction: the index of a check that failed." })),
+  },
+  { title: "Problem" },
+);
+
 interface ProblemOptions {
   /** Whether a write may have taken effect all the same; default false. */
   readonly maybeApplied?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Further members of the body. */
-  readonly members?: object;
+  readonly failedCheck?: number | undefined;
 }
 
 /** A failed request. Its message is sent to the caller. */
@@ -44,7 +59,7 @@ export class Problem extends Error {
   readonly status: number;
   readonly maybeApplied: boolean;
   readonly headers: Readonly<Record<string, string>>;
-  readonly members: object;
+  readonly failedCheck: number | undefined;
 
   constructor(code: ProblemCode, detail: string, options: ProblemOptions = {}) {
     super(detail);
@@ -54,7 +69,13 @@ export class Problem extends Error {
     // Proxies and HTTP libraries retry a 429 or 503, so an unknown outcome must never have one.
     this.status = this.maybeApplied && code !== "INTERNAL" ? 504 : (statuses[code] ?? 503);
     this.headers = { ...([429, 503].includes(this.status) && { "retry-after": "1" }), ...options.headers };
-    this.members = options.members ?? {};
+    this.failedCheck = options.failedCheck;
+  }
+
+  toJSON(): Static<typeof PROBLEM> {
+    const { status, code, message: detail, maybeApplied, failedCheck } = this;
+    const title = STATUS_CODES[status] ?? "";
+    return { title, status, code, detail, maybeApplied, ...(failedCheck !== undefined && { failedCheck }) };
   }
 
   /** `isWrite`: whether an error that nobody foresaw may have come after a change. */
@@ -65,3 +86,5 @@ export class Problem extends Error {
     return new Problem(code, message, { maybeApplied });
   }
 }
+
+export const invalid = (detail: string): Problem => new Problem("INVALID_ARGUMENT", detail);

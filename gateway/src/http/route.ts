@@ -4,6 +4,7 @@ import type { KeyRange, RheaClient } from "@rhea/client";
 import type { Static, TObject, TProperties, TSchema } from "@sinclair/typebox";
 import type { FastifyReply } from "fastify";
 import type { Login } from "../auth/authenticator.js";
+import type { GatewayConfig } from "../process/config.js";
 import type { Problem } from "./problem.js";
 
 /** A request that has passed validation. */
@@ -17,19 +18,46 @@ export interface Call<Query = unknown, Body = unknown> {
   readonly body: Body;
 }
 
+/** What a handler needs beside the call. */
+export interface Exchange {
+  readonly reply: FastifyReply;
+  readonly config: Pick<GatewayConfig, "timeoutMs" | "clientTimeoutMs" | "heartbeatMs">;
+  /** For a call that waits: aborted when the caller leaves or the gateway stops. */
+  signal(): AbortSignal;
+  /** Counts bytes against the user's buffers, or gives them back if negative. Throws SERVER_BUSY. */
+  charge(bytes: number): void;
+  /** Rejects if the caller's login has ended. */
+  reauthenticate(): Promise<void>;
+}
+
+export interface RouteResponse {
+  readonly description: string;
+  /** JSON, unless it has a `contentMediaType`. The body of an error is always a problem. */
+  readonly body?: TSchema;
+  readonly headers?: TProperties;
+}
+
 export interface Route<Query = unknown, Body = unknown> {
   /** The name in OpenAPI, metrics and the audit log. */
   readonly operation: string;
-  readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
   /** May end in `/{key}`. */
   readonly path: string;
   readonly isWrite: boolean;
+  readonly summary: string;
+  /** What happens if the request is sent again after its outcome was unknown. */
+  readonly retry: string;
   readonly query?: TProperties;
+  /** The handler parses these itself. */
+  readonly headers?: TProperties;
+  /** JSON, unless it has a `contentMediaType`. */
   readonly body?: TSchema;
+  /** By status, without those that every route has. */
+  readonly responses: Readonly<Record<number, RouteResponse>>;
   /** The keys and ranges that the call names. */
   keys(call: Call<Query, Body>): readonly (Buffer | KeyRange)[];
   /** Resolves with the response's body. */
-  handle(call: Call<Query, Body>, reply: FastifyReply): Promise<unknown>;
+  handle(call: Call<Query, Body>, exchange: Exchange): Promise<unknown>;
 }
 
 /** Gives a route's functions the types of its schemas. */
@@ -38,6 +66,12 @@ export function defineRoute<Query extends TProperties, Body extends TSchema>(
 ): Route {
   return route;
 }
+
+export const EVENT_STREAM = "text/event-stream";
+
+export const mediaTypeOf = (body: TSchema): string => String(body["contentMediaType"] ?? "application/json");
+
+export const isStream = ({ responses }: Route): boolean => responses[200]?.body?.["contentMediaType"] === EVENT_STREAM;
 
 declare module "fastify" {
   interface FastifyContextConfig {

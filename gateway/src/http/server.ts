@@ -1,42 +1,106 @@
 /** Puts the routes on Fastify. A request is authenticated, read, validated and handled, in that order. */
-import { STATUS_CODES } from "node:http";
-import { invariant } from "@rhea/common";
-import { fastify, type FastifyInstance } from "fastify";
-import type { Authenticator } from "../auth/authenticator.js";
-import { Problem } from "./problem.js";
-import type { Route } from "./route.js";
-import { keyInPath, withoutKey } from "./url.js";
+import { RheaError, invariant, type Logger } from "@rhea/common";
+import { ConnectionLimit } from "@rhea/rpc";
+import { fastify, type FastifyInstance, type RouteHandlerMethod } from "fastify";
+import { discardBody, hasBody, readBody } from "./body.js";
+import { createLimitedServer, refuseMalformed } from "./connections.js";
+import { OpenExchange, SMALL_BYTES, type Exchanges } from "./exchange.js";
+import { openApiDocument } from "./openapi.js";
+import { PROBLEM_TYPE, Problem } from "./problem.js";
+import { isStream, type Route } from "./route.js";
+import { keyInPath, routePathOf } from "./url.js";
+import { bodyParser, headerChecker, queryParser } from "./validation.js";
+
+const NO_BODY = Buffer.alloc(0);
+
+function handlerOf(route: Route, exchanges: Exchanges): RouteHandlerMethod {
+  const [parseQuery, checkHeaders, parseBody] = [queryParser(route), headerChecker(route), bodyParser(route)];
+  return async (request, reply) => {
+    const { login, headers, originalUrl, raw } = request;
+    invariant(login !== undefined, "a request reached its handler without a login");
+    const exchange = new OpenExchange(exchanges, login, reply);
+    checkHeaders(headers);
+    const query = parseQuery(originalUrl);
+    const key = keyInPath(originalUrl, query["keyEncoding"] === "base64url");
+    const body = parseBody(hasBody(raw) ? await readBody(raw, route, exchange) : NO_BODY);
+    request.call = { kv: login.kv, key, query, headers, body };
+    const result = await route.handle(request.call, exchange);
+    if (result === undefined) return undefined;
+    const payload = Buffer.isBuffer(result) ? result : Buffer.from(`${JSON.stringify(result)}\n`);
+    if (payload.length > SMALL_BYTES) {
+      // It is too late to refuse a write.
+      if (route.isWrite) exchange.count(payload.length);
+      else exchange.charge(payload.length);
+      reply.raw.setTimeout(exchanges.config.clientTimeoutMs);
+    }
+    reply.type(payload === result ? "application/octet-stream" : "application/json");
+    return payload;
+  };
+}
+
+function noRoute(app: FastifyInstance, method: string, url: string): Problem {
+  const allow = app.supportedMethods.filter((one) => app.findRoute({ method: one, url }) as unknown).join(", ");
+  if (allow === "")
+    return new Problem(
+      "UNKNOWN_PATH",
+      `there is no path ${url.slice(0, 200)}: keys are at /v1/kv/KEY; see /openapi.json`,
+    );
+  return new Problem("METHOD_NOT_ALLOWED", `${url} takes ${allow}, not ${method}`, { headers: { allow } });
+}
 
 /** Hooks can be added to the result until its `ready` is called. */
-export function createHttpServer(routes: readonly Route[], authenticator: Authenticator): FastifyInstance {
+export function createHttpServer(routes: readonly Route[], exchanges: Exchanges, logger: Logger): FastifyInstance {
+  const { authenticator, config } = exchanges;
   const app = fastify({
-    serverFactory: (listener) => authenticator.createServer({}, listener),
-    rewriteUrl: ({ url = "" }) => withoutKey(url),
+    serverFactory: (listener) => createLimitedServer(exchanges, listener),
+    rewriteUrl: ({ url = "" }) => routePathOf(url),
+    clientErrorHandler: refuseMalformed,
   });
+  const connections = new ConnectionLimit(config.maxConnections, Math.floor(config.maxConnections / 4));
+  const loggedIn = new WeakSet<object>();
+  connections.watch(app.server);
+  app.addHook("onClose", async () => connections.close());
   app.decorateRequest("login").decorateRequest("call").decorateRequest("problem");
-  app.removeAllContentTypeParsers();
-  app.addContentTypeParser("*", { parseAs: "buffer" }, (_request, body, done) => done(null, body));
+  app.addContentTypeParser("*", (_request, _payload, done) => done(null));
   app.addHook("onRequest", async (request) => {
-    request.login = await authenticator.authenticate(request.raw);
+    const { raw, socket } = request;
+    request.login = await authenticator.authenticate(raw);
+    if (!loggedIn.has(socket)) connections.markAuthenticated(socket, request.login.user);
+    loggedIn.add(socket);
+    if (request.is404) throw noRoute(app, request.method, request.url);
+    // Otherwise Fastify would parse some types, and refuse a malformed one.
+    raw.headers["content-type"] = undefined;
   });
-  app.setErrorHandler((error, request, reply) => {
-    request.problem = Problem.from(error, request.routeOptions.config.route?.isWrite);
-    const { status, code, message: detail, maybeApplied, headers } = request.problem;
-    reply.code(status).headers(headers).type("application/problem+json");
-    return { title: STATUS_CODES[status], status, code, detail, maybeApplied };
+  app.addHook("onSend", (_request, reply, _payload, done) => {
+    reply.header("x-content-type-options", "nosniff").header("cache-control", "no-store");
+    if (exchanges.phase !== "serving") reply.header("connection", "close");
+    done();
+  });
+  app.setErrorHandler(async (error, request, reply) => {
+    const { route } = request.routeOptions.config;
+    const problem = (request.problem = Problem.from(error, request.call !== undefined && route?.isWrite));
+    if (problem.code === "INTERNAL")
+      logger.log("error", "a request failed", { operation: route?.operation, why: RheaError.from(error).message });
+    await discardBody(request.raw);
+    if (hasBody(request.raw) && !request.raw.complete) reply.header("connection", "close");
+    reply.code(problem.status).headers(problem.headers).type(PROBLEM_TYPE);
+    return Buffer.from(`${JSON.stringify(problem)}\n`);
   });
   for (const route of routes) {
+    const { method, path: url } = route;
     app.route({
-      method: route.method,
-      url: route.path,
+      method,
+      url,
       config: { route },
-      handler(request, reply) {
-        const { login, query, headers, body } = request;
-        invariant(login !== undefined, "a request reached its handler without a login");
-        request.call = { kv: login.kv, key: keyInPath(request.originalUrl), query, headers, body };
-        return route.handle(request.call, reply);
-      },
+      exposeHeadRoute: !isStream(route),
+      handler: handlerOf(route, exchanges),
     });
   }
+  const [document, refuseParameters] = [JSON.stringify(openApiDocument(routes, authenticator.scheme)), queryParser({})];
+  app.get("/openapi.json", async (request, reply) => {
+    refuseParameters(request.originalUrl);
+    reply.type("application/json");
+    return document;
+  });
   return app;
 }

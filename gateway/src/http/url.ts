@@ -1,20 +1,41 @@
 /** Reads URLs as bytes. The usual decoders refuse or replace whatever is not UTF-8, but a key may be any bytes. */
-import { Problem } from "./problem.js";
+import { fromLatin1 } from "@rhea/common";
+import { invalid } from "./problem.js";
 
 const KEY_PATH = /^(\/v1\/(?:kv|sequences|locks)\/)([^?]*)/;
 
 /** Returns one character per byte. `what` names the text in the error. */
-export function percentDecode(text: string, what: string): string {
+function percentDecode(text: string, what: string): string {
   if (!text.includes("%")) return text;
   return text.replace(/%([0-9a-f]{2})?/gi, (_, hex: string | undefined) => {
     if (hex !== undefined) return String.fromCharCode(Number.parseInt(hex, 16));
-    throw new Problem("INVALID_ARGUMENT", `${what} has a % without two hex digits: write a percent sign as %25`);
+    throw invalid(`${what} has a % without two hex digits: write a percent sign as %25`);
   });
 }
 
-/** Replaces the key with the text `{key}`, so that the router never decodes it. */
-export const withoutKey = (url: string): string => url.replace(KEY_PATH, "$1{key}");
+/** The path as a route declares it, so that the router decodes neither the key nor the query. */
+export function routePathOf(url: string): string {
+  const prefix = KEY_PATH.exec(url)?.[1];
+  return prefix === undefined ? url.replace(/\?.*/s, "").replace(/[%#]/g, encodeURIComponent) : `${prefix}{key}`;
+}
 
 /** The key in a URL's path; empty if it has none. */
-export const keyInPath = (url: string): Buffer =>
-  Buffer.from(percentDecode(KEY_PATH.exec(url)?.[2] ?? "", "the key"), "latin1");
+export function keyInPath(url: string, isBase64Url = false): Buffer {
+  const text = percentDecode(KEY_PATH.exec(url)?.[2] ?? "", "the key");
+  if (!isBase64Url) return fromLatin1(text);
+  if (/^(?:[\w-]{4})*(?:[\w-]{2}(?:==)?|[\w-]{3}=?)?$/.test(text)) return Buffer.from(text, "base64url");
+  throw invalid("the key is not base64url, which has letters, digits, - and _");
+}
+
+/** The parameters of a URL, with one character per byte. As in a form, + is a space. */
+export function* parametersOf(url: string): Generator<readonly [name: string, value: string]> {
+  const at = url.indexOf("?");
+  if (at === -1) return;
+  for (const pair of url
+    .slice(at + 1)
+    .replaceAll("+", " ")
+    .split("&")) {
+    const [name = "", ...value] = pair.split("=");
+    if (pair !== "") yield [percentDecode(name, "a parameter"), percentDecode(value.join("="), `parameter ${name}`)];
+  }
+}

@@ -1,12 +1,16 @@
 /** Starts and stops the parts of a gateway. */
+import type { Server } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { RheaError, type Logger } from "@rhea/common";
+import { RheaError, withClosers, type Logger } from "@rhea/common";
 import { listenOn } from "@rhea/common/env-node";
 import { startStatusServer } from "@rhea/rpc";
 import { plainTextAuthenticator } from "../auth/plain-text.js";
+import { Exchanges } from "../http/exchange.js";
 import { createHttpServer } from "../http/server.js";
-import { KEY_ROUTES } from "../routes/keys.js";
+import { ROUTES } from "../routes/index.js";
 import type { GatewayConfig } from "./config.js";
+import { createMetrics } from "./metrics.js";
+import { statusPages } from "./status-pages.js";
 
 export interface Gateway {
   readonly url: string;
@@ -21,21 +25,25 @@ export async function startGateway(config: GatewayConfig, logger: Logger): Promi
     throw new RheaError("INVALID_CONFIG", "the gateway needs the cluster's address: pass --pd HOST:PORT");
   const authenticator = plainTextAuthenticator(config);
 
-  const app = createHttpServer(KEY_ROUTES, authenticator);
+  return withClosers(async (closers) => {
+    const exchanges = new Exchanges(config, closers.keep(authenticator));
+    const app = createHttpServer(ROUTES, exchanges, logger);
+    const metrics = createMetrics(exchanges);
+    app.addHook("onResponse", metrics.onResponse);
+    await closers.keep(app).ready();
+    const routes = statusPages(exchanges, metrics.registry);
+    const status = closers.keep(await startStatusServer({ address: config.statusAddress, routes }));
+    const address = await listenOn(app.server, config.address, "the HTTP API");
+    closers.add(() => drain(app.server, exchanges));
+    return { url: `${authenticator.scheme}://${address}`, statusAddress: status.address, close: () => closers.close() };
+  });
+}
 
-  await app.ready();
-  const url = `${authenticator.scheme}://${await listenOn(app.server, config.address, "the HTTP API")}`;
-  const ok = { status: 200, body: "ok\n" };
-  const routes = { "/livez": () => ok, "/readyz": () => authenticator.ready().then(() => ok) };
-  const status = await startStatusServer({ address: config.statusAddress, routes });
-  logger.log("info", "serves the HTTP API", { url });
-  return {
-    url,
-    statusAddress: status.address,
-    async close() {
-      await sleep(config.drainDelayMs);
-      await new Promise((resolve) => app.server.close(resolve));
-      await Promise.all([authenticator.close(), status.close()]);
-    },
-  };
+async function drain(server: Server, exchanges: Exchanges): Promise<void> {
+  const { drainDelayMs, timeoutMs } = exchanges.config;
+  exchanges.phase = "draining";
+  await sleep(drainDelayMs);
+  const closed = new Promise((resolve) => server.close(resolve));
+  exchanges.stop();
+  await Promise.race([closed, sleep(timeoutMs, undefined, { ref: false })]);
 }

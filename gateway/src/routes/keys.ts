@@ -1,42 +1,89 @@
-/** Reads and writes of one key. */
+/** Reads and writes of one key, with the value as the body. */
+import { Type } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
-import { defineRoute } from "../http/route.js";
+import { defineRoute, type Call } from "../http/route.js";
+import { KEY_QUERY, TTL, TTL_LEFT } from "./fields.js";
+import {
+  PRECONDITION_HEADERS,
+  matches,
+  preconditionFailed,
+  preconditionsOf,
+  writeConditionally,
+} from "./preconditions.js";
 
-const path = "/v1/kv/{key}";
+const VALUE = Type.Unsafe<Buffer>({
+  type: "string",
+  format: "binary",
+  contentMediaType: "application/octet-stream",
+  description: "The value: any bytes, up to 6 MiB.",
+});
+const ETAG = { ETag: Type.String({ description: "The key's version, in quotes." }) };
+const FAILED = { description: "A precondition does not hold. Nothing was changed." };
+const RETRY_WRITE =
+  "With a version in If-Match it applies at most once, but a 412 may be due to the first attempt. Without one, it can undo another caller's write.";
+
+const ON_KEY = {
+  path: "/v1/kv/{key}",
+  query: KEY_QUERY,
+  headers: PRECONDITION_HEADERS,
+  keys: ({ key }: Call) => [key],
+};
 
 export const KEY_ROUTES = [
   defineRoute({
+    ...ON_KEY,
     operation: "get",
     method: "GET",
-    path,
     isWrite: false,
-    keys: ({ key }) => [key],
-    async handle({ kv, key }, reply) {
+    summary: "Read a key",
+    retry: "Safe.",
+    responses: {
+      200: { description: "The key exists.", body: VALUE, headers: { ...ETAG, "Rhea-Ttl-Ms": TTL_LEFT } },
+      304: { description: "The key has a version in If-None-Match." },
+      404: { description: "The key does not exist." },
+      412: FAILED,
+    },
+    async handle({ kv, key, headers }, { reply }) {
+      const { match, noneMatch } = preconditionsOf(headers);
       const entry = await kv.getEntry(key);
       if (entry === undefined) throw new Problem("NOT_FOUND", "the key does not exist");
-      reply.header("etag", `"${entry.version}"`);
-      return entry.value;
+      const { value, version, ttlMs } = entry;
+      if (match !== undefined && !matches(match, version)) throw preconditionFailed(version);
+      reply.header("etag", `"${version}"`);
+      if (ttlMs !== undefined) reply.header("rhea-ttl-ms", ttlMs);
+      if (!matches(noneMatch, version)) return value;
+      reply.code(304);
+      return undefined;
     },
   }),
   defineRoute({
+    ...ON_KEY,
     operation: "put",
     method: "PUT",
-    path,
     isWrite: true,
-    keys: ({ key }) => [key],
-    async handle({ kv, key, body }, reply) {
-      await kv.put(key, Buffer.isBuffer(body) ? body : "");
-      reply.code(204);
+    summary: "Write a key",
+    retry: RETRY_WRITE,
+    query: { ttlMs: TTL, ...KEY_QUERY },
+    body: VALUE,
+    responses: { 204: { description: "The value is durable.", headers: ETAG }, 412: FAILED },
+    async handle(call, { reply, config }) {
+      const { kv, key, body, query } = call;
+      const { version } = await writeConditionally(call, config.timeoutMs, (condition) =>
+        kv.putEntry(key, body, { ttlMs: query.ttlMs, ...condition }),
+      );
+      reply.code(204).header("etag", `"${version}"`);
     },
   }),
   defineRoute({
+    ...ON_KEY,
     operation: "delete",
     method: "DELETE",
-    path,
     isWrite: true,
-    keys: ({ key }) => [key],
-    async handle({ kv, key }, reply) {
-      await kv.delete(key);
+    summary: "Delete a key",
+    retry: RETRY_WRITE,
+    responses: { 204: { description: "The key is absent now, whether or not it existed." }, 412: FAILED },
+    async handle(call, { reply, config }) {
+      await writeConditionally(call, config.timeoutMs, (condition) => call.kv.delete(call.key, condition));
       reply.code(204);
     },
   }),

@@ -1,0 +1,100 @@
+/** What requests in progress hold: buffered bytes, and calls that wait. Both end with the response. */
+import type { FastifyReply } from "fastify";
+import type { Authenticator, Login } from "../auth/authenticator.js";
+import type { GatewayConfig } from "../process/config.js";
+import { Problem } from "./problem.js";
+import type { Exchange } from "./route.js";
+
+/** Each request may hold this much whatever the others do, so large values cannot lock out small ones. */
+export const SMALL_BYTES = 8 << 10;
+
+export const shuttingDown = (): Problem => new Problem("SHUTTING_DOWN", "this gateway is stopping: connect again");
+
+/** Shared by the requests of one gateway. */
+export class Exchanges {
+  readonly config: GatewayConfig;
+  readonly authenticator: Authenticator;
+  /** Watches, and requests for a lock. */
+  readonly waiting = new Set<AbortController>();
+  /** While it drains, the gateway still serves, but asks callers to connect anew. */
+  phase: "serving" | "draining" | "stopping" = "serving";
+  bufferedBytes = 0;
+  readonly #bytesByUser = new Map<string, number>();
+
+  constructor(config: GatewayConfig, authenticator: Authenticator) {
+    this.config = config;
+    this.authenticator = authenticator;
+  }
+
+  /** Throws SERVER_BUSY. The last charge may exceed the limit, so no response is too large for an idle gateway. */
+  requireCapacity(user: string): void {
+    const [own, { maxBufferedBytes }] = [this.#bytesByUser.get(user) ?? 0, this.config];
+    if (own < maxBufferedBytes / 2 && this.bufferedBytes < maxBufferedBytes) return;
+    throw new Problem(
+      "SERVER_BUSY",
+      `the gateway's buffers are full, with ${own} bytes of this user: transfer fewer large values at once`,
+    );
+  }
+
+  count(user: string, bytes: number): void {
+    const own = (this.#bytesByUser.get(user) ?? 0) + bytes;
+    if (own === 0) this.#bytesByUser.delete(user);
+    else this.#bytesByUser.set(user, own);
+    this.bufferedBytes += bytes;
+  }
+
+  stop(): void {
+    this.phase = "stopping";
+    for (const controller of this.waiting) controller.abort();
+  }
+}
+
+export class OpenExchange implements Exchange {
+  readonly reply: FastifyReply;
+  readonly config: GatewayConfig;
+  readonly #all: Exchanges;
+  readonly #login: Login;
+  #bytes = 0;
+  #isClosed: boolean;
+  #abort: AbortController | undefined;
+
+  constructor(all: Exchanges, login: Login, reply: FastifyReply) {
+    this.reply = reply;
+    this.config = all.config;
+    this.#all = all;
+    this.#login = login;
+    this.#isClosed = reply.raw.destroyed;
+    reply.raw.on("close", () => this.#close());
+  }
+
+  signal(): AbortSignal {
+    if (this.#isClosed || this.#all.phase === "stopping") throw shuttingDown();
+    this.#all.waiting.add((this.#abort ??= new AbortController()));
+    return this.#abort.signal;
+  }
+
+  charge(bytes: number): void {
+    if (bytes > 0 && this.#bytes + bytes > SMALL_BYTES) this.#all.requireCapacity(this.#login.user);
+    this.count(bytes);
+  }
+
+  /** As `charge`, but never refuses. */
+  count(bytes: number): void {
+    if (this.#isClosed || bytes === 0) return;
+    this.#bytes += bytes;
+    this.#all.count(this.#login.user, bytes);
+  }
+
+  async reauthenticate(): Promise<void> {
+    const { kv } = await this.#all.authenticator.authenticate(this.reply.request.raw);
+    if (kv !== this.#login.kv) throw new Problem("UNAVAILABLE", "the caller's login has changed: connect again");
+  }
+
+  #close(): void {
+    this.count(-this.#bytes);
+    this.#isClosed = true;
+    if (this.#abort === undefined) return;
+    this.#all.waiting.delete(this.#abort);
+    this.#abort.abort();
+  }
+}

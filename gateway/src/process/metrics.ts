@@ -1,0 +1,57 @@
+/** The Prometheus metrics of `rhea-gateway`. */
+import { DURATION_BOUNDS_MS } from "@rhea/common";
+import type { onResponseHookHandler } from "fastify";
+import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import type { Exchanges } from "../http/exchange.js";
+import { isStream } from "../http/route.js";
+
+export function createMetrics(exchanges: Pick<Exchanges, "waiting" | "bufferedBytes">): {
+  readonly registry: Registry;
+  readonly onResponse: onResponseHookHandler;
+} {
+  const registry = new Registry();
+  const registers = [registry];
+  const requests = new Counter({
+    name: "rhea_gateway_requests_total",
+    help: "responses that were sent completely",
+    labelNames: ["operation", "status"],
+    registers,
+  });
+  const durations = new Histogram({
+    name: "rhea_gateway_request_duration_seconds",
+    help: "time from a request's headers to the end of its response, except for watches",
+    labelNames: ["operation"],
+    buckets: DURATION_BOUNDS_MS.map((ms) => ms / 1_000),
+    registers,
+  });
+  const gauge = (name: string, help: string, read: () => number): Gauge =>
+    new Gauge({
+      name,
+      help,
+      registers,
+      collect() {
+        this.set(read());
+      },
+    });
+  gauge(
+    "rhea_gateway_waiting_requests",
+    "open watches, and requests that wait for a lock",
+    () => exchanges.waiting.size,
+  );
+  gauge(
+    "rhea_gateway_buffered_bytes",
+    "requests and responses that count against maxBufferedBytes",
+    () => exchanges.bufferedBytes,
+  );
+  gauge("process_resident_memory_bytes", "resident memory", () => process.memoryUsage.rss());
+  return {
+    registry,
+    onResponse(request, reply, done) {
+      const { route } = request.routeOptions.config;
+      const operation = route?.operation ?? "other";
+      requests.inc({ operation, status: reply.statusCode });
+      if (route === undefined || !isStream(route)) durations.observe({ operation }, reply.elapsedTime / 1_000);
+      done();
+    },
+  };
+}

@@ -1,0 +1,73 @@
+/** Lists a range in pages. The stores hold the snapshot, so any gateway can serve the next page. */
+import { Type } from "@sinclair/typebox";
+import { resumable } from "../http/connections.js";
+import { defineRoute } from "../http/route.js";
+import { KEY_FIELDS, RANGE_QUERY, TTL_LEFT, bytesFields, bytesToJson, flag, rangeOf, text } from "./fields.js";
+
+const ENTRY = Type.Object(
+  {
+    ...KEY_FIELDS,
+    ...bytesFields("value", "Left out with keysOnly."),
+    version: Type.String({ description: "For If-Match, or a transaction's check." }),
+    ttlMs: TTL_LEFT,
+  },
+  { title: "Entry" },
+);
+
+const PAGE = Type.Object(
+  {
+    entries: Type.Array(ENTRY, { description: "In the order of their keys' bytes." }),
+    cursor: text("Present if another page follows."),
+    position: text("With forWatch: a watch from here reports exactly the changes after the list."),
+  },
+  { title: "Page" },
+);
+
+export const LIST = defineRoute({
+  operation: "list",
+  method: "GET",
+  path: "/v1/kv",
+  isWrite: false,
+  summary: "List keys",
+  retry: "Safe.",
+  query: {
+    ...RANGE_QUERY,
+    limit: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: 10_000,
+        description: "Entries per page; default 1000. A page also ends once it has 4 MiB.",
+      }),
+    ),
+    cursor: text("From the page before. Keep the other parameters."),
+    keysOnly: flag("Leaves out the values."),
+    reverse: flag("Lists from the end to the start."),
+    consistent: flag(
+      "Default true: all pages show one instant, and a cursor lasts 60 s. False: each page shows the current state.",
+    ),
+    forWatch: flag("Adds a position to the response."),
+  },
+  responses: {
+    200: { description: "One page.", body: PAGE },
+    410: { description: "The cursor has expired. Start with the first page." },
+  },
+  keys: ({ query }) => [rangeOf(query)],
+  async handle({ kv, query: { keysOnly = false, ...query } }) {
+    const { entries, cursor, position } = await kv.scanPage({
+      ...query,
+      ...rangeOf(query),
+      returnValue: !keysOnly,
+      versions: true,
+    });
+    return {
+      entries: entries.map(({ key, value, version, ttlMs }) => ({
+        ...bytesToJson("key", key),
+        ...bytesToJson("value", keysOnly ? undefined : value),
+        version,
+        ttlMs,
+      })),
+      cursor: cursor && resumable(cursor),
+      position: position && resumable(position),
+    };
+  },
+});

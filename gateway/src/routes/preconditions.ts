@@ -1,0 +1,88 @@
+/** `If-Match` and `If-None-Match` (RFC 9110, section 13), as conditions on a key's version. */
+import type { IncomingHttpHeaders } from "node:http";
+import { RheaError, type RheaClient, type VersionCondition } from "@rhea/client";
+import { toLatin1 } from "@rhea/common";
+import { Type } from "@sinclair/typebox";
+import { Problem, invalid } from "../http/problem.js";
+import type { Call } from "../http/route.js";
+
+/** A version may also come without quotes, as it stands in JSON. */
+const TAG = String.raw`(W/)?"([^"]*)"|([A-Za-z0-9_-]+)`;
+const TAGS = new RegExp(String.raw`^(?:\*|(?:${TAG})(?:[ \t]*,[ \t]*(?:${TAG}))*)$`);
+
+const header = (description: string) => Type.Optional(Type.String({ pattern: TAGS.source, description }));
+
+export const PRECONDITION_HEADERS = {
+  "If-Match": header("Only if the key has one of these versions, or with *, exists."),
+  "If-None-Match": header("Only if the key has none of these versions, or with *, is absent."),
+};
+
+type Tags = "*" | readonly string[] | undefined;
+type Write<T> = (condition?: VersionCondition) => Promise<T>;
+
+/** An empty header is refused: it comes from an unset variable, and must not make a write unconditional. */
+function parseTags(value: string | undefined, name: keyof typeof PRECONDITION_HEADERS): Tags {
+  if (value === undefined || value === "*") return value;
+  if (!TAGS.test(value)) throw invalid(`${name} must be * or a list of ETags, such as "v1-2a"`);
+  return [...value.matchAll(new RegExp(TAG, "g"))]
+    .filter(([, weak]) => weak === undefined || name === "If-None-Match")
+    .map(([, , quoted, bare]) => quoted ?? bare ?? "");
+}
+
+export function preconditionsOf(headers: IncomingHttpHeaders): { readonly match: Tags; readonly noneMatch: Tags } {
+  return {
+    match: parseTags(headers["if-match"], "If-Match"),
+    noneMatch: parseTags(headers["if-none-match"], "If-None-Match"),
+  };
+}
+
+/** `version` is null for an absent key. */
+export const matches = (tags: Tags, version: string | null): boolean =>
+  version !== null && (tags === "*" || tags?.includes(version) === true);
+
+export function preconditionFailed(version: string | null): Problem {
+  const state = version === null ? "does not exist" : `has version ${version}`;
+  return new Problem("CONDITION_FAILED", `the precondition does not hold: the key ${state}`);
+}
+
+const queues = new WeakMap<RheaClient, Map<string, Promise<unknown>>>();
+
+/** Runs one task at a time for each key. Otherwise n callers that read and then write would need n² attempts. */
+async function serialized<T>({ kv, key }: Call, task: () => Promise<T>): Promise<T> {
+  const [lastByKey, name] = [queues.get(kv) ?? new Map<string, Promise<unknown>>(), toLatin1(key)];
+  const result = lastByKey.get(name)?.then(task, task) ?? task();
+  queues.set(kv, lastByKey.set(name, result));
+  try {
+    return await result;
+  } finally {
+    if (lastByKey.get(name) === result) lastByKey.delete(name);
+  }
+}
+
+/** Makes a write atomically with the request's preconditions. Rejects with CONDITION_FAILED. */
+export function writeConditionally<T>(call: Call, timeoutMs: number, write: Write<T>): Promise<T> {
+  const { match, noneMatch } = preconditionsOf(call.headers);
+  if (match === undefined && noneMatch === undefined) return write();
+  if (match === undefined && noneMatch === "*") return write({ version: null });
+  const deadlineMs = performance.now() + timeoutMs;
+  const readThenWrite = async (): Promise<T> => {
+    while (performance.now() < deadlineMs) {
+      const version = (await call.kv.getEntry(call.key))?.version ?? null;
+      if ((match !== undefined && !matches(match, version)) || matches(noneMatch, version))
+        throw preconditionFailed(version);
+      try {
+        return await write({ version });
+      } catch (error) {
+        if (RheaError.from(error).code !== "CONDITION_FAILED") throw error;
+      }
+    }
+    throw new Problem("SERVER_BUSY", `other writes kept changing the key for ${timeoutMs} ms, so nothing was written`);
+  };
+  const only = noneMatch === undefined && match !== "*" && match?.length === 1 ? match[0] : undefined;
+  if (only === undefined) return serialized(call, readThenWrite);
+  return write({ version: only }).catch((error: unknown) => {
+    // The client refuses a tag that is not a version, but in HTTP it simply does not match.
+    if (RheaError.from(error).code === "INVALID_ARGUMENT") return readThenWrite();
+    throw error;
+  });
+}

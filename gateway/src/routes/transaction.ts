@@ -1,0 +1,102 @@
+/** A transaction of checks, gets, deletes and puts, on keys of any regions. */
+import { TRANSACTION_LIMITS, type Transaction } from "@rhea/client";
+import { Type, type Static, type TProperties } from "@sinclair/typebox";
+import { Problem } from "../http/problem.js";
+import { defineRoute } from "../http/route.js";
+import { KEY_FIELDS, TTL, bytesFields, bytesFromJson, bytesToJson, requireExactBytes, text } from "./fields.js";
+
+const exactlyOne = (fields: object) => ({ oneOf: Object.keys(fields).map((name) => ({ required: [name] })) });
+
+/** Each operation has a key, and exactly one field of each of `choices`. */
+function operations<Fields extends TProperties>(
+  title: string,
+  description: string,
+  fields: Fields,
+  ...choices: object[]
+) {
+  const allOf = [KEY_FIELDS, ...choices].map(exactlyOne);
+  const item = Type.Object({ ...KEY_FIELDS, ...fields }, { title, additionalProperties: false, allOf });
+  return Type.Optional(Type.Array(item, { description, maxItems: TRANSACTION_LIMITS.operations }));
+}
+
+const CONDITIONS = {
+  version: text("The key has this version."),
+  ...bytesFields("value", "The key has this value."),
+  absent: Type.Optional(Type.Literal(true, { description: "The key does not exist." })),
+  fencingToken: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: Number.MAX_SAFE_INTEGER,
+      description: "The lock of this name is still held with this token.",
+    }),
+  ),
+};
+const VALUE_FIELDS = bytesFields("value", "The value.");
+
+const REQUEST = Type.Object(
+  {
+    checks: operations("Check", "All must hold. Each has a key and exactly one condition.", CONDITIONS, CONDITIONS),
+    gets: operations("Get", "They see the state before the writes.", {}),
+    deletes: operations("Delete", "Applied before the puts.", {}),
+    puts: operations("Put", "The last put of a key wins.", { ...VALUE_FIELDS, ttlMs: TTL }, VALUE_FIELDS),
+  },
+  { title: "Transaction", additionalProperties: false },
+);
+
+const RESULT = Type.Object(
+  {
+    gets: Type.Array(Type.Object({ ...KEY_FIELDS, ...VALUE_FIELDS, absent: CONDITIONS.absent }), {
+      description: "In the order of the request.",
+    }),
+  },
+  { title: "TransactionResult" },
+);
+
+type Request = Required<Static<typeof REQUEST>>;
+
+const keyOf = (operation: Request["gets"][number]): Buffer => bytesFromJson("key", operation);
+
+function addCheck(transaction: Transaction, check: Request["checks"][number]): void {
+  const [key, { version, absent, fencingToken }] = [keyOf(check), check];
+  if (fencingToken !== undefined) transaction.checkLock({ key, fencingToken });
+  // An ETag will do too.
+  else if (version !== undefined) transaction.check(key, { version: version.replace(/^"(.*)"$/, "$1") });
+  else transaction.check(key, absent ? undefined : bytesFromJson("value", check));
+}
+
+export const TRANSACTION = defineRoute({
+  operation: "transaction",
+  method: "POST",
+  path: "/v1/txn",
+  isWrite: true,
+  summary: "Run a transaction",
+  retry:
+    "If it checks the version of a key that it writes, it applies at most once, but a 412 may be due to the first attempt.",
+  body: REQUEST,
+  responses: {
+    200: { description: "All operations were applied.", body: RESULT },
+    412: { description: "The check at the index failedCheck does not hold. Nothing was changed." },
+  },
+  keys: ({ body: { checks = [], gets = [], deletes = [], puts = [] } }) =>
+    [...puts, ...deletes, ...checks, ...gets].map(keyOf),
+  async handle({ kv, body }) {
+    const { checks = [], gets = [], deletes = [], puts = [] } = body;
+    for (const [name, list] of Object.entries(body))
+      for (const [at, operation] of list.entries()) requireExactBytes(operation, `${name}[${at}]`);
+    const transaction = kv.atomic();
+    for (const check of checks) addCheck(transaction, check);
+    for (const get of gets) transaction.get(keyOf(get));
+    for (const deletion of deletes) transaction.delete(keyOf(deletion));
+    for (const put of puts) transaction.put(keyOf(put), bytesFromJson("value", put), { ttlMs: put.ttlMs });
+    const { ok, values, failedCheck } = await transaction.commit();
+    if (!ok) {
+      const which = failedCheck === undefined ? "a check" : `checks[${failedCheck.index}]`;
+      throw new Problem("CONDITION_FAILED", `${which} does not hold, so nothing was written`, {
+        failedCheck: failedCheck?.index,
+      });
+    }
+    return {
+      gets: gets.map((get, at) => ({ ...get, ...(values[at] ? bytesToJson("value", values[at]) : { absent: true }) })),
+    };
+  },
+});

@@ -53,6 +53,7 @@ export type {
 export { createRaftHost } from "./node/index.js";
 export type {
   AdmissionSettings,
+  StaleDiskCheckSettings,
   CommittedConfChange,
   CommittedEntry,
   GroupDescription,

@@ -294,9 +294,9 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** Returns etcd's cancel reason for an auth error. Other errors are thrown, and end the call. */
-  *#refusal(admission: Work<Authorizer>, span?: Span): Work<string | undefined> {
+  *#refusal(authorization: Work<Authorizer>, span?: Span): Work<string | undefined> {
     try {
-      const authorizer = yield* admission;
+      const authorizer = yield* authorization;
       if (span !== undefined) authorizer.requireRead(span);
       return undefined;
     } catch (error) {

@@ -73,7 +73,7 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
   const engine = await openStoreEngine({
     ...options,
     storeId: memberId,
-    admission: "members",
+    staleDiskCheck: "members",
     // PD's records are small, and every way out of a full cluster needs some: restarting, adding and draining stores.
     writesIntoReserve: true,
     initialRegions: expect === "first" ? [wholeKeyspace(memberId)] : [],

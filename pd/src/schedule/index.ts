@@ -2,7 +2,7 @@
  * schedule: decides what should be done, and does nothing: checkers examine one region, schedulers the whole cluster, requests come
  * through the API. All are pure: a view of the cluster and the time in, proposals with reasons out. Called by the service.
  */
-export { Admission, limitOf } from "./admission.js";
+export { OperationLimiter, limitOf } from "./operation-limiter.js";
 export { contextOf, type ClusterScheduler, type ScheduleContext } from "./context.js";
 export { drainStatus, unknownPeerRisk, neededVoteRisk } from "./drain-status.js";
 export { planKeyspaceSplit, placementOf } from "./keyspace-splits.js";

@@ -106,7 +106,7 @@ export class Guests {
       this.#requireCapacity();
       const admittedAt = Math.floor(clock.wallMs());
       const record = { clusterId, name, authorities, origin, admittedAt, removed: false };
-      const loss = lossAtAdmission(request, host, admittedAt);
+      const loss = lossAtRegistration(request, host, admittedAt);
       this.#isAdmitting = true;
       try {
         await host.records.saveGuest(record, loss);
@@ -218,7 +218,11 @@ function connectedStores({ loss, sessions }: Coordinator): number {
 }
 
 /** A guest that has data begins with lost metadata: else an empty store that comes first would begin a second cluster over it. */
-function lossAtAdmission({ guestId, hasData }: AddGuestRequest, host: Coordinator, since: number): PdLoss | undefined {
+function lossAtRegistration(
+  { guestId, hasData }: AddGuestRequest,
+  host: Coordinator,
+  since: number,
+): PdLoss | undefined {
   if (hasData === null && host.loss.state !== undefined) {
     throw new RheaError(
       "OPERATION_REFUSED",

@@ -5,7 +5,7 @@ import { storeHealth, type Cluster, type RegionView } from "../cluster/index.js"
 import type { OperationTable, OperationView, Proposal } from "../operations/index.js";
 import type { PluginRunner } from "../plugins/index.js";
 import {
-  Admission,
+  OperationLimiter,
   checkRegion,
   contextOf,
   limitOf,
@@ -44,7 +44,7 @@ export interface PlannerOptions {
 /** Driven by the coordinator's tick and by region heartbeats. */
 export class Planner {
   readonly #options: PlannerOptions;
-  readonly #admission = new Admission();
+  readonly #limiter = new OperationLimiter();
   readonly #cursors = new RegionCursors();
   /** Schedulers that found nothing to do, and when they are asked again. */
   readonly #backoffs = new Map<ClusterScheduler, { readonly untilMs: number; readonly delayMs: number }>();
@@ -176,7 +176,7 @@ export class Planner {
   #start(proposal: Proposal, nowMs: number): OperationView | undefined {
     const { cluster, operations, logger } = this.#options;
     const running = operations.countOf(proposal.kind);
-    const refusal = this.#admission.admit(proposal, running, cluster.settings, nowMs);
+    const refusal = this.#limiter.tryAcquire(proposal, running, cluster.settings, nowMs);
     if (refusal !== undefined) return undefined;
     const outcome = operations.add(proposal, nowMs);
     if (outcome.kind === "added") return outcome.operation;

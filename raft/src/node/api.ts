@@ -4,6 +4,7 @@
  */
 export type {
   AdmissionSettings,
+  StaleDiskCheckSettings,
   HostLimits,
   DiskSpace,
   HostStats,

@@ -88,7 +88,7 @@ export interface RaftObserver {
 }
 
 /** Settings of the stale-disk check: a restarted process proves that its disk was not rolled back before its peers vote, acknowledge or lead. */
-export interface AdmissionSettings {
+export interface StaleDiskCheckSettings {
   /**
    * Who confirms the disk if the stores of a group's other voters do not all respond. "pd": the placement driver, through {@link RaftHost.admit}.
    * "members": a majority of the voters, after 3 s.
@@ -107,6 +107,9 @@ export interface AdmissionSettings {
   readonly durableFrame?: () => number | undefined;
 }
 
+/** The former name of {@link StaleDiskCheckSettings}. */
+export type AdmissionSettings = StaleDiskCheckSettings;
+
 /** What a host needs. */
 export interface RaftHostOptions {
   /** Processes of different clusters refuse each other. */
@@ -120,6 +123,8 @@ export interface RaftHostOptions {
   /** The feature level that this build supports, sent in handshakes. */
   readonly featureLevel: number;
   /** Enables the stale-disk check. Default: groups start at once, and the incarnations of other processes are remembered only in memory. */
+  readonly staleDiskCheck?: StaleDiskCheckSettings | undefined;
+  /** The former name of `staleDiskCheck`, which takes precedence. */
   readonly admission?: AdmissionSettings | undefined;
   /** The opened log. Its owner closes it, after the host. */
   readonly log: RaftLog;
@@ -242,7 +247,7 @@ export interface RaftHost {
   admit(): void;
   /** Records the stores that the placement driver lists: all at first, then those that change. */
   meet(stores: readonly ListedStore[]): void;
-  /** Returns the groups that wait for the stale-disk check ({@link AdmissionSettings}), and the stores that they wait for. */
+  /** Returns the groups that wait for the stale-disk check ({@link StaleDiskCheckSettings}), and the stores that they wait for. */
   waitingGroups(): readonly WaitingGroup[];
   /**
    * Before this process stops: transfers all leaderships to other voters. Resolves when none is left that somebody could take, or after

@@ -70,10 +70,11 @@ class Host implements RaftHost, GroupHost<Group> {
     this.saveSemaphore = new SaveSemaphore(this.limits.maxSnapshotSaves);
     this.snapshotSchedule = new SnapshotSchedule({ clock, scheduler, rng });
     const logger = rateLimitedLogger(options.logger, clock); // for what other stores can cause
-    const { address = "", admission } = options;
-    const durableFrame = (): number | undefined => admission && (admission.durableFrame?.() ?? log.durableFrame?.());
+    const { address = "", staleDiskCheck = options.admission } = options;
+    const durableFrame = (): number | undefined =>
+      staleDiskCheck && (staleDiskCheck.durableFrame?.() ?? log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
-    this.#handshaker = new Handshaker(local, admission?.lives, options.storeName);
+    this.#handshaker = new Handshaker(local, staleDiskCheck?.lives, options.storeName);
     const groups = (): Iterable<Group> => this.#groups.values();
     this.#resolve = addressResolver(options, this.#handshaker, groups);
     this.#staging = new SnapshotStaging(disk, options.snapshotDirectory, incarnation);
@@ -91,7 +92,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.#cycle = this.#createCycle();
     this.#failover = this.#createFailover();
     const { tickMs } = this.limits;
-    const gossip = new LogPositionGossip({ admission, storeId, tickMs, links: this.#links, groups, durableFrame });
+    const gossip = new LogPositionGossip({ staleDiskCheck, storeId, tickMs, links: this.#links, groups, durableFrame });
     const deps = {
       options,
       limits: this.limits,
@@ -299,15 +300,15 @@ class Host implements RaftHost, GroupHost<Group> {
       },
       onUp: (id) => this.#quiescer.onReachable(id),
       onStale: (error) => {
-        if (this.options.admission !== undefined) this.#loop.fail(error);
+        if (this.options.staleDiskCheck !== undefined) this.#loop.fail(error);
       },
     });
   }
 
   #createStaleDiskCheck(logger: Logger): StaleDiskCheck {
-    const { admission, net, scheduler } = this.options;
+    const { staleDiskCheck = this.options.admission, net, scheduler } = this.options;
     return new StaleDiskCheck({
-      settings: admission,
+      settings: staleDiskCheck,
       handshaker: this.#handshaker,
       net,
       scheduler,

@@ -11,7 +11,7 @@ describe("raft host: a restarted store proves that its disk is not stale", () =>
 
   async function start(count: number): Promise<void> {
     cluster = new TestCluster();
-    cluster.admission = "pd";
+    cluster.staleDiskCheck = "pd";
     await cluster.start(count);
     [a, b, c] = [cluster.store(1), cluster.store(2), cluster.store(3)];
     for (const store of cluster.stores) store.host.admit();
@@ -368,7 +368,7 @@ describe("raft host: a restarted store proves that its disk is not stale", () =>
   it("goes on with PD's confirmation among stores of a version that cannot answer", async () => {
     for (const store of cluster.stores) store.kill();
     await a.open();
-    cluster.admission = undefined;
+    cluster.staleDiskCheck = undefined;
     await b.open();
     await c.open();
     await cluster.time.advance(3_000);
@@ -378,7 +378,7 @@ describe("raft host: a restarted store proves that its disk is not stale", () =>
   });
 
   it("starts a group at once, or with a majority after a time, where no PD stands above it", async () => {
-    cluster.admission = "members";
+    cluster.staleDiskCheck = "members";
     for (const store of cluster.stores) store.kill();
     await a.open();
     await b.open();

@@ -1,5 +1,5 @@
 /**
- * The stale-disk check ("admission" in the public API and on the wire). Raft is unsafe if a disk was rolled back, for example to a volume snapshot,
+ * The stale-disk check ("admission" on the wire). Raft is unsafe if a disk was rolled back, for example to a volume snapshot,
  * because the replica has forgotten votes and entries. So after a restart the host delays each group until PD (the placement driver) or the stores of
  * the group's other voters confirm that they have seen no newer incarnation (start) of this process. This file sends and serves those probes;
  * `start-decision.ts` has the rule, and docs/internals/store-identity.md the argument.

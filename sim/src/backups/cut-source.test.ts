@@ -76,7 +76,7 @@ describe("the cut source", () => {
     assert.match((await take()).gaps[0]?.reason ?? "", /answered too late/);
   });
 
-  it("gets no terms from replicas that wait for admission", async () => {
+  it("gets no terms from replicas that wait for the stale-disk check", async () => {
     const [store = assert.fail()] = cluster.stores();
     for (const one of [...cluster.members, ...cluster.stores()]) one.kill();
     store.start();

@@ -77,7 +77,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
     find: "waiting.has(regionId)",
     replace: "false",
     breaks: "a disk that may be an older copy confirms a leader",
-    test: [SOURCE, "wait for admission"],
+    test: [SOURCE, "wait for the stale-disk check"],
   },
   {
     name: "cutDuringRestore",

@@ -37,7 +37,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     also: [
       {
         file: "raft/src/node/host.ts",
-        find: "new Handshaker(local, admission?.lives, options.storeName)",
+        find: "new Handshaker(local, staleDiskCheck?.lives, options.storeName)",
         replace: "new Handshaker(local)",
       },
     ],

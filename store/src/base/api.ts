@@ -9,7 +9,7 @@ import type {
   StoreInit,
   ProcedureCode,
 } from "@rhea/proto";
-import type { AdmissionSettings, HostLimits, LogStats, RaftHost, RaftObserver } from "@rhea/raft";
+import type { StaleDiskCheckSettings, HostLimits, LogStats, RaftHost, RaftObserver } from "@rhea/raft";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
 
@@ -72,7 +72,7 @@ export interface StoreEngineOptions {
    * Enables the stale-disk check: after a restart, regions stay out of raft until PD or all other voters confirm that this disk was not rolled back. Use
    * "members" without PD. By default regions join at once, and only processes that have not restarted detect a peer's stale disk.
    */
-  readonly admission?: AdmissionSettings["authority"] | undefined;
+  readonly staleDiskCheck?: StaleDiskCheckSettings["authority"] | undefined;
   /** With the stale-disk check: persists that this process joins a raft group, before it does. Default: every start is a new incarnation. */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
   /** Whether heartbeats to PD are currently failing. */

@@ -57,7 +57,7 @@ export async function openEngine(
   const { markers, check } = await openBatchMarkers(kv);
   const stored = await loadRegions(kv);
   const counters = new EngineCounters();
-  const { log, durableFrame, admission } = await openOwnLog(options, raft, counters, fatal);
+  const { log, durableFrame, staleDiskCheck } = await openOwnLog(options, raft, counters, fatal);
   const overlay = new Overlay({
     kv,
     markers,
@@ -78,7 +78,7 @@ export async function openEngine(
     incarnation: options.incarnation,
     bootNonce: options.bootNonce,
     featureLevel: FEATURE_LEVEL,
-    admission,
+    staleDiskCheck,
     log,
     disk: env.disk,
     snapshotDirectory: options.snapshotDirectory,
@@ -121,9 +121,8 @@ async function openOwnLog(
 ) {
   const { env, incarnation, onRecovering } = options;
   const place = { disk: env.disk, directory: options.logDirectory, onFailed };
-  const { admission: authority, noteTakingPart, isPdAway } = options;
-  // In the raft library, `admission` is the stale-disk check.
-  const staleDiskCheck =
+  const { staleDiskCheck: authority, noteTakingPart, isPdAway } = options;
+  const checkBasis =
     authority === undefined ? undefined : { authority, isPdAway, lives: await IncarnationRegistry.open(place) };
   const onSynced = (ms: number): void => counters.logSyncTimes.add(ms);
   const { clock, logger } = env;
@@ -147,10 +146,10 @@ async function openOwnLog(
     await noteTakingPart?.(isPartly);
     foundFrame = undefined;
   };
-  const admission = staleDiskCheck && {
-    ...staleDiskCheck,
+  const staleDiskCheck = checkBasis && {
+    ...checkBasis,
     durableFrame,
     ...(noteTakingPart && { noteTakingPart: takePart }),
   };
-  return { log, durableFrame, admission };
+  return { log, durableFrame, staleDiskCheck };
 }

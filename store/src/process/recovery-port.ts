@@ -14,7 +14,7 @@ const GRACE_MS = 200;
 
 /** Engine options in recovery mode: groups skip the stale-disk check and cannot reach other stores. */
 export const ISOLATED = {
-  admission: undefined,
+  staleDiskCheck: undefined,
   placeKeyspace: undefined,
   compareIntervalMs: 0,
   resolveStore: () => undefined,

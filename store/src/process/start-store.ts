@@ -271,7 +271,7 @@ function engineOptions(
     incarnation: identity.incarnation,
     newestLogIncarnation: identity.previousIncarnation,
     bootNonce,
-    admission: fakePd === undefined ? "pd" : "members",
+    staleDiskCheck: fakePd === undefined ? "pd" : "members",
     noteFoundFrame: (frame) => noteFoundFrame(directories, identity, frame),
     noteTakingPart: (isPartly) => noteTakingPart(directories, identity, isPartly),
     logDirectory: directories.logDirectory,

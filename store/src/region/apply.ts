@@ -351,12 +351,12 @@ function respondFromSession(
 function finish(region: Region, entryCommand: EntryCommand, result: CommandResultInit): void {
   const { command, pending } = entryCommand;
   const { revision, sessions } = region;
-  const { overdrawnBytes } = sessions;
+  const { excessRewriteBytes } = sessions;
   const bytes = result === APPLIED ? encodeApplied(revision) : encodeResult({ ...result, revision });
   if (command.clientId.length > 0 && !sessions.record(command, bytes, entryCommand, region.time.timestamp))
     region.context.largeResults.put(command, bytes);
-  if (sessions.overdrawnBytes > overdrawnBytes)
-    region.context.rewrites.spend(entryCommand.user, sessions.overdrawnBytes - overdrawnBytes);
+  if (sessions.excessRewriteBytes > excessRewriteBytes)
+    region.context.rewrites.spend(entryCommand.user, sessions.excessRewriteBytes - excessRewriteBytes);
   pending?.sink.command(pending.id, bytes);
 }
 

@@ -67,9 +67,9 @@ export class RegionSessions {
     return this.#plain?.bytes ?? this.#sum(({ bytes }) => bytes + BOUNDARY_BYTES) - BOUNDARY_BYTES;
   }
 
-  /** See {@link SessionTable.overdrawnBytes}. */
-  get overdrawnBytes(): number {
-    return this.#plain?.overdrawnBytes ?? this.#sum(({ overdrawnBytes }) => overdrawnBytes);
+  /** See {@link SessionTable.excessRewriteBytes}. */
+  get excessRewriteBytes(): number {
+    return this.#plain?.excessRewriteBytes ?? this.#sum(({ excessRewriteBytes }) => excessRewriteBytes);
   }
 
   /** Region time since which the oldest session has not been used, or the oldest boundary stands; Infinity without any. */
@@ -81,8 +81,8 @@ export class RegionSessions {
     return Math.max(...this.#parts.map(({ table }) => table.watermark(user)));
   }
 
-  wouldOverdraw(command: Command): boolean {
-    return this.#partsOf(command).some(({ table }) => table.wouldOverdraw(command));
+  wouldExceedCredit(command: Command): boolean {
+    return this.#partsOf(command).some(({ table }) => table.wouldExceedCredit(command));
   }
 
   /** Checks a command before it is applied. It was applied to all its keys or to none, so one table that has it is enough. */

@@ -77,7 +77,7 @@ const NEW: SessionLookup = { kind: "new" };
 /** Sessions of one key range. */
 export class SessionTable {
   /** Bytes of results that were stored again beyond their sessions' credit (`rewrite-budget.ts`). Not replicated. */
-  overdrawnBytes = 0;
+  excessRewriteBytes = 0;
   /** By their last use, oldest first, unless some were loaded since. */
   #sessions = new Map<string, Session>();
   #isInOrder = true;
@@ -115,7 +115,7 @@ export class SessionTable {
   }
 
   /** Whether the command would have more results stored again than its session has earned. */
-  wouldOverdraw({ clientId, lowestOutstanding }: CommandIdentity): boolean {
+  wouldExceedCredit({ clientId, lowestOutstanding }: CommandIdentity): boolean {
     const session = this.#sessions.get(idOf(clientId));
     if (session === undefined) return false;
     let left = session.credit + CREDIT.command;
@@ -154,7 +154,7 @@ export class SessionTable {
     raiseFloor(session, command.lowestOutstanding);
     const wasDirty = this.#dirty.has(clientId);
     const credit = session.credit + CREDIT.command - (wasDirty ? 0 : storedBytes(session));
-    if (credit < 0) this.overdrawnBytes -= credit;
+    if (credit < 0) this.excessRewriteBytes -= credit;
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
     const freeBytes = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
     const isCached = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, freeBytes);

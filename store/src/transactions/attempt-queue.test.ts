@@ -20,7 +20,7 @@ function makeQueue() {
       false,
     );
     const at = states.push("waits") - 1;
-    void queued.admission.then((how) => (states[at] = "failedEntry" in how ? `fails ${how.failedEntry}` : how.kind));
+    void queued.waitResult.then((how) => (states[at] = "failedEntry" in how ? `fails ${how.failedEntry}` : how.kind));
     return queued;
   };
   return { enter, statesAfter: (ms: number) => time.advance(ms).then(() => states) };

@@ -13,7 +13,7 @@ const MAX_WAIT_MS = 5_000;
 const STALL_MS = 500;
 
 /** How a wait ends. `failedEntry`: the index of an operation whose check was seen to fail during the wait. */
-export type Admission =
+export type WaitResult =
   | { readonly kind: "start" }
   | { readonly kind: "check failed"; readonly failedEntry: number }
   | { readonly kind: "timeout" };
@@ -21,7 +21,7 @@ export type Admission =
 export interface QueuedAttempt {
   /** Whether a conflicting attempt was ahead at its arrival. */
   readonly mustWait: boolean;
-  readonly admission: Promise<Admission>;
+  readonly waitResult: Promise<WaitResult>;
   /** Lets the next attempts start. `failedEntry`: the operation whose check was seen to fail. Idempotent. */
   leave(failedEntry?: number): void;
 }
@@ -31,7 +31,7 @@ interface Entry extends KeyRequest {
   /** The lowest key that it writes, or else its lowest key. */
   readonly firstKey: string;
   readonly arrival: number;
-  readonly admit: (admission: Admission) => void;
+  readonly endWait: (waitResult: WaitResult) => void;
   /** The latest arrival when the attempt started; undefined while it waits. */
   startedAfter?: number;
   hasLeft?: true;
@@ -49,11 +49,11 @@ export class AttemptQueue {
 
   /** `operations`: in key order. `mayWriteAll`: for a procedure, whose operations list no writes. */
   enter(operations: readonly KeyValue[], mayWriteAll: boolean): QueuedAttempt {
-    let admit: Entry["admit"] = () => undefined;
-    const admission = new Promise<Admission>((resolve) => (admit = resolve));
+    let endWait: Entry["endWait"] = () => undefined;
+    const waitResult = new Promise<WaitResult>((resolve) => (endWait = resolve));
     const keys = modesOf(operations, mayWriteAll);
     const [firstKey = ""] = [...keys].find(([, mode]) => mode === "exclusive") ?? keys.keys();
-    const entry: Entry = { operations, keys, firstKey, arrival: ++this.#arrivals, admit };
+    const entry: Entry = { operations, keys, firstKey, arrival: ++this.#arrivals, endWait };
     this.#queue.add(entry);
     const mustWait = this.#queue.isBlocked(entry);
     if (!mustWait) this.#start(entry);
@@ -66,7 +66,7 @@ export class AttemptQueue {
       this.#remove(entry);
       if (hasOvertaken) this.#overtakeWith(firstKey);
     };
-    return { mustWait, admission, leave };
+    return { mustWait, waitResult, leave };
   }
 
   #start(entry: Entry): void {
@@ -74,7 +74,7 @@ export class AttemptQueue {
     entry.startedAfter = this.#arrivals;
     entry.timer?.cancel();
     entry.timer = this.#scheduler.setTimer(STALL_MS, () => this.#onStall(entry));
-    entry.admit({ kind: "start" });
+    entry.endWait({ kind: "start" });
   }
 
   /** Lets waiters overtake, but only one for each first key. More would just wait for each other's intents. */
@@ -106,8 +106,8 @@ export class AttemptQueue {
     return this.#queue.on(key).filter(({ startedAfter }) => startedAfter === undefined);
   }
 
-  #refuse(entry: Entry, admission: Admission): void {
-    entry.admit(admission);
+  #refuse(entry: Entry, waitResult: WaitResult): void {
+    entry.endWait(waitResult);
     this.#remove(entry);
   }
 

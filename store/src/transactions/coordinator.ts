@@ -73,15 +73,15 @@ export class TransactionCoordinator {
   async #enqueue(region: Region, pending: PendingCommand, epoch: Epoch): Promise<void> {
     const operations = inKeyOrder(operationsOf(pending.command));
     const queued = this.#queue.enter(operations, !listsItsWrites(pending.command));
-    const admission = await queued.admission;
-    if (admission.kind === "timeout") {
+    const waitResult = await queued.waitResult;
+    if (waitResult.kind === "timeout") {
       this.counts.failed++;
       const message = `region ${region.regionId}: too many transactions are queued for the same keys; retry`;
       pending.sink.error(pending.id, new RheaError("SERVER_BUSY", message, { details: { regionId: region.regionId } }));
       return;
     }
     let failedEntry: number | undefined;
-    if (admission.kind === "check failed") failedEntry = admission.failedEntry;
+    if (waitResult.kind === "check failed") failedEntry = waitResult.failedEntry;
     else if (queued.mustWait) failedEntry = await findFailedLocalCheck(region, pending, operations, epoch);
     // The region may have changed during the wait.
     if (respondsAtOnce(region, pending, epoch)) queued.leave();

@@ -82,7 +82,7 @@ async function admit(
   const authorities = isEnabled ? authoritiesOf(deps.caches, guest) : "";
   if (known?.authorities === authorities) return known;
   if (!deps.isLeader()) return undefined;
-  // Stores are created only after admission, so an unknown guest with stores means that PD has lost its metadata.
+  // Stores are created only after PD has registered the guest, so an unknown guest with stores means that PD has lost its metadata.
   const hasData = guest.claims.store.size + guest.records.size > 0;
   try {
     await pd().addGuest({ clusterId, name, authorities, hasData, origin: "operator" }, CALL);

@@ -2,7 +2,7 @@
 import { MERGE_LEVEL } from "@rhea/proto";
 import { sharedBoundary, describeRegion, isBusyStore, peerOnStore, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
-import { limitOf } from "../admission.js";
+import { limitOf } from "../operation-limiter.js";
 import type { Checker, ScheduleContext } from "../context.js";
 import { adjacentRegions, planBestMerge } from "../merge-plan.js";
 import { isHealthyRegion } from "../move-steps.js";

@@ -12,7 +12,7 @@ describe("the witnesses of a disk", () => {
     async function runBeside(storeId: number, start: { hasStarted: boolean; isSettled: boolean }) {
       const lives = await open();
       new LogPositionGossip({
-        admission: { authority: "pd", lives, isPdAway: () => true },
+        staleDiskCheck: { authority: "pd", lives, isPdAway: () => true },
         storeId: 1,
         tickMs: 1_000,
         links: { ping: () => undefined, isUp: (id) => id === storeId },

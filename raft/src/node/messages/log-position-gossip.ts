@@ -3,7 +3,7 @@
  * Heartbeats carry the position between leaders and followers. This adds pings between followers, which otherwise exchange nothing and may be the only
  * survivors. See docs/internals/store-identity.md.
  */
-import type { AdmissionSettings } from "../host-api.js";
+import type { StaleDiskCheckSettings } from "../host-api.js";
 import type { Links } from "./links.js";
 
 const INTERVAL_MS = 3_000;
@@ -11,7 +11,7 @@ const POLL_MS = 1_000;
 
 export interface LogPositionGossipOptions {
   /** The stale-disk check's settings; undefined if it is disabled. Their `lives` is the incarnation registry. */
-  readonly admission: AdmissionSettings | undefined;
+  readonly staleDiskCheck: StaleDiskCheckSettings | undefined;
   readonly storeId: number;
   readonly tickMs: number;
   readonly links: Pick<Links, "ping" | "isUp">;
@@ -32,20 +32,20 @@ export class LogPositionGossip {
 
   /** Called after each tick. `start`: whether the stale-disk check may have let any group start, and whether it has finished for all. */
   onTick(tick: number, start: { readonly hasStarted: boolean; readonly isSettled: boolean }): void {
-    const { admission, tickMs } = this.#options;
-    if (admission === undefined) return;
+    const { staleDiskCheck, tickMs } = this.#options;
+    if (staleDiskCheck === undefined) return;
     if (tick % Math.ceil(POLL_MS / tickMs) === 0) {
       const { hasStarted, isSettled } = start;
-      if (isSettled) admission.lives.endDoubt();
-      if (isSettled || hasStarted) this.#noteWitnesses(admission);
+      if (isSettled) staleDiskCheck.lives.endDoubt();
+      if (isSettled || hasStarted) this.#noteWitnesses(staleDiskCheck);
     }
     if (tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;
-    admission.lives.keepLogs();
+    staleDiskCheck.lives.keepLogs();
     this.#broadcast();
   }
 
   /** While PD is unreachable, persists which stores receive the log position (the witnesses). A restart from this disk must then probe one of them. */
-  #noteWitnesses({ lives, isPdAway }: AdmissionSettings): void {
+  #noteWitnesses({ lives, isPdAway }: StaleDiskCheckSettings): void {
     const { links } = this.#options;
     if (isPdAway?.() !== true) {
       this.#connected = undefined;

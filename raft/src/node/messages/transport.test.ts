@@ -71,7 +71,7 @@ describe("raft host: transport", () => {
   });
 
   it("hears nothing more of an incarnation once a newer one is known, though its stream still stands", async () => {
-    cluster.admission = "members";
+    cluster.staleDiskCheck = "members";
     await cluster.start(1);
     const { host } = cluster.store(1);
     let isClosed = false;
@@ -83,7 +83,7 @@ describe("raft host: transport", () => {
       return host.stats().messagesReceived - before;
     };
     equal(await say(), 1);
-    // As a store does that asks for its admission.
+    // As a store does that runs the stale-disk check.
     const other = { ...good, incarnation: 6, address: "" };
     await cluster.time.finish(
       cluster.net

@@ -10,7 +10,7 @@ import { openLog } from "../../log/index.js";
 import type { RaftLog } from "../../log/api.js";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
 import type {
-  AdmissionSettings,
+  StaleDiskCheckSettings,
   CommittedConfChange,
   CommittedEntry,
   HostLimits,
@@ -245,8 +245,8 @@ export class TestStore {
     const logger = recordingLogger(this.lines);
     const onFailed = (error: RheaError): void => void this.fatal.push(error);
     const log = await openLog({ disk, directory: "log", clock: time.clock, logger, onFailed });
-    const { admission: authority } = this.cluster;
-    const admission =
+    const { staleDiskCheck: authority } = this.cluster;
+    const staleDiskCheck =
       authority === undefined
         ? undefined
         : {
@@ -256,7 +256,8 @@ export class TestStore {
             ...noting,
           };
     const host = createRaftHost({
-      admission,
+      // Stores use the current name, so these tests cover the former one.
+      admission: staleDiskCheck,
       clusterId: 1,
       storeId: this.storeId,
       incarnation: this.incarnation,
@@ -326,7 +327,7 @@ export class TestStore {
   async #beginIncarnation(
     random: Uint8Array,
   ): Promise<{ bootNonce: Uint8Array; noteTakingPart?: (isPartly: boolean) => Promise<void> }> {
-    if (this.cluster.admission === undefined) {
+    if (this.cluster.staleDiskCheck === undefined) {
       this.incarnation++;
       return { bootNonce: random };
     }
@@ -369,7 +370,7 @@ export class TestCluster {
   snapshots: Omit<SnapshotOptions, "storage"> | undefined;
   readonly addresses = new Map<number, string>();
   /** Set: restarted stores opened from now on have to prove that their disk is not stale. */
-  admission: AdmissionSettings["authority"] | undefined;
+  staleDiskCheck: StaleDiskCheckSettings["authority"] | undefined;
   isPdAway = false;
   /** What all hosts opened from now on are given beside the usual. */
   hostOptions: Partial<RaftHostOptions> = {};

@@ -17,13 +17,13 @@ export function limitOf(kind: OperationKind, settings: ClusterSettings): number 
   return Math.min(own ?? Infinity, settings.operationLimit);
 }
 
-/** Admits proposals that PD made itself. Requested operations do not pass here. */
-export class Admission {
+/** Limits the operations that PD made itself. Requested operations do not pass here. */
+export class OperationLimiter {
   /** By store: a bucket of tokens that fills with time, and is full at first. */
   readonly #buckets = new Map<number, { tokens: number; atMs: number }>();
 
-  /** Admits a proposal and takes its tokens, or says what it has to wait for. */
-  admit(proposal: Proposal, running: number, settings: ClusterSettings, nowMs: number): string | undefined {
+  /** Takes the tokens for a proposal, or says what it has to wait for. */
+  tryAcquire(proposal: Proposal, running: number, settings: ClusterSettings, nowMs: number): string | undefined {
     const limit = limitOf(proposal.kind, settings);
     if (running >= limit) return `${running} ${proposal.kind} operations are running, ${limit} allowed`;
     const stores = new Set<number>();

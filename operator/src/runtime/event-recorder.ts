@@ -1,5 +1,5 @@
 /** Kubernetes Events: what `kubectl describe` shows at the end. */
-import { RheaError, type Environment, type TimerHandle } from "@rhea/common";
+import { RheaError, TokenBucket, type Environment, type TimerHandle } from "@rhea/common";
 import { defined } from "../defined.js";
 import { isKubeNotFound, RESOURCES, type KubeClient, type KubeEvent, type KubeObject } from "../kube/index.js";
 import { microTime } from "./kube-time.js";
@@ -57,7 +57,7 @@ export class EventRecorder {
   readonly #options: EventRecorderOptions;
   /** Least recently seen first. */
   readonly #allSeries = new Map<string, Series>();
-  readonly #buckets = new Map<string, { tokens: number; atMs: number }>();
+  readonly #buckets = new Map<string, TokenBucket>();
   readonly #pending: Series[] = [];
   #writing: Promise<void> | undefined;
   #names = 0;
@@ -141,13 +141,11 @@ export class EventRecorder {
 
   /** A bucket per object, as client-go's spam filter. */
   #takeToken(object: string, now: number): boolean {
-    const bucket = this.#buckets.get(object) ?? { tokens: BURST, atMs: now };
-    bucket.tokens = Math.min(BURST, bucket.tokens + (now - bucket.atMs) / REFILL_MS);
-    bucket.atMs = now;
+    const bucket = this.#buckets.get(object) ?? new TokenBucket({ burst: BURST, msPerToken: REFILL_MS });
     this.#buckets.delete(object);
     this.#buckets.set(object, bucket);
-    if (bucket.tokens < 1) return false;
-    bucket.tokens -= 1;
+    if (bucket.balance(now) < 1) return false;
+    bucket.take(1, now);
     for (const oldest of this.#buckets.keys()) {
       if (this.#buckets.size <= MAX_SERIES) break;
       this.#buckets.delete(oldest);

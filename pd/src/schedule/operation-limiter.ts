@@ -1,4 +1,5 @@
 /** Scheduling limits: concurrent operations per kind, and a per-store rate limit on adding and removing peers. */
+import { TokenBucket } from "@rhea/common";
 import type { ClusterSettings } from "../cluster/index.js";
 import type { OperationKind, Proposal } from "../operations/index.js";
 import { SCHEDULERS } from "./schedulers/index.js";
@@ -19,8 +20,8 @@ export function limitOf(kind: OperationKind, settings: ClusterSettings): number 
 
 /** Limits the operations that PD made itself. Requested operations do not pass here. */
 export class OperationLimiter {
-  /** By store: a bucket of tokens that fills with time, and is full at first. */
-  readonly #buckets = new Map<number, { tokens: number; atMs: number }>();
+  /** By store. */
+  readonly #buckets = new Map<number, TokenBucket>();
 
   /** Takes the tokens for a proposal, or says what it has to wait for. */
   tryAcquire(proposal: Proposal, running: number, settings: ClusterSettings, nowMs: number): string | undefined {
@@ -31,16 +32,16 @@ export class OperationLimiter {
       if (step.kind === "addLearner" || step.kind === "removePeer") stores.add(step.storeId);
     }
     for (const storeId of stores) {
-      if (this.#bucket(storeId, nowMs).tokens < 1)
+      if (this.#bucket(storeId).balance(nowMs) < 1)
         return `store ${storeId} changes ${STORE_RATE_PER_S} peers a second at most`;
     }
-    for (const storeId of stores) this.#bucket(storeId, nowMs).tokens--;
+    for (const storeId of stores) this.#bucket(storeId).take(1, nowMs);
     return undefined;
   }
 
-  #bucket(storeId: number, nowMs: number): { tokens: number } {
-    const { tokens, atMs } = this.#buckets.get(storeId) ?? { tokens: STORE_BURST, atMs: nowMs };
-    const bucket = { tokens: Math.min(STORE_BURST, tokens + ((nowMs - atMs) / 1000) * STORE_RATE_PER_S), atMs: nowMs };
+  #bucket(storeId: number): TokenBucket {
+    const bucket =
+      this.#buckets.get(storeId) ?? new TokenBucket({ burst: STORE_BURST, msPerToken: 1_000 / STORE_RATE_PER_S });
     this.#buckets.set(storeId, bucket);
     return bucket;
   }

@@ -2,14 +2,14 @@
  * Rate-limits the write amplification of client sessions, per user. A session is one record, so each command rewrites all of its client's unacknowledged
  * results. Rewrites beyond the session's own credit are charged here. Process-local: it only affects what a leader accepts.
  */
-import type { Clock } from "@rhea/common";
+import { TokenBucket, type Clock } from "@rhea/common";
 
-const BYTES_PER_MS = 2 << 10;
-const AHEAD_BYTES = 16 << 20;
+/** A token is one byte. */
+const LIMIT = { burst: 16 << 20, msPerToken: 1 / 2_048 } as const;
 
 export class RewriteBudget {
   readonly #clock: Clock;
-  readonly #users = new Map<number, { readonly spent: number; readonly atMs: number }>();
+  readonly #users = new Map<number, TokenBucket>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -17,16 +17,12 @@ export class RewriteBudget {
 
   /** For an applied command, wherever it was proposed. */
   spend(user: number, bytes: number): void {
-    this.#users.set(user, { spent: this.#spentBy(user) + bytes, atMs: this.#clock.monotonicMs() });
+    const bucket = this.#users.get(user) ?? new TokenBucket(LIMIT);
+    bucket.take(bytes, this.#clock.monotonicMs());
+    this.#users.set(user, bucket);
   }
 
   isUsedUp(user: number): boolean {
-    return this.#spentBy(user) > AHEAD_BYTES;
-  }
-
-  #spentBy(user: number): number {
-    const account = this.#users.get(user);
-    if (account === undefined) return 0;
-    return Math.max(0, account.spent - (this.#clock.monotonicMs() - account.atMs) * BYTES_PER_MS);
+    return (this.#users.get(user)?.balance(this.#clock.monotonicMs()) ?? 0) < 0;
   }
 }

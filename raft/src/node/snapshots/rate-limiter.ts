@@ -1,4 +1,4 @@
-import { sleep, type Clock, type Scheduler } from "@rhea/common";
+import { TokenBucket, sleep, type Clock, type Scheduler } from "@rhea/common";
 
 /** The burst allowed after an idle period, in ms at the full rate. */
 const BURST_MS = 100;
@@ -12,8 +12,8 @@ export interface RateLimiterOptions {
 /** Limits the total bandwidth of a process's outgoing snapshots. */
 export class RateLimiter {
   readonly #options: RateLimiterOptions;
-  /** The monotonic time at which all bytes so far would have been sent at the limit. */
-  #nextFreeMs = 0;
+  /** A token is one millisecond at the full rate. */
+  readonly #bucket = new TokenBucket({ burst: BURST_MS, msPerToken: 1 });
 
   constructor(options: RateLimiterOptions) {
     this.#options = options;
@@ -22,10 +22,7 @@ export class RateLimiter {
   /** Resolves when `bytes` may be sent. Callers are served in order. */
   async wait(bytes: number): Promise<void> {
     const { maxBytesPerSecond, clock, scheduler } = this.#options;
-    const nowMs = clock.monotonicMs();
-    const startMs = Math.max(this.#nextFreeMs, nowMs - BURST_MS);
-    this.#nextFreeMs = startMs + (bytes / maxBytesPerSecond) * 1_000;
-    const delayMs = this.#nextFreeMs - nowMs;
+    const delayMs = -this.#bucket.take((bytes / maxBytesPerSecond) * 1_000, clock.monotonicMs());
     if (delayMs > 0) await sleep(scheduler, delayMs);
   }
 }

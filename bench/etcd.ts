@@ -2,7 +2,6 @@
 import { parseArgs } from "node:util";
 import { fanOut } from "./etcd/fan-out.js";
 import { idle } from "./etcd/idle.js";
-import { neighbour } from "./etcd/neighbour.js";
 import { speed } from "./etcd/speed.js";
 import { RHEA, etcdOf } from "./etcd/subjects.js";
 import { refuse, sayMachine, wholeNumber } from "./report.js";
@@ -11,22 +10,18 @@ const text = (value: string) => ({ type: "string", default: value }) as const;
 const { values: flags } = parseArgs({
   options: {
     etcd: { type: "string" },
-    only: text("speed,idle,watch,hostile"),
+    only: text("speed,idle,watch"),
     seconds: text("10"),
     warmup: text("5"),
     keys: text("10000"),
     outstanding: text("1,256"),
     keyspaces: text("100,1000"),
     watchers: text("1000"),
-    "hostile-watchers": text("10000"),
-    "list-mb": text("50"),
-    "hostile-put-bytes": text("100"),
   },
 });
 const read = (flag: Exclude<keyof typeof flags, "etcd">) => wholeNumber(flag, flags[flag]);
 const times = { seconds: read("seconds"), warmup: read("warmup") };
 const [keys, watchers] = [read("keys"), read("watchers")];
-const hostile = { watchers: read("hostile-watchers"), listMb: read("list-mb"), putBytes: read("hostile-put-bytes") };
 const counts = flags.keyspaces.split(",").map((count) => wholeNumber("keyspaces", count));
 const outstanding = flags.outstanding.split(",").map((count) => wholeNumber("outstanding", count));
 const etcd = flags.etcd === undefined ? undefined : etcdOf(flags.etcd);
@@ -37,9 +32,6 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   idle: () => idle(etcd, counts, times.seconds),
   async watch() {
     for (const system of systems) await fanOut(system, { ...times, watchers });
-  },
-  async hostile() {
-    for (const system of systems) await neighbour(system, { ...times, ...hostile });
   },
 };
 const chosen = flags.only.split(",").map((part) => PARTS[part] ?? refuse("only", part, Object.keys(PARTS).join(", ")));

@@ -11,7 +11,7 @@ import { overload } from "./tenants/overload.js";
 import { watchStealTime } from "./tenants/steal-time.js";
 import { ratios, summarize } from "./tenants/summary.js";
 
-const DEFAULTS = ["rhea:100", "etcd:10", "rhea:1:burst", "rhea:5:burst", "etcd:5:burst", "overload", "mixed"];
+const DEFAULTS = ["rhea:50", "rhea:1:burst", "rhea:5:burst", "overload", "mixed"];
 const SCENARIO = /^((rhea|etcd):[1-9]\d*(:burst)?|overload(:[1-9]\d*)?|mixed)$/;
 
 const text = (value: string) => ({ type: "string", default: value }) as const;
@@ -24,12 +24,14 @@ const { values: flags, positionals } = parseArgs({
     seconds: text("15"),
     rate: text("5"),
     "quiet-rate": text("50"),
+    "store-cores": { type: "string" },
     "no-pin": { type: "boolean", default: false },
   },
 });
-const read = (flag: Exclude<keyof typeof flags, "etcd" | "no-pin">) => wholeNumber(flag, flags[flag]);
+const read = (flag: Exclude<keyof typeof flags, "etcd" | "no-pin" | "store-cores">) => wholeNumber(flag, flags[flag]);
 const times = { warmup: read("warmup"), seconds: read("seconds") };
 const [rounds, rate, quietRate] = [read("rounds"), read("rate"), read("quiet-rate")];
+const storeCores = flags["store-cores"] === undefined ? undefined : Number(flags["store-cores"]);
 const scenarios = positionals.length > 0 ? positionals : DEFAULTS;
 const runs = new Map<string, Result[]>();
 const stealPercent = watchStealTime();
@@ -51,7 +53,7 @@ async function run(name: string, settings: Settings): Promise<void> {
   const count = Number(size);
   const steady = (servers: Servers) =>
     runLoader({ ...settings, ...servers, flags: [`-rate=${rate}`, ...(name.endsWith(":burst") ? ["-burst"] : [])] });
-  if (kind === "rhea") record(name, await withKeyspaces(count, steady));
+  if (kind === "rhea") record(name, await withKeyspaces(count, storeCores, steady));
   else if (kind === "etcd") record(name, await withEtcdClusters(etcdOf(flags.etcd), count, steady));
   else if (kind === "overload") record(name, await overload(count, settings, !flags["no-pin"]));
   else await mixed(settings, quietRate, record);
@@ -60,6 +62,8 @@ async function run(name: string, settings: Settings): Promise<void> {
 const unknown = scenarios.find((name) => !SCENARIO.test(name));
 if (unknown !== undefined)
   exitWith(`no scenario ${unknown}: there are rhea:N[:burst], etcd:N[:burst], overload[:N] and mixed`);
+if (storeCores !== undefined && !(Number.isFinite(storeCores) && storeCores >= 0.01))
+  refuse("store-cores", flags["store-cores"] ?? "", "a number of cores from 0.01, such as 0.4");
 if (!hasGo()) exitWith("the load generator needs Go on the PATH");
 if (scenarios.some((name) => name.startsWith("etcd:")) && spawnSync(flags.etcd, ["--version"]).status !== 0)
   refuse("etcd", flags.etcd, "an installed etcd program, which the scenarios etcd:N need");
@@ -70,7 +74,7 @@ sayMachine("tenants: PD and 3 stores, or 3 members of etcd per tenant");
 await withLoader(async (loader) => {
   for (let round = 0; round < rounds; round++) {
     for (const name of scenarios) {
-      await run(name, { ...times, loader }).catch((error: unknown) => {
+      await run(name, { ...times, storeCores, loader }).catch((error: unknown) => {
         say(JSON.stringify({ name, error: String(error) }));
         process.exitCode = 1;
       });

@@ -16,8 +16,6 @@ export interface Subject {
   readonly endpoints: readonly string[];
   /** Of all servers. */
   readonly pids: ReadonlyMap<string, number>;
-  /** Makes room for a second tenant, with the same leader, and gives its keyspace. etcd has none: there tenants share. */
-  addTenant(): Promise<string | undefined>;
 }
 
 export interface System {
@@ -52,12 +50,7 @@ export const RHEA: System = {
       await cluster.create(DEFAULT_KEYSPACE);
       const { leader, voters } = await cluster.placementOf(DEFAULT_KEYSPACE);
       const stores = [leader, ...voters.filter((store) => store !== leader)];
-      const addTenant = async () => {
-        const { name } = await cluster.create("neighbour");
-        await cluster.moveLeader(name, leader);
-        return name;
-      };
-      return measure({ endpoints: stores.map((store) => cluster.endpointOf(store)), pids: cluster.pids, addTenant });
+      return measure({ endpoints: stores.map((store) => cluster.endpointOf(store)), pids: cluster.pids });
     }),
 };
 
@@ -90,7 +83,6 @@ async function withEtcd<T>(
     return measure({
       endpoints: [leader, ...clients.filter((client) => client !== leader)],
       pids: new Map(members.map(({ pid = 0 }, i) => [`m${i}`, pid])),
-      addTenant: () => Promise.resolve(undefined),
     });
   };
   return runThenStop(run, async () => {

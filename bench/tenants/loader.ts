@@ -17,6 +17,8 @@ export interface Settings {
   readonly loader: string;
   readonly warmup: number;
   readonly seconds: number;
+  /** The CPU quota of each store. */
+  readonly storeCores: number | undefined;
 }
 
 export interface LoaderOptions extends Settings {

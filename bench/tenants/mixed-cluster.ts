@@ -10,7 +10,7 @@ import { until } from "../../e2e/harness/process.js";
 import { PD, TlsCluster } from "../../e2e/harness/tls-cluster.js";
 import { splitFurther } from "../kv/regions.js";
 import { runThenStop } from "../kv/subject.js";
-import type { Servers } from "./clusters.js";
+import { withStoreQuota, type Servers } from "./clusters.js";
 
 const TIMEOUT_MS = 60_000;
 
@@ -58,7 +58,10 @@ async function moveLeaders(admin: Admin, storeId: number): Promise<void> {
   await until("one store leads all regions", move, TIMEOUT_MS);
 }
 
-export function withMixedCluster<T>(use: (cluster: MixedCluster) => Promise<T>): Promise<T> {
+export function withMixedCluster<T>(
+  storeCores: number | undefined,
+  use: (cluster: MixedCluster) => Promise<T>,
+): Promise<T> {
   const cluster = new TlsCluster([], ["--etcd.address", "127.0.0.1:0"]);
   const run = async () => {
     const { admin } = await cluster.open();
@@ -72,8 +75,9 @@ export function withMixedCluster<T>(use: (cluster: MixedCluster) => Promise<T>):
     const [quiet, flood] = [await createTenants(cluster, admin, "quiet"), await createTenants(cluster, admin, "flood")];
     const { storeId, etcdUrl } = (await admin.stores())[0]?.store ?? assert.fail("PD knows no store");
     await moveLeaders(admin, storeId);
-    const pids = [...cluster.processes.values()].map(({ pid }) => pid);
-    const result = await use({ servers: { tenants: [new URL(etcdUrl).host], pids }, quiet, flood });
+    const pids = new Map([...cluster.processes].map(([name, { pid }]) => [name, pid]));
+    const servers = { tenants: [new URL(etcdUrl).host], pids: [...pids.values()] };
+    const result = await withStoreQuota(pids, storeCores, () => use({ servers, quiet, flood }));
     assert.deepEqual(await regionsLedElsewhere(admin, storeId), [], "leaders moved during the measurement");
     return result;
   };

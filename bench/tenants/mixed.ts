@@ -80,7 +80,7 @@ export function cellName(quietApi: Api, floodApi: Api | "none"): string {
 }
 
 export function mixed(settings: Settings, rate: number, record: (name: string, result: Result) => void): Promise<void> {
-  return withMixedCluster(async (cluster) => {
+  return withMixedCluster(settings.storeCores, async (cluster) => {
     const client = await connect({ ...cluster.quiet.native, timeoutMs: WORKLOAD.timeoutMs });
     const { warmup, seconds } = settings;
     const context = { ...settings, ...cluster, client, rate, warmup: Math.min(warmup, CELL_WARMUP_SECONDS) };

@@ -40,7 +40,7 @@ function countLeaderChanges(cluster: KeyspaceCluster): Promise<{ all: number; tr
 }
 
 export function overload(count: number, settings: Settings, isPinned: boolean): Promise<Result> {
-  return withKeyspaces(count, async (servers, cluster) => {
+  return withKeyspaces(count, settings.storeCores, async (servers, cluster) => {
     const before = await countLeaderChanges(cluster);
     const cpus = isPinned ? pinServers(servers.pids) : undefined;
     const result = await runLoader({ ...settings, ...servers, cpus, flags: ["-mode=overload"] });

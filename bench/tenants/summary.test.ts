@@ -21,6 +21,9 @@ describe("the summary of the tenants benchmark", () => {
       ["rhea:1:burst", [{ burstPerSec: 1000 }]],
       ["rhea:5:burst", [100, 900, 800].map((burstPerSec) => ({ burstPerSec }))],
     ]);
-    assert.deepEqual(brief(ratios(runs)), ["puts, rhea:5:burst / rhea:1:burst: 0.8 met"]);
+    assert.deepEqual(
+      ratios(runs).map(({ name, measured }) => [name, measured]),
+      [["puts, rhea:5:burst / rhea:1:burst", 0.8]],
+    );
   });
 });

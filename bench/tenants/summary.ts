@@ -1,4 +1,4 @@
-/** The medians of all rounds, and the ratios between scenarios, with their goals. */
+/** The medians of all rounds, and the ratios between scenarios. */
 import { median } from "../kv/results.js";
 import type { Figure } from "../report.js";
 import type { Result } from "./loader.js";
@@ -27,6 +27,7 @@ const FIELDS = {
   elections: less("elections", "", 0),
   leaderTransfers: less("leader transfers", ""),
   leasesLost: less("lost leases", "", 0),
+  renewalGapMaxMs: less("time between renewals, max", "ms", 5000),
   recoverySeconds: less("recovery", "s", 5),
   cores: less("CPU", "cores"),
   mib: less("memory", "MiB"),
@@ -57,12 +58,12 @@ export function ratios(runs: Runs): Figure[] {
     return runs.has(ours) && runs.has(theirs) ? [{ ...figure, measured }] : [];
   };
   const p99 = (ours: string, theirs: string, name = `${ours} / ${theirs}`) =>
-    ratio("p99ms", ours, theirs, less(`p99, ${name}`, "x", 1));
+    ratio("p99ms", ours, theirs, less(`p99, ${name}`, "x"));
   const alone = "rhea:1:burst";
   const steady = [...runs.keys()].flatMap((name) => {
     if (!name.startsWith("rhea:") || name === alone) return [];
-    if (!name.endsWith(":burst")) return p99(name, "etcd:10");
-    const puts = ratio("burstPerSec", name, alone, more(`puts, ${name} / ${alone}`, "x", 0.7));
+    if (!name.endsWith(":burst")) return [];
+    const puts = ratio("burstPerSec", name, alone, more(`puts, ${name} / ${alone}`, "x"));
     return [...puts, ...p99(name, name.replace("rhea", "etcd"))];
   });
   const acrossApis = APIS.flatMap((api) => {

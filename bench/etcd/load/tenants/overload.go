@@ -3,7 +3,6 @@ package main
 import (
 	"log"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
@@ -57,9 +56,9 @@ func overload(tenants []*tenant) report {
 	for _, t := range tenants {
 		t.fillAndWatch(max(objectsPerTenant, minTotalObjects/len(tenants)))
 	}
-	var leasesLost atomic.Int64
+	var leases leaseStats
 	for _, t := range tenants {
-		t.keepLease(&leasesLost)
+		t.keepLease(&leases)
 	}
 	peak, steps := findPeak(tenants)
 	if peak == 0 {
@@ -82,13 +81,16 @@ func overload(tenants []*tenant) report {
 	offered := perSecond(len(during.startedIn(begin, *duration)))
 	goodput := perSecond(len(answered.filter(func(s sample) bool { return s.start.Add(s.latency).Before(end) })))
 	recoverySeconds, p90s := recovery(normal, after, end, recoveryTime)
+	leases.Lock()
+	longestGap := leases.longestGap
+	leases.Unlock()
 	return report{
 		"peakPerSec": peak, "peakByOutstanding": steps, "offeredPerSec": offered, "offeredRatio": offered / peak,
 		"servedPerSec": goodput, "servedRatio": goodput / peak, "conflicts": len(during.with(conflicted)),
 		"p50ms": answered.quantileMs(0.5), "p99ms": answered.quantileMs(0.99),
 		"refusals": len(refusals), "refusalP99ms": refusals.quantileMs(0.99), "refusalMaxMs": refusals.quantileMs(1),
 		"failures": len(all.with(failed)), "errors": all.errors(),
-		"eventsMissing": missingEvents(tenants), "leasesLost": leasesLost.Load(),
+		"eventsMissing": missingEvents(tenants), "leasesLost": leases.lost.Load(), "renewalGapMaxMs": longestGap.Milliseconds(),
 		"baselineP90ms": normal.quantileMs(0.9), "baselineP99ms": normal.quantileMs(0.99), "baselineErrors": len(baseline) - len(normal),
 		"recoverySeconds": recoverySeconds, "recoveryP90ms": p90s,
 		"cores": cpu / duration.Seconds(), "loaderCores": ownCPU / duration.Seconds(), "mib": mib,

@@ -119,8 +119,15 @@ func (t *tenant) pair() sample {
 	return sample{start, time.Since(start), updated, ""}
 }
 
+type leaseStats struct {
+	sync.Mutex
+	// Between two responses for one lease. The client renews about every 2 s.
+	longestGap time.Duration
+	lost       atomic.Int64
+}
+
 // keepLease keeps a new lease alive. It is lost if the server expires it, or answers no renewal for a whole TTL.
-func (t *tenant) keepLease(lost *atomic.Int64) {
+func (t *tenant) keepLease(stats *leaseStats) {
 	ctx, cancel := context.WithTimeout(context.Background(), setupTimeout)
 	defer cancel()
 	lease, err := t.client.Grant(ctx, leaseTTLSeconds)
@@ -128,9 +135,13 @@ func (t *tenant) keepLease(lost *atomic.Int64) {
 	renewals, err := t.client.KeepAlive(context.Background(), lease.ID)
 	must(err)
 	go func() {
+		last := time.Now()
 		for range renewals {
+			stats.Lock()
+			stats.longestGap, last = max(stats.longestGap, time.Since(last)), time.Now()
+			stats.Unlock()
 		}
-		lost.Add(1)
+		stats.lost.Add(1)
 	}()
 }
 

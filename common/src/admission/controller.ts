@@ -1,11 +1,11 @@
 /** A store's registry of tenants (native users and etcd keyspaces), which share its CPU scheduler and memory budget. */
+import type { Environment } from "../env.js";
 import { Dispatcher } from "./dispatcher.js";
 import { LoadShedder } from "./load-shedder.js";
 import { createStoreBudget, createTenantBudgets, type MemoryBudget } from "./memory-budget.js";
 import { Tenant } from "./tenant.js";
-import type { ThrottleDependencies } from "./throttle.js";
 
-interface Dependencies extends ThrottleDependencies {
+interface Dependencies extends Pick<Environment, "clock" | "scheduler"> {
   /** What the JavaScript heap may grow to. */
   readonly heapLimitBytes: number;
 }
@@ -30,11 +30,6 @@ export class AdmissionController {
     this.#dependencies = dependencies;
     this.#dispatcher = new Dispatcher(dependencies);
     this.memory = createStoreBudget(dependencies);
-  }
-
-  /** How long busy tenants have been paused in total. */
-  get throttledMs(): number {
-    return this.#dispatcher.throttle.totalMs;
   }
 
   /** The longest of any tenant. */

@@ -1,9 +1,11 @@
 /**
- * Runs tenants' jobs at three priority levels. It never idles while a job waits, unless the throttle has paused its tenant. It limits their time per
+ * Runs tenants' jobs at three priority levels. It never idles while a job waits. It limits their time per
  * event-loop iteration, so that raft and the network keep running.
  */
+import type { Environment } from "../env.js";
 import { FairQueue, type JobQueue, type Step } from "./fair-queue.js";
-import { Throttle, type ThrottleDependencies } from "./throttle.js";
+
+type Dependencies = Pick<Environment, "clock" | "scheduler">;
 
 /** Time per iteration for all tenants and for one. Both grow by `stretch` times what the rest of the last iteration took, so that long iterations cannot starve a level. */
 const LEVELS = {
@@ -18,22 +20,20 @@ export class Dispatcher {
   readonly network: FairQueue;
   readonly high: FairQueue;
   readonly normal: FairQueue;
-  readonly throttle: Throttle;
   /** Whether more than one tenant has been active recently, as of the last job. */
   isShared = false;
-  readonly #env: ThrottleDependencies;
+  readonly #env: Dependencies;
   #lastTenant: object | undefined;
   #sharedUntilMs = -Infinity;
   #isRunning = false;
   /** When the next iteration was scheduled. Undefined if none is. */
   #scheduledAtMs: number | undefined;
 
-  constructor(env: ThrottleDependencies) {
+  constructor(env: Dependencies) {
     this.#env = env;
     this.network = new FairQueue(env.clock);
     this.high = new FairQueue(env.clock);
     this.normal = new FairQueue(env.clock, this.high);
-    this.throttle = new Throttle(env, () => this.#dispatch(env.clock.monotonicMs()));
     this.#beginIteration(0);
   }
 

@@ -61,8 +61,6 @@ export class Flow {
   readonly level: FairQueue;
   /** The same tenant's flow at the higher priority. */
   readonly above: Flow | undefined;
-  /** While it is paused, the flow's jobs stay queued. */
-  readonly throttle: { readonly isPaused: boolean } | undefined;
   readonly queues: JobQueue[] = [];
   weight = 1;
   /** Includes the job that is running. */
@@ -75,8 +73,7 @@ export class Flow {
   /** All time that was ever counted. */
   totalMs = 0;
 
-  constructor(level: FairQueue, throttle?: Flow["throttle"], above?: Flow) {
-    this.throttle = throttle;
+  constructor(level: FairQueue, above?: Flow) {
     this.above = above;
     this.level = level;
   }
@@ -88,8 +85,6 @@ export class Flow {
     return next;
   }
 }
-
-const isRunnable = ({ throttle }: Flow): boolean => throttle?.isPaused !== true;
 
 export class FairQueue {
   /** Invariant: the flows with jobs. */
@@ -112,7 +107,7 @@ export class FairQueue {
 
   /** Whether jobs could run, or so much of this iteration is used that the rest might split the next batch. */
   get needsNewIteration(): boolean {
-    return this.backlogged.some(isRunnable) || this.#iterationMs >= this.#limits.flowMs / 4;
+    return this.backlogged.length > 0 || this.#iterationMs >= this.#limits.flowMs / 4;
   }
 
   /** Until the next call, all flows together may use `iterationMs`, and each `flowMs` times its weight. */
@@ -173,7 +168,6 @@ export class FairQueue {
 
   #leftMs(flow: Flow): number {
     const { above, iterationMs } = flow;
-    if (!isRunnable(flow)) return 0;
     return (above !== undefined && above.jobCount > 0 ? MIN_ITERATION_MS : this.#limits.flowMs) - iterationMs;
   }
 

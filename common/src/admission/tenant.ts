@@ -4,7 +4,6 @@ import type { Dispatcher } from "./dispatcher.js";
 import { Flow, JobQueue, type Step } from "./fair-queue.js";
 import type { LoadShedder } from "./load-shedder.js";
 import type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
-import { ThrottleState } from "./throttle.js";
 
 function createQueues(network: Flow, high: Flow, normal: Flow) {
   const long = new JobQueue(normal);
@@ -20,8 +19,6 @@ function createQueues(network: Flow, high: Flow, normal: Flow) {
     calls: new JobQueue(normal, { overflow: long }),
     /** New calls with large requests. */
     large: new JobQueue(normal, { overflow: long }),
-    /** Proposing that waits for a pause to end. In `calls`, it would also wait for the whole backlog. */
-    proposals: new JobQueue(normal),
     /** Calls that take many steps. */
     long,
     /** Watch events and large responses. The high weight lets watchers keep up with writers. */
@@ -41,7 +38,6 @@ export class Tenant {
   readonly shedder: LoadShedder;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
-  readonly #throttle = new ThrottleState();
   readonly #network: Flow;
   readonly #high: Flow;
   readonly #normal: Flow;
@@ -55,10 +51,9 @@ export class Tenant {
     ({ kind: this.kind, name: this.name, memory: this.memory, budgets: this.budgets, shedder: this.shedder } = id);
     this.#clock = clock;
     this.#dispatcher = dispatcher;
-    this.#network = new Flow(dispatcher.network, this.#throttle);
-    // Never paused, because apply lag delays failover.
+    this.#network = new Flow(dispatcher.network);
     this.#high = new Flow(dispatcher.high);
-    this.#normal = new Flow(dispatcher.normal, this.#throttle, this.#high);
+    this.#normal = new Flow(dispatcher.normal, this.#high);
     this.#queues = createQueues(this.#network, this.#high, this.#normal);
   }
 
@@ -76,22 +71,14 @@ export class Tenant {
     return this.#dispatcher.isShared;
   }
 
-  /** Whether the throttle has paused its network and normal priorities. */
-  get isPaused(): boolean {
-    return this.#throttle.isPaused;
-  }
-
   get jobCount(): number {
     return this.#network.jobCount + this.#high.jobCount + this.#normal.jobCount;
   }
 
   /** For metrics: the time used, including estimates, and the calls that the load shedder has rejected. */
   get stats(): { readonly busyMs: number; readonly rejected: number } {
-    return { busyMs: this.#busyMs, rejected: this.shedder.rejected };
-  }
-
-  get #busyMs(): number {
-    return this.#network.totalMs + this.#high.totalMs + this.#normal.totalMs;
+    const busyMs = this.#network.totalMs + this.#high.totalMs + this.#normal.totalMs;
+    return { busyMs, rejected: this.shedder.rejected };
   }
 
   /** How long its oldest call has waited for its next step. */
@@ -99,11 +86,6 @@ export class Tenant {
     const nowMs = this.#clock.monotonicMs();
     const { calls, large, started, long } = this.#queues;
     return Math.max(calls.delayMs(nowMs), large.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs));
-  }
-
-  /** Counts a client's call, once on each store that handles it. `nowMs` is monotonic. */
-  onCall(nowMs: number): void {
-    this.#dispatcher.throttle.onCall(this.#throttle, this.weight, this.#busyMs, nowMs);
   }
 
   /** Calls `step` until it returns false, starting now or in a later iteration. A step should take under 0.2 ms, and must not throw. */

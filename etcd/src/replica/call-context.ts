@@ -51,8 +51,6 @@ export class CallContext implements CallListener {
       outbox.fail(messageTooLarge(request.length, maxBytes));
       return;
     }
-    if (outbox.call.isRelayed === true && outbox.call.caller !== null)
-      replica.tenant.onCall(replica.host.clock.monotonicMs());
     const queue = firstQueue(outbox.call, request.length);
     const work = this.#serve(this.#service, request);
     this.#service = undefined;

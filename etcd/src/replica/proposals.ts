@@ -157,8 +157,7 @@ export class Proposals {
   #feed(): void {
     if (this.#isFeeding || this.#waiting.length === 0 || !this.#mayPropose) return;
     this.#isFeeding = true;
-    // Clients' writes wait out a pause, like new calls. The queue of renewals, which has no window, does not.
-    this.#tenant.run(this.#step, this.#window !== undefined && this.#tenant.isPaused ? "proposals" : "apply");
+    this.#tenant.run(this.#step, "apply");
   }
 
   readonly #step = (): boolean => {

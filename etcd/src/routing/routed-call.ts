@@ -114,7 +114,6 @@ export class RoutedCall implements CallListener {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;
     this.#beganMs = this.#routing.host.clock.monotonicMs();
-    this.origin.tenant?.onCall(this.#beganMs);
     const shedder = this.method.isSheddable && this.origin.tenant?.shedder;
     if (shedder?.tryBeginCall(this.method.needsLeader) === false) {
       const reject = (): void => this.end(ERRORS.tooManyRequests);

@@ -34,8 +34,6 @@ export class Rig {
   readonly net = new TestNet(this.time, 0.5);
   /** Each look at the clock takes so long. Above 0, work is cut into slices, between which other calls run. */
   tickMs = 0;
-  /** The fraction of time that the stores report waiting for a core. */
-  cpuWaitRatio = 0;
   /** As the store that receives a call knows it. Each peer has its own. */
   featureLevel: number = FEATURE_LEVEL;
   /** The fields of each that a store has logged. */
@@ -47,9 +45,7 @@ export class Rig {
     const rig = new Rig();
     for (const { storeId, address } of STORES) {
       const host = rig.#hostOf(storeId, address);
-      const cpuWaitMs = (): number => rig.cpuWaitRatio * rig.time.nowMs;
-      // Not a copy: tests change the host's heap limit.
-      const store = new Keyspaces(host, new AdmissionController(Object.assign(host, { cpuWaitMs })));
+      const store = new Keyspaces(host, new AdmissionController(host));
       const server = store.host.net.createServer();
       store.addService(server);
       await rig.time.finish(server.listen(address));

@@ -110,8 +110,6 @@ export interface StoreEngineOptions {
   readonly knownStores?: () => readonly StoreInit[];
   /** What the JavaScript heap may grow to; keyspaces' indexes get a part. Default: no limit. */
   readonly heapLimitBytes?: number | undefined;
-  /** The total time that the store's thread has waited for a core. Default: 0, so busy tenants are never throttled. */
-  readonly cpuWaitMs?: (() => number) | undefined;
   /** Computes the bcrypt hashes of etcd users' passwords. Default: on the store's own thread, which blocks it. */
   readonly bcrypt?: ((password: string, salt: string) => Promise<string>) | undefined;
   /** Asks PD to make the region of a keyspace; true when it is there. Default: keyspaces cannot be created. */

@@ -67,8 +67,8 @@ export class StoreEngineCore implements StoreEngine {
     const { options, overlay, limits } = parts;
     this.#parts = parts;
     this.counters = parts.counters;
-    const { heapLimitBytes = Infinity, cpuWaitMs } = options;
-    this.admission = new AdmissionController({ ...options.env, heapLimitBytes, cpuWaitMs });
+    const { heapLimitBytes = Infinity } = options;
+    this.admission = new AdmissionController({ ...options.env, heapLimitBytes });
     this.logEnd = this.durableFrame() + 1;
     const isClosing = (): boolean => this.#isClosing;
     this.#tasks = new BackgroundTasks(parts, this.#table, {

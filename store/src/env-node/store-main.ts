@@ -28,7 +28,6 @@ import { warmUp } from "../process/warm-up.js";
 import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { watchBackgroundThreads } from "./background-threads.js";
-import { cpuWaitMs } from "./cpu-wait.js";
 import { keepHeapSmall } from "./gc-tuning.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
@@ -79,7 +78,6 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     procedures,
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     activeMs: () => performance.eventLoopUtilization().active,
-    cpuWaitMs,
     bcrypt: bcryptInWorker(threads.exemptNew),
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,

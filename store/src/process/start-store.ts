@@ -50,7 +50,6 @@ export interface StoreDependencies {
   /** The modules that the configuration names, compiled. */
   readonly procedures?: StoreEngineOptions["procedures"];
   readonly heapLimitBytes?: StoreEngineOptions["heapLimitBytes"];
-  readonly cpuWaitMs?: StoreEngineOptions["cpuWaitMs"];
   /** The total time that the event loop has been busy. */
   readonly activeMs?: () => number;
   readonly bcrypt?: StoreEngineOptions["bcrypt"];
@@ -264,7 +263,6 @@ function engineOptions(
     env,
     procedures: dependencies.procedures,
     heapLimitBytes: dependencies.heapLimitBytes,
-    cpuWaitMs: dependencies.cpuWaitMs,
     bcrypt: dependencies.bcrypt,
     clusterId: identity.clusterId,
     storeId: identity.storeId,

@@ -24,14 +24,13 @@ const commands = (count: number, kind: CommandKind) =>
 const deletes = (count: number) => commands(count, CommandKind.CMD_DELETE);
 
 /** A store on which each step of a stream takes at least `stepMs`. */
-async function openStore({ stepMs = 0, heapLimitBytes = Infinity, cpuWaitRatio = 0 } = {}) {
+async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
   const subject = await openAtLevel(FEATURE_LEVEL);
   await put(subject, "large", "x".repeat(MIB));
   const { env, engine } = subject;
   let looks = 0;
   const clock = { ...env.clock, monotonicMs: () => env.clock.monotonicMs() + stepMs * looks++ };
-  const cpuWaitMs = () => cpuWaitRatio * env.clock.monotonicMs();
-  const admission = new AdmissionController({ ...env, clock, heapLimitBytes, cpuWaitMs });
+  const admission = new AdmissionController({ ...env, clock, heapLimitBytes });
   const options = { env, clusterId: 1, storeId: 1, incarnation: 1 } as unknown as StoreEngineOptions;
   const store = {
     engine,
@@ -88,18 +87,6 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity, cpuWaitRatio =
 }
 
 describe("clients' streams", () => {
-  it("pauses a busy user during a quiet one's call while the store is short of CPU", async () => {
-    const { ask, pass } = await openStore({ cpuWaitRatio: 0.3 });
-    const busy = ask("busy", gets(2_000, "k"));
-    await pass(1_000);
-    const quiet = ask("quiet", gets(1, "k"));
-    busy.send(gets(1, "k"));
-    await pass(10);
-    assert.deepEqual([quiet.wire.responses, busy.wire.responses], [1, 2_000]);
-    await pass(10);
-    assert.equal(busy.wire.responses, 2_001);
-  });
-
   it("let one user's merges rewrite 2 MiB at a time, and any number of small values", async () => {
     const { subject, ask, pass } = await openStore();
     const merges = (count: number, key: string) =>

@@ -280,7 +280,6 @@ export class ClientStream {
     const { sink, arrivedMs, memory } = message;
     const deadlineMs = requested.timeoutMs === 0 ? Infinity : arrivedMs + requested.timeoutMs;
     const nowMs = this.#store.options.env.clock.monotonicMs();
-    this.#user.tenant.onCall(nowMs);
     if (nowMs > deadlineMs) return DEADLINE_PASSED;
     const toleratedUntilMs = arrivedMs + TOLERATED_TIMEOUT_RATIO * requested.timeoutMs;
     const lateSinceMs = nowMs < toleratedUntilMs ? undefined : toleratedUntilMs;

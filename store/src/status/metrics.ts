@@ -228,8 +228,8 @@ export const STORE_METRICS = [
   ),
   counter(
     "admission_throttled_seconds_total",
-    "Time for which busy tenants were paused in favour of quiet ones, because the store was short of CPU",
-    ({ engine }) => engine.admission.throttledMs / 1_000,
+    "Always 0, because stores do not pause busy tenants. Kept for existing dashboards",
+    () => 0,
   ),
   gauge(
     "admission_memory_bytes",

@@ -75,11 +75,6 @@ export class Connection {
     return RangeResponse.decode(Buffer.concat(chunks).subarray(GRPC_PREFIX_BYTES));
   }
 
-  /** Lists the keys {@link below} a name in one answer. */
-  async list(name: string, onBytes: (count: number) => void): Promise<void> {
-    await this.#call("KV/Range", RangeRequest.encode(below(name)), ({ length }) => onBytes(length));
-  }
-
   /** Resolves when `count` watchers are created on one stream. Without `onResponse`, what follows is not decoded. */
   watch(request: WatchCreateRequestInit, count: number, onResponse?: (response: WatchResponse) => void): Promise<void> {
     const stream = this.#open("Watch/Watch");

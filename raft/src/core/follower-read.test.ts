@@ -97,3 +97,18 @@ describe("a read that counts the reader in its quorum", () => {
     assert.deepEqual(indexesAt(group, 2), [2]);
   });
 });
+
+describe("reads while a follower has not acknowledged an append", () => {
+  it("cause one empty append per tick, which repairs a lost one", () => {
+    const group = start();
+    group.passes = ({ type, to }) => type !== "app" || to !== 2;
+    group.write(1, "a");
+    const sent = [1, 2, 3].flatMap(() => read(group, 1));
+    assert.equal(sent.filter((type) => type === "app").length, 1);
+    group.heal();
+    group.raw(1).readIndex(Buffer.from("r"));
+    group.tick(1, 1);
+    group.settle();
+    assert.equal(group.raw(2).status().lastIndex, group.raw(1).status().lastIndex);
+  });
+});

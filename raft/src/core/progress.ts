@@ -24,6 +24,8 @@ export class Progress {
   recentActive = false;
   /** Pauses appends: a probe is outstanding, or the inflight window is full. A heartbeat response clears it. */
   flowPaused = false;
+  /** `Peer.ticks` at the peer's last heartbeat response. */
+  heartbeatRespTick = -1;
   isLearner: boolean;
 
   constructor(id: PeerId, next: number, inflights: Inflights, isLearner: boolean) {

@@ -159,9 +159,12 @@ function handleAcknowledgement(r: Peer, pr: Progress, m: Message): void {
 function handleHeartbeatResp(r: Peer, pr: Progress, m: Message): void {
   pr.recentActive = true;
   pr.flowPaused = false;
-  // A full window gets an empty append, whose answer shows what arrived; a probed peer gets one to come back to streaming.
-  if (pr.match < r.log.lastIndex() || pr.state === "probe") sendAppend(r, pr);
   const sequence = decodeReadSequence(m.context);
+  // The response to an empty append shows what has arrived, and returns a probed peer to streaming. Reads cause many
+  // heartbeats while a follower syncs, and for those one such append per tick is enough.
+  const sendsEmpty = sequence === 0 || pr.state === "probe" || pr.heartbeatRespTick !== r.ticks;
+  pr.heartbeatRespTick = r.ticks;
+  if (pr.match < r.log.lastIndex() || pr.state === "probe") maybeSendAppend(r, pr, sendsEmpty);
   if (sequence === 0 || (r.reads.isEmpty && r.lease === undefined)) return;
   r.reads.ack(m.from, sequence);
   r.lease?.confirm(r.reads.confirmed(r.tracker.conf));

@@ -1,7 +1,7 @@
 /** RheaData in the file of a local cluster and through `rheactl`, for the native store and a keyspace. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -109,6 +109,17 @@ describe("declared data", function () {
     assert.deepEqual(await stored("ci/"), ["ci/db/password=hunter-a", "ci/mode=a"]);
     assert.equal(await rheactl("apply --delete -f -", documents("a")), "0 RheaData ci: 2 deleted\n");
     assert.deepEqual(await stored("ci/"), []);
+  });
+
+  it("rheactl takes a folder, with a source in a subfolder", async () => {
+    const git = join(folder, "git");
+    mkdirSync(join(git, "sources"), { recursive: true });
+    writeFileSync(join(git, "data.yaml"), yaml([data("dir", { sources: [{ configMapRef: { name: "c" } }] })]));
+    const source = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "c" }, data: { a: "1" } };
+    writeFileSync(join(git, "sources/c.json"), JSON.stringify(source));
+    assert.match(await rheactl(`diff -f ${git}`), /SourceMissing/);
+    assert.equal(await rheactl(`apply -Rf ${git}`), "0 RheaData dir: 1 created\n");
+    assert.deepEqual(await stored("dir/"), ["dir/a=1"]);
   });
 
   it("rheactl writes nothing if a document may be for another cluster", async () => {

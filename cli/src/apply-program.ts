@@ -6,9 +6,10 @@ function withDocuments(command: Command): Command {
   return command
     .requiredOption(
       "-f, --file <path>",
-      "manifests with RheaData and their ConfigMaps and Secrets, repeatable; - is standard input",
+      "a file or folder with RheaData and their ConfigMaps and Secrets, repeatable; - is standard input",
       (path: string, all?: string[]) => [...(all ?? []), path],
     )
+    .option("-R, --recursive", "also read the subfolders of a folder")
     .option(
       "--cluster-name <name>",
       "the cluster's name, which the documents must match; default: from its cluster.json",

@@ -1,8 +1,7 @@
 /** `diff -f` and `apply -f`: compare RheaData documents with the cluster, or write each in one transaction. */
-import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
-import { nodeRng, readUserFile } from "@rhea/common/env-node";
+import { nodeRng } from "@rhea/common/env-node";
 import {
   CLI_MANAGER,
   dataDocuments,
@@ -22,10 +21,12 @@ import { ExitStatus } from "../command-line.js";
 import { printText, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
 import { jsonBytes, keyText } from "../output.js";
+import { readManifestFiles } from "./manifest-files.js";
 import { openStore, type StoreOptions } from "./stores.js";
 
 interface Options extends StoreOptions {
   readonly file: readonly string[];
+  readonly recursive?: boolean;
   readonly delete?: boolean;
   readonly force?: boolean;
   readonly exitCode?: boolean;
@@ -108,12 +109,9 @@ async function runJobs(
 
 async function readDocuments(context: CommandContext, options: Options): Promise<readonly DataDocument[]> {
   const { stdin, cwd } = context.cli;
-  const files = options.file.map(async (file) =>
-    file === "-"
-      ? readManifests("standard input", await buffer(stdin))
-      : readManifests(file, readUserFile(resolve(cwd, file))),
-  );
-  const manifests = (await Promise.all(files)).flat();
+  const piped = options.file.includes("-") ? await buffer(stdin) : undefined;
+  const files = readManifestFiles(cwd, options.file, options.recursive === true, piped);
+  const manifests = files.flatMap(({ name, content }) => readManifests(name, content));
   const documents = dataDocuments(manifests);
   if (documents.length === 0)
     throw new RheaError("INVALID_ARGUMENT", `no RheaData found in ${options.file.join(", ")}`);

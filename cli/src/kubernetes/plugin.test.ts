@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { text as readText } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
 import type { Admin, RecoveryOptions, RheaClient } from "@rhea/client";
 import type { KubeObject } from "@rhea/operator/kube";
 import type { Target } from "../environment.js";
@@ -306,6 +307,12 @@ describe("kubectl rhea", () => {
     await plugin(["put", "demo", "a", "1", "--timeout", "1m"]);
     assert.equal(targets[0]?.timeoutMs, 60_000);
     assert.match((await plugin(["export", "demo", "--pd", "127.0.0.1:1"])).err, /--pd cannot be used here/);
+  });
+
+  it("passes apply and diff on with their folder @slow", async () => {
+    const folder = fileURLToPath(new URL(".", import.meta.url));
+    for (const command of ["apply", "diff"])
+      assert.match((await plugin([command, "demo", "-R", "-f", folder])).err, /has no .yaml, .yml or .json file\n/);
   });
 
   it("passes watch on, which refuses a key together with a range", async () => {

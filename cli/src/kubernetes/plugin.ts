@@ -32,6 +32,8 @@ const FORWARDED_COMMANDS: Readonly<Record<string, string>> = {
   top: "watch the stores, the busiest regions and running operations",
   bench: "measure throughput and latency, through the port-forward",
   check: "check that random reads and writes are linearizable",
+  diff: "show how the cluster differs from the RheaData in files or folders",
+  apply: "write the RheaData in files or folders",
   ctl: "run any other rheactl command: ctl NAME COMMAND ...",
 };
 

@@ -31,7 +31,16 @@ export interface CallContext {
 /** A command without the client id and sequence number that deduplicate it. */
 export type CommandBody = Omit<CommandInit, "clientId" | "seq" | "lowestOutstanding" | "issuedAt">;
 
-export function submit(ctx: CallContext, operation: Operation, options: CallOptions | undefined): void {
+export const EARLIER_MS = Symbol("earlierMs");
+
+/** The options of a later step of a call. Its `timeoutMs` is the time that the call has left. */
+export interface StepOptions extends CallOptions {
+  /** The time that the call has used, so that a timeout's message can give the total. */
+  readonly [EARLIER_MS]?: number;
+}
+
+export function submit(ctx: CallContext, operation: Operation, options: StepOptions | undefined): void {
+  operation.earlierMs = options?.[EARLIER_MS] ?? 0;
   ctx.sender.submit(operation, timeoutOf(options, ctx.options.timeoutMs), options?.signal ?? undefined);
 }
 

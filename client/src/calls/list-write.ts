@@ -7,7 +7,7 @@ import { RheaError } from "@rhea/common";
 import { LIMITS, type CommandKind, type KeyValueInit } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { fanOut, type FanOutWork, type PartFailure, type Piece } from "./fan-out.js";
-import { commandResult, type CommandBody, type CallContext } from "./call-context.js";
+import { EARLIER_MS, commandResult, type CommandBody, type CallContext } from "./call-context.js";
 import { WriteRecord } from "./partial-write.js";
 
 /** An encoded entry of a list. */
@@ -64,7 +64,11 @@ async function writeInBatches(
   ctx: CallContext,
   part: Failure,
   work: FanOutWork<EntryPiece>,
-  { deadlineMs, signal }: { readonly deadlineMs: number; readonly signal: AbortSignal | undefined },
+  {
+    sinceMs,
+    deadlineMs,
+    signal,
+  }: { readonly sinceMs: number; readonly deadlineMs: number; readonly signal: AbortSignal | undefined },
 ): Promise<Failure[]> {
   const { pieces } = part;
   let sent = 0;
@@ -73,7 +77,11 @@ async function writeInBatches(
   while (sent < pieces.length) {
     const leftMs = deadlineMs - ctx.clock.monotonicMs();
     if (leftMs <= 0) return unsent(new RheaError("DEADLINE_EXCEEDED", "timed out between batches: raise timeoutMs"));
-    const options = { timeoutMs: leftMs === Infinity ? undefined : leftMs, signal: batchSignal(signal) };
+    const options = {
+      timeoutMs: leftMs === Infinity ? undefined : leftMs,
+      signal: batchSignal(signal),
+      [EARLIER_MS]: ctx.clock.monotonicMs() - sinceMs,
+    };
     // Half of the client's capacity stays free for its other calls.
     const batch = nextBatch(
       pieces.slice(sent, sent + LIMITS.writtenKeys),
@@ -101,7 +109,8 @@ export async function writeList(
     command: (part) => commandOf(kind, part),
     onResponse: (part, result) => record.add(part, commandResult(result).applied),
   };
-  const limits = { deadlineMs: ctx.clock.monotonicMs() + (options?.timeoutMs ?? Infinity), signal: options?.signal };
+  const sinceMs = ctx.clock.monotonicMs();
+  const limits = { sinceMs, deadlineMs: sinceMs + (options?.timeoutMs ?? Infinity), signal: options?.signal };
   const unwritten = await fanOut(ctx, pieces, work, options);
   let failures = unwritten.filter((part) => !needsBatches(part));
   for (const part of unwritten.filter(needsBatches)) {

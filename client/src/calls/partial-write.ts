@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { quoteKey } from "../keys.js";
 import type { PartFailure, Piece } from "./fan-out.js";
 
-/** Keys named in the message for each outcome. */
+/** How many regions, and how many keys of each outcome, the message names. */
 const NAMED = 5;
 
 /** A key of the call's list, or a part of its range. */
@@ -57,14 +57,23 @@ export class PartialWriteError extends RheaError {
     }));
     const { summary, maybeApplied } =
       typeof outcome === "number" ? summarizeCounts(outcome, parts) : summarizeKeys(outcome);
-    const places = failures.map(({ regionId, error }) => `region ${regionId}: ${error.code}`);
-    super(first.code, `${name}: ${summary} (${[...new Set(places)].join(", ")}): ${first.message}`, {
-      details: { ...first.details, maybeApplied },
-      cause: first,
-    });
+    const places = [...new Set(failures.map(({ regionId, error }) => `region ${regionId}: ${error.code}`))];
+    super(
+      first.code,
+      `${name}: ${summary} (${places.slice(0, NAMED).join(", ")}${andMore(places)}): ${first.message}`,
+      {
+        details: { ...first.details, maybeApplied },
+        cause: first,
+      },
+    );
     this.name = "PartialWriteError";
     this.failures = parts;
     this.outcome = typeof outcome === "number" ? { applied: [], notApplied: [], unknown: [] } : outcome;
+    // Node prints all of an uncaught error's fields and ignores a custom inspect method, but it calls no getters.
+    for (const field of ["failures", "outcome"] as const) {
+      const value = this[field];
+      Object.defineProperty(this, field, { get: () => value });
+    }
   }
 }
 
@@ -137,5 +146,9 @@ function namesOf(targets: readonly WriteTarget[]): string {
   const names = targets.slice(0, NAMED).map(({ key, end }) => {
     return end === undefined ? quoteKey(key) : `[${quoteKey(key)}, ${end.length === 0 ? "end" : quoteKey(end)})`;
   });
-  return names.join(", ") + (targets.length > NAMED ? ` and ${targets.length - NAMED} more` : "");
+  return names.join(", ") + andMore(targets);
+}
+
+function andMore({ length }: readonly unknown[]): string {
+  return length > NAMED ? ` and ${length - NAMED} more` : "";
 }

@@ -108,6 +108,8 @@ export class Operation {
   /** Monotonic ms at which the call's time ends. */
   deadlineMs = 0;
   startedMs = 0;
+  /** What earlier steps of its call took before `startedMs`. */
+  earlierMs = 0;
   timeoutMs = 0;
   signal: AbortSignal | undefined = undefined;
   onAbort: (() => void) | undefined = undefined;

@@ -124,6 +124,7 @@ export class Sender {
    */
   resubmit(operation: Operation, parent: Operation): void {
     operation.startedMs = parent.startedMs;
+    operation.earlierMs = parent.earlierMs;
     operation.timeoutMs = parent.timeoutMs;
     operation.deadlineMs = parent.deadlineMs;
     operation.lastError = parent.lastError;
@@ -248,7 +249,7 @@ export class Sender {
     if (operation.state === "routing") recordFailure(operation, 0, "no answer");
     else if (operation.connection !== undefined) recordFailure(operation, operation.connection.storeId, "no answer");
     this.#detach(operation);
-    const elapsed = Math.round(now - operation.startedMs);
+    const elapsed = Math.round(now - operation.startedMs + operation.earlierMs);
     this.#reject(operation, describeFailure(operation, code, `timed out after ${elapsed} ms`));
   }
 

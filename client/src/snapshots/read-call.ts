@@ -1,7 +1,7 @@
 /** One call that reads in several rounds: its deadline, its cancellation, and its requests in flight. */
 import { RheaError, sleep } from "@rhea/common";
 import type { ReadResult } from "@rhea/proto";
-import { readResult, type CallContext } from "../calls/call-context.js";
+import { EARLIER_MS, readResult, type CallContext, type StepOptions } from "../calls/call-context.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import { Operation, type OperationInit } from "../sending/operation.js";
@@ -61,8 +61,10 @@ export class ReadCall {
   }
 
   /** For a nested call. */
-  get options(): CallOptions & { readonly timeoutMs: number } {
-    return { timeoutMs: Math.max(1, Math.ceil(this.deadlineMs - this.ctx.clock.monotonicMs())), signal: this.#signal };
+  get options(): StepOptions & { readonly timeoutMs: number } {
+    const nowMs = this.ctx.clock.monotonicMs();
+    const timeoutMs = Math.max(1, Math.ceil(this.deadlineMs - nowMs));
+    return { timeoutMs, signal: this.#signal, [EARLIER_MS]: nowMs - this.#sinceMs };
   }
 
   send(request: Request): Promise<Response> {

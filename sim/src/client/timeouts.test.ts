@@ -184,3 +184,15 @@ describe("patience", () => {
     assert.ok(time.nowMs - startMs < 300, `${time.nowMs - startMs} ms`);
   });
 });
+
+describe("the message of a timeout", () => {
+  it("counts from the start of a multiGet that first waited for an equal one", async () => {
+    const { client, proxy, time } = await makeWarmSimulation(["m"]);
+    await time.finish(client.multiGet(["a", "z"]));
+    proxy.intercept = () => "drop";
+    const calls = [500, 800].map((timeoutMs) => rejection(client.multiGet(["a", "z"], { timeoutMs })));
+    const [first, second] = await time.finish(Promise.all(calls));
+    assert.match(first!.message, /timed out after 5\d\d ms/);
+    assert.match(second!.message, /timed out after 8\d\d ms/);
+  });
+});

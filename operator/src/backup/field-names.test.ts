@@ -18,6 +18,24 @@ describe("a job's message in a condition", () => {
       "change backup.destination, or remove encryptionKeySecret",
     ],
     ["backup", '--schedule: "a --to" given for s3://a--to', 'backup.schedule: "a --to" given for s3://a--to'],
+    ["cluster", "run rheactl restore. Or use --at", "run rheactl restore. Or use restoreFrom.time"],
+    [
+      "cluster",
+      "choose a --prefix, or use --replace",
+      "choose a --prefix (of rheactl restore), or use rheactl restore --replace",
+    ],
   ] as const)
     it(`reads: ${expected}`, () => assert.equal(nameFields(message, subject), expected));
+
+  it("keeps the commands that it quotes", () => {
+    for (const message of [
+      "run rheactl restore --bootstrap=if-exists --at 12:00:00.5Z",
+      "see rheactl --pd a:1,b:1 backup history --keyspace k",
+      'see rheactl backup history "a, (b)" --keyspace k',
+      "run etcdctl auth enable --user root, then `tool --id 1` or 'tool --to x'",
+      "PD was started with --await-restore",
+    ])
+      for (const subject of ["backup", "cluster", "keyspace"] as const)
+        assert.equal(nameFields(message, subject), message);
+  });
 });

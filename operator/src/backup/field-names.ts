@@ -36,20 +36,31 @@ const FIELDS: Readonly<Record<Subject, typeof COMMON>> = {
   },
 };
 
-/** A quoted value, a whole command, or a flag on its own. */
-const TOKEN = /"[^"]*"|\brheactl [^;,)]*|(?<=^|[ (])--([a-z][-a-z0-9]*)(=?)/g;
+/** Quoted text, or a command up to the end of its clause. Users copy these, so they stay as they are. */
+const VERBATIM =
+  /("[^"]*"|`[^`]*`|(?<!\w)'[^']*'|\b(?:rheactl|rhea-pd|etcdctl|kubectl|aws|npm) (?:"[^"]*"|(?![;,:.] )[^)])*)/;
+const PD_FLAGS = ["await-restore"];
+const FLAG = /(?<=^|[ (])((?:with|use|see) )?--([a-z][-a-z0-9]*)(=?)/g;
 
 /** A restore's flag that has no field is shown with the command that takes it. */
 export function nameFields(message: string, subject: Subject): string {
   return message
+    .split(VERBATIM)
+    .map((part, index) => (index % 2 === 0 ? rewriteProse(part, subject) : part))
+    .join("");
+}
+
+function rewriteProse(text: string, subject: Subject): string {
+  return text
     .replaceAll("--bootstrap=if-exists", "restoreFrom: { ifExists: true }")
     .replace(/\bpass (?=--(encryption|s3)-)/g, "set ")
     .replaceAll("an --id", "a --id")
     .replaceAll("Z (--id ", "Z (set --at to that, or --id to ")
-    .replace(TOKEN, (token, flag: string | undefined, equals: string) => {
-      if (flag === undefined) return token;
+    .replace(FLAG, (token, verb: string | undefined, flag: string, equals: string) => {
       const field = FIELDS[subject][flag];
-      if (typeof field !== "string") return subject === "backup" ? token : `rheactl restore ${token}`;
-      return equals === "" ? field : `${field}: `;
+      if (typeof field === "string") return `${verb ?? ""}${field}${equals === "" ? "" : ": "}`;
+      if (subject === "backup" || PD_FLAGS.includes(flag)) return token;
+      if (verb !== undefined || equals !== "") return `${verb ?? ""}rheactl restore --${flag}${equals}`;
+      return `${token} (of rheactl restore)`;
     });
 }

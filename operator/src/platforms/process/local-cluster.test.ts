@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, renameSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { InvariantError } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
@@ -7,6 +7,8 @@ import { plan } from "../../plan/index.js";
 import { layoutOf } from "./layout.js";
 import { startLocalCluster } from "./local-cluster.js";
 import type { LocalClusterOptions } from "./local-options.js";
+import { inspectLocalCluster } from "./maintenance.js";
+import { renderStatus } from "./status-table.js";
 
 const DEMO = { metadata: { name: "demo" }, spec: { stores: { replicas: 3 } } };
 
@@ -28,6 +30,27 @@ describe("local cluster", () => {
     await assert.rejects(cluster.stop(), InvariantError);
     const again = await start({ source: { cluster: { ...DEMO, spec: { ...DEMO.spec, mode: "Paused" } } } });
     await again.stop();
+  });
+
+  it("shows --status the problems that only its operator knows, while that runs", async () => {
+    const backup = { destination: { directory: { path: at("backups") } } };
+    const keyspaces =
+      "apiVersion: rheakv.io/v1alpha1\nkind: RheaKeyspace\nmetadata: { name: orders }\nspec: { clusterName: demo }";
+    const object = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", ...DEMO, spec: { ...DEMO.spec, backup } };
+    writeFileSync(at("cluster.yaml"), `${JSON.stringify(object)}\n---\n${keyspaces}`);
+    const shown = async () => renderStatus((await inspectLocalCluster(at("data")))!.status, "/").join("\n");
+    const cluster = await start({
+      source: { file: at("cluster.yaml") },
+      decide: (observed, desired, now) => ({ ...plan(observed, desired, now), actions: [] }),
+    });
+    try {
+      assert.match(await shown(), /! .*orders/);
+      const { conditions } = (await inspectLocalCluster(at("data")))!.status.cluster;
+      assert.ok(conditions.some(({ type }) => type === "BackupHealthy"));
+    } finally {
+      await cluster.stop();
+    }
+    assert.match(await shown(), /! backup: none are taken without an operator/);
   });
 
   it("sets no isolation level, which stores without labels could never meet, and says so", async () => {

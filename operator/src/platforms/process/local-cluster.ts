@@ -23,6 +23,7 @@ import type { LocalClusterOptions } from "./local-options.js";
 import { describeCluster, withPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, type DataDirLock } from "./lock.js";
 import { BUILT_PROGRAMS } from "./platform-options.js";
+import { reportWriter, type OperatorReport } from "./operator-report.js";
 import { Platform } from "./platform.js";
 import { PORT_BASE_RANGE, isPortBase } from "./port-base.js";
 import type { OperatorState } from "./state-file.js";
@@ -85,6 +86,7 @@ class Operator implements LocalCluster {
   readonly dataDir: string;
   readonly #options: LocalClusterOptions;
   readonly #layout: Layout;
+  readonly #saveReport: (report: OperatorReport) => void;
   readonly #lock: DataDirLock;
   readonly #reader: SourceReader;
   readonly #platform: Platform;
@@ -115,6 +117,7 @@ class Operator implements LocalCluster {
     this.dataDir = layout.root;
     this.#options = options;
     this.#layout = layout;
+    this.#saveReport = reportWriter(layout, (line) => this.#emit(line));
     this.#lock = lock;
     this.#reader = reader;
     this.#desired = resolveLocalCluster(state.accepted, state.generation);
@@ -312,6 +315,12 @@ class Operator implements LocalCluster {
     const reason = pending.length > 0 ? pendingReason : this.#backups.isBusy ? "BackupRunning" : undefined;
     const shown = reason === undefined ? decided : withPending(decided, reason);
     const problems = [...this.#failures.values(), ...pending, ...this.#backups.problems];
+    this.#saveReport({
+      conditions: this.#backups.conditions,
+      backup: decided.status.backup,
+      pendingReason: reason,
+      problems,
+    });
     const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);
     const diskFull = diskFullMessage(status.cluster);
     if (diskFull !== undefined && diskFullMessage(this.#status?.cluster) === undefined)

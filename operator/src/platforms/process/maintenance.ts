@@ -4,11 +4,13 @@ import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { resolveLocalCluster } from "../../api/index.js";
 import { gateOf, restoredCondition, withBackupConditions } from "../../backup/index.js";
+import { defined } from "../../defined.js";
 import { plan } from "../../plan/index.js";
 import type { CommandNames } from "./command-names.js";
 import { layoutOf, type Layout } from "./layout.js";
-import { describeCluster, type LocalStatus } from "./local-status.js";
+import { describeCluster, withPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, lockHolder, type DataDirLock } from "./lock.js";
+import { readReport, type OperatorReport } from "./operator-report.js";
 import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
 import { Platform } from "./platform.js";
 import { isRunning } from "./process-identity.js";
@@ -48,10 +50,18 @@ export async function inspectLocalCluster(
     const observed = await platform.observe(desired);
     const { spec } = state.accepted;
     const restored = restoredCondition(spec, gateOf(spec, [], observed.view), { kind: "starting" });
-    const decided = withBackupConditions(plan(observed, desired, nodeClock.monotonicMs()), [restored]);
     const operatorPid = lockHolder(layout)?.pid;
-    const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // no operator would execute it
-    return { status: describeCluster(platform, layout, shown, undefined, []), operatorPid };
+    const unknownBackup =
+      operatorPid === undefined ? "none are taken without an operator" : "the operator has not reported on it";
+    const { conditions, backup, pendingReason, problems }: OperatorReport = readReport(layout, operatorPid) ?? {
+      conditions: restored === undefined ? [] : [restored],
+      problems: spec.backup === undefined ? [] : [`backup: ${unknownBackup}`],
+    };
+    const planned = withBackupConditions(plan(observed, desired, nodeClock.monotonicMs()), conditions);
+    const decided = pendingReason === undefined ? planned : withPending(planned, pendingReason);
+    const steps = operatorPid === undefined ? [] : decided.status.plan; // no operator would execute them
+    const shown = { ...decided, status: { ...decided.status, ...defined({ backup }), plan: steps } };
+    return { status: describeCluster(platform, layout, shown, undefined, problems), operatorPid };
   } finally {
     platform.close();
   }

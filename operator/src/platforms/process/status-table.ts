@@ -23,9 +23,10 @@ export function renderStatus(status: LocalStatus, from: string, columns = Infini
   const ready = cluster.conditions.find(({ type }) => type === "Ready");
   const heading = `${status.name}: ${status.isReady ? "Ready" : (ready?.reason ?? "NotReady")}; ${ready?.message ?? ""}`;
   const { earliestRestorableTime: since, latestRestorableTime: to, lastVerifiedTime = "never" } = cluster.backup ?? {};
+  const isBackupFailing = cluster.conditions.some((each) => each.type === "BackupHealthy" && each.status === "False");
   const planned = cluster.plan.map(({ action, reason }) => `  next: ${action} (${reason})`);
   return [
-    heading,
+    isBackupFailing ? `${heading}; backups are failing` : heading,
     "",
     ...renderProcesses([HEADINGS, ...status.processes.map((row) => cells(row, from))], columns),
     ...(to === undefined

@@ -54,6 +54,11 @@ export class LocalBackups {
     this.#jobs.secrets = secrets ?? new Map();
   }
 
+  /** Restored and BackupHealthy, as of the last sync. */
+  get conditions(): readonly BackupCondition[] {
+    return this.#conditions;
+  }
+
   /** Starts and stops the jobs, and returns the plan with their status. */
   async sync(plan: Plan, view: PdView | undefined): Promise<Plan> {
     const { spec, metadata } = this.#platform.state.accepted;

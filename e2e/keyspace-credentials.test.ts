@@ -6,7 +6,9 @@ import { once } from "node:events";
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
+import net from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { text } from "node:stream/consumers";
 import { connect, type ConnectionOptions } from "node:tls";
 import type { TlsFiles } from "@rhea/common";
@@ -152,6 +154,29 @@ describe("existing etcd credentials", function () {
       });
       assert.equal(urls.size, 3);
       for (const one of urls) assert.equal(await ctl(one, `${as(name)} get members --print-value-only`), `${name}\n`);
+    }
+  });
+
+  itWithEtcd("lists the load balancer through which a client came, on shared and dedicated ports", async () => {
+    for (const [url, name] of [
+      [orders[0]!, "employee"],
+      [shared, "direct"],
+    ] as const) {
+      const { hostname, port } = new URL(url);
+      const balancer = net.createServer((near) =>
+        pipeline(near, net.connect(Number(port), hostname), near, () => undefined),
+      );
+      await once(balancer.listen(0, hostname), "listening");
+      try {
+        const stable = `https://${hostname}:${(balancer.address() as net.AddressInfo).port}`;
+        const rows = await until("every member has a URL", async () => {
+          const lines = (await ctl(stable, `${as(name)} endpoint status --cluster`)).trim().split("\n");
+          return lines.length === 4 && lines;
+        });
+        assert.equal(rows.filter((row) => row.startsWith(`${stable},`)).length, 1);
+      } finally {
+        balancer.close();
+      }
     }
   });
 

@@ -26,6 +26,9 @@ const OVERLOADED: Status = { code: 14, message: "rhea: the keyspace has no room 
 export const resumable = (path: string, status: Status): Status =>
   status.code === RESOURCE_EXHAUSTED && /\/(?:Watch|Authenticate)$/.test(path) ? OVERLOADED : status;
 
+/** A DNS name and a port. A call does not retain a longer `host`. */
+export const MAX_HOST_LENGTH = 260;
+
 /** Like etcd, the port reads this much more than `maxRequestBytes`, so that a slightly larger request gets etcd's error instead of gRPC's. */
 export const MESSAGE_OVERHEAD_BYTES = 512 << 10;
 
@@ -42,6 +45,8 @@ export interface Call {
   readonly token: string;
   /** The header `hasleader` is `true`. */
   readonly requiresLeader: boolean;
+  /** The header `:authority` or `Host`, unchecked: the address that the client has dialed. */
+  readonly host?: string | undefined;
   /** From `grpc-timeout`; Infinity without it. The handler enforces it, not the port. */
   readonly timeoutMs: number;
   /**

@@ -23,6 +23,7 @@ import type {
   Session,
   Status,
 } from "./call.js";
+import { dialedUrlOf } from "./routing/dialed-url.js";
 import { Links } from "./routing/link.js";
 import { Locator } from "./routing/locator.js";
 import { Management } from "./routing/management.js";
@@ -46,7 +47,7 @@ import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
 
 const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
-const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyUrl: "" };
+const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyUrl: "", dialedUrl: "" };
 /** The tenant that all refused connections share. No keyspace can have this name. */
 const REFUSED = "(refused)";
 const TICK_MS = 250;
@@ -287,7 +288,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
         return NOOP_LISTENER;
       }
       if ("handle" in method) return this.#openServiceCall(call, method, tenant, serve);
-      const route = path === MEMBER_LIST_PATH ? { ...NO_ROUTE, ...selectedBy } : null;
+      const route = path === MEMBER_LIST_PATH ? this.#routeOf(call, keyspace, selectedBy) : null;
       const origin =
         token === "" && route === null ? withoutToken : { keyspace, tenant, caller: { ...identity, token, route } };
       return isStream ? this.#openStream(call, origin, method) : new RoutedCall(this, call, origin, method);
@@ -309,6 +310,15 @@ export class Keyspaces implements Authenticator, RoutingContext {
       isAuthEnabled: () => this.#isAuthEnabled(keyspace),
       maxMessageBytes: () => this.#maxMessageBytes(keyspace),
     };
+  }
+
+  #routeOf({ host = "" }: Call, keyspace: string, selectedBy: Partial<KeyspaceRoute> | undefined): KeyspaceRoute {
+    const route = { ...NO_ROUTE, ...selectedBy };
+    if (route.proxyUrl !== "") return route;
+    const ownUrl = route.isDedicatedPort
+      ? this.portUrls.get(keyspace)
+      : this.host.stores().find(({ storeId }) => storeId === this.host.storeId)?.etcdUrl;
+    return { ...route, dialedUrl: dialedUrlOf(host, ownUrl ?? "") };
   }
 
   #refusal(tenant: Tenant, isWatch: boolean): Status | undefined {

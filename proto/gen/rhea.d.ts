@@ -440,11 +440,13 @@ export interface KeyspaceRoute {
   isDedicatedPort: boolean;
   serverName: string;
   proxyUrl: string;
+  dialedUrl: string;
 }
 export interface KeyspaceRouteInit {
   readonly isDedicatedPort?: boolean | undefined;
   readonly serverName?: string | undefined;
   readonly proxyUrl?: string | undefined;
+  readonly dialedUrl?: string | undefined;
 }
 export declare const KeyspaceRoute: MessageCodec<KeyspaceRoute, KeyspaceRouteInit>;
 export interface KeyspaceCommand {

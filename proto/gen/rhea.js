@@ -801,21 +801,24 @@ function readKeyspaceRoute(r) {
   let $isDedicatedPort = false;
   let $serverName = "";
   let $proxyUrl = "";
+  let $dialedUrl = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $isDedicatedPort = r.bool(); break;
       case 18: $serverName = r.stringVerify(); break;
       case 26: $proxyUrl = r.stringVerify(); break;
+      case 34: $dialedUrl = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { isDedicatedPort: $isDedicatedPort, serverName: $serverName, proxyUrl: $proxyUrl };
+  return { isDedicatedPort: $isDedicatedPort, serverName: $serverName, proxyUrl: $proxyUrl, dialedUrl: $dialedUrl };
 }
-function writeKeyspaceRoute({ isDedicatedPort: $isDedicatedPort, serverName: $serverName, proxyUrl: $proxyUrl }, w = new Writer()) {
+function writeKeyspaceRoute({ isDedicatedPort: $isDedicatedPort, serverName: $serverName, proxyUrl: $proxyUrl, dialedUrl: $dialedUrl }, w = new Writer()) {
   if ($isDedicatedPort != null && $isDedicatedPort !== false) w.uint32(8).bool($isDedicatedPort);
   if ($serverName != null && $serverName !== "") w.uint32(18).string($serverName);
   if ($proxyUrl != null && $proxyUrl !== "") w.uint32(26).string($proxyUrl);
+  if ($dialedUrl != null && $dialedUrl !== "") w.uint32(34).string($dialedUrl);
   return w;
 }
 export const KeyspaceRoute = { encode: writeKeyspaceRoute, decode: (bytes) => readKeyspaceRoute(readerOf(bytes)) };

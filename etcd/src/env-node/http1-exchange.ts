@@ -10,6 +10,7 @@ export class Http1Exchange implements HttpExchange {
   readonly method: string;
   readonly path: string;
   readonly token: string;
+  readonly host: string | undefined;
   readonly requiresLeader: boolean;
   /** NaN if the header is malformed. */
   readonly timeoutMs: number;
@@ -27,6 +28,7 @@ export class Http1Exchange implements HttpExchange {
     this.method = request.method ?? "";
     this.path = request.url ?? "";
     this.token = header("grpc-metadata-token") ?? header("authorization") ?? "";
+    this.host = header("host");
     this.requiresLeader = header("grpc-metadata-hasleader") === "true";
     this.timeoutMs = timeout === undefined ? Infinity : timeoutMsOf(timeout);
     this.hasOrigin = header("origin") !== undefined;

@@ -51,6 +51,7 @@ export class JsonCall implements CallListener {
     this.#grpc = session.serve({
       path: route.grpcPath,
       token: exchange.token,
+      host: exchange.host,
       requiresLeader: exchange.requiresLeader,
       timeoutMs: exchange.timeoutMs,
       write: (piece) => {

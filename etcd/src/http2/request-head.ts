@@ -1,10 +1,10 @@
 /** Validates a request's decoded headers, and extracts what Connection needs to start a call. */
-import type { Call, Status } from "../call.js";
+import { MAX_HOST_LENGTH, type Call, type Status } from "../call.js";
 import type { Field } from "./hpack.js";
 import { PER_CALL } from "./limits.js";
 import { GRPC } from "./protocol.js";
 
-export interface RequestHead extends Pick<Call, "path" | "token" | "requiresLeader" | "timeoutMs"> {
+export interface RequestHead extends Pick<Call, "path" | "token" | "host" | "requiresLeader" | "timeoutMs"> {
   /** False for a request to the JSON gateway, or for a health or metrics page. */
   readonly isGrpc: boolean;
   readonly method: string;
@@ -76,6 +76,7 @@ export function readHead(fields: readonly Field[]): RequestHead | Refusal | unde
   const head = {
     path: "",
     token: "",
+    host: "",
     requiresLeader: false,
     timeoutMs: Infinity,
     isGrpc: false,
@@ -94,6 +95,7 @@ export function readHead(fields: readonly Field[]): RequestHead | Refusal | unde
     pseudoBits |= bit;
     if (kind === "path") head.path = field.value;
     else if (kind === "method") head.method = field.value;
+    else if (kind === "authority" && field.value.length <= MAX_HOST_LENGTH) head.host = field.value;
     else if (kind === "grpc") head.isGrpc = true;
     else if (kind === "timeout") head.timeoutMs = timeoutMsOf(field.value);
     else if (kind === "leader") head.requiresLeader = true;

@@ -42,6 +42,7 @@ export class Stream implements HttpExchange {
   readonly id: number;
   readonly path: string;
   readonly token: string;
+  readonly host: string | undefined;
   readonly requiresLeader: boolean;
   readonly timeoutMs: number;
   readonly method: string;
@@ -66,6 +67,7 @@ export class Stream implements HttpExchange {
     this.id = id;
     this.path = head.path;
     this.token = head.token;
+    this.host = head.host;
     this.requiresLeader = head.requiresLeader;
     this.timeoutMs = head.timeoutMs;
     this.method = head.method;

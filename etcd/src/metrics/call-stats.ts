@@ -22,6 +22,7 @@ export class MethodStats {
 export class CountedCall implements Call, CallListener {
   readonly path: string;
   readonly token: string;
+  readonly host: string | undefined;
   readonly requiresLeader: boolean;
   readonly timeoutMs: number;
   listener: CallListener = NOOP_LISTENER;
@@ -32,6 +33,7 @@ export class CountedCall implements Call, CallListener {
   #isOver = false;
 
   constructor(call: Call, stats: MethodStats, clock: Clock) {
+    this.host = call.host;
     ({ path: this.path, token: this.token, requiresLeader: this.requiresLeader, timeoutMs: this.timeoutMs } = call);
     this.#call = call;
     this.#stats = stats;

@@ -172,12 +172,18 @@ export function* listMembers(context: CallContext): Work<Reply> {
   yield* context.replica.admitAsMember({ caller: caller && { ...caller, token: "" } });
   const { group, host } = context.replica;
   const stores = host.stores();
-  const members = group.members.map(async ({ storeId: id, isLearner }) => {
+  const described = group.members.map(async ({ storeId: id, isLearner }) => {
     const { name = "", address = "", etcdUrl = "" } = stores.find(({ storeId }) => storeId === id) ?? {};
     const url = await clientUrlOf(context, id, etcdUrl);
     return { id, name, isLearner, peerUrls: [`rhea://${address}`], clientUrls: url === "" ? [] : [url] };
   });
-  return context.reply(MemberListResponse, { members: yield* waitFor(Promise.all(members)) });
+  const members = yield* waitFor(Promise.all(described));
+  // Clients such as Vault replace their endpoints with this list once, so it needs a URL that outlives the stores.
+  // One voter gets it: Go's client skips learners, and `etcdctl --cluster` would visit every copy.
+  const dialedUrl = caller?.route?.dialedUrl ?? "";
+  if (dialedUrl !== "" && !members.some(({ clientUrls }) => clientUrls.includes(dialedUrl)))
+    members.find(({ name, isLearner }) => name !== "" && !isLearner)?.clientUrls.push(dialedUrl);
+  return context.reply(MemberListResponse, { members });
 }
 
 /** A member's URL that leads this caller to the same keyspace, or "". Clients that sync their endpoints move to it. */

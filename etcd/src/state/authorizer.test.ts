@@ -213,6 +213,19 @@ describe("a keyspace with auth on", () => {
 });
 
 describe("the list of members", () => {
+  it("has the caller's load balancer once, beside each member's own URL", async () => {
+    const rig = await Rig.start(trusting(OLD));
+    const urlsFor = async (storeId: number, host: string) =>
+      (await rig.at(storeId, "default").must("MemberList", {}, { host })).members?.map(({ clientUrls }) =>
+        clientUrls?.join(),
+      );
+    for (const storeId of [1, 4]) {
+      assert.deepEqual(await urlsFor(storeId, "lb:9"), ["http://s1:2,http://lb:9", "http://s2:2", "http://s3:2"]);
+      for (const host of [`s${storeId}:2`, "s2:2"])
+        assert.deepEqual(await urlsFor(storeId, host), ["http://s1:2", "http://s2:2", "http://s3:2"]);
+    }
+  });
+
   it("has client URLs only where they lead the caller to the same keyspace", async () => {
     const rig = await Rig.start(trusting(OLD));
     const urlsFor = async (caller: Caller) => (await caller.must("MemberList", {})).members?.[0]?.clientUrls;

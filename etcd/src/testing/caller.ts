@@ -7,6 +7,7 @@ import { answerOf, encodeRequest, pathOf, type Answer, type Name, type Request }
 
 interface Manner {
   readonly token?: string | undefined;
+  readonly host?: string;
   readonly requiresLeader?: boolean;
   readonly timeoutMs?: number;
   /** It takes so long to read each piece; Infinity: until {@link TestCall.readOn}. */
@@ -28,6 +29,7 @@ export function waitForHashes(passwords: Passwords): void {
 export class TestCall<N extends Name> implements Call {
   readonly path: string;
   readonly token: string;
+  readonly host: string | undefined;
   readonly requiresLeader: boolean;
   readonly timeoutMs: number;
   readonly responses: Answer<N>[] = [];
@@ -44,6 +46,7 @@ export class TestCall<N extends Name> implements Call {
   constructor(name: N, session: Session, time: VirtualTime, manner: Manner) {
     this.path = pathOf(name);
     this.token = manner.token ?? "";
+    this.host = manner.host;
     this.requiresLeader = manner.requiresLeader ?? false;
     this.timeoutMs = manner.timeoutMs ?? Infinity;
     this.#readMs = manner.readMs ?? 0;

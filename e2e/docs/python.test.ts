@@ -44,7 +44,7 @@ describe("examples/python (needs grpc-python from .ci/install)", function () {
 
     cluster = open.keep(new TlsCluster());
     root = await cluster.open();
-    const grants = ["tour/", "test/"].map((prefix) => ({ prefix, access: "write" }));
+    const grants = ["tour/", "test/", "jobs/"].map((prefix) => ({ prefix, access: "write" }));
     await root.admin.setClusterConfig({ users: { list: [{ name: "py", grants }] } });
     await cluster.untilKnown("py");
     where = [cluster.address(PD), dirname((await cluster.certificate("client", "py")).caFile)];
@@ -89,6 +89,18 @@ describe("examples/python (needs grpc-python from .ci/install)", function () {
     assert.deepEqual(
       [stdout],
       blocksOf("examples/python/README.md").map(({ code }) => code),
+    );
+  });
+
+  it("runs the guide's transaction across two regions", async () => {
+    await split("jobs/s");
+    const [snippet, output] = blocksOf("docs/guides/grpc.md").map(({ code }) => code);
+    const connect = "import rhea, sys; kv = rhea.Client([sys.argv[1]], tls=sys.argv[2], timeout=30)";
+    const program = [connect, snippet, "kv.close()"].join("\n");
+    assert.equal((await promisify(execFile)(PYTHON, ["-B", "-c", program, ...where], { env })).stdout, output);
+    assert.deepEqual(
+      (await root.scan({ prefix: "jobs/" })).map(({ key }) => key.toString()),
+      ["jobs/running/7"],
     );
   });
 

@@ -212,15 +212,28 @@ class Client:
         result = self._write(kv.CMD_GET_SEQUENCE, key, step=step)
         return range(result.sequence_start, result.sequence_end)
 
+    def get_with_revision(self, key):
+        """(value, revision), or None."""
+        _, result = self._call(key, read=kv.Read(kind=kv.READ_MULTI_GET, keys=[key], with_revisions=True))
+        return next(((entry.value, entry.revision) for entry in result.entries), None)
+
+    def transaction(self, entries):
+        """Applies KeyValues atomically, in any regions. Returns whether all checks held, and the TxnResult."""
+        command = self._command(kv.CMD_TRANSACTION, entries=entries, cross_region=True)
+        _, result = self._call(max(entry.key for entry in entries), command=command)
+        return result.applied, kv.TxnResult.FromString(result.value)
+
     def _read(self, kind, key, **fields):
         return self._call(key, read=kv.Read(kind=kind, key=key, **fields))
 
     def _write(self, kind, key, **fields):
+        return self._call(key, command=self._command(kind, key=key, **fields))[1]
+
+    def _command(self, kind, **fields):
         # The identity is made once, outside of the retries. With one call at a time, no lower seq is outstanding.
         self._seq += 1
         identity = dict(client_id=self._client_id, seq=self._seq, lowest_outstanding=self._seq)
-        command = kv.Command(kind=kind, key=key, issued_at=int(time.time() * 1000), **identity, **fields)
-        return self._call(key, command=command)[1]
+        return kv.Command(kind=kind, issued_at=int(time.time() * 1000), **identity, **fields)
 
     def _call(self, key, read=None, command=None):
         """Tries until the time is over. Returns the region that answered, and its answer."""

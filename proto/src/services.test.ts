@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 import * as api from "./index.js";
@@ -31,5 +32,13 @@ describe("services.proto", () => {
       Object.keys(method.decodeResponse(empty)).sort(),
     ]);
     assert.deepEqual(said.sort(), real.sort());
+  });
+});
+
+describe("the native protos", () => {
+  it("name one Go package, without which protoc-gen-go refuses them", () => {
+    const folder = new URL("../rhea/", import.meta.url);
+    for (const name of readdirSync(folder))
+      assert.match(readFileSync(new URL(name, folder), "utf8"), /^option go_package = "rheakv.io\/rheapb";$/m, name);
   });
 });

@@ -63,7 +63,7 @@ function describe(path: string, rule: Rule, exchange: Exchange): Description | u
 }
 
 function serveObserved(session: Session, call: Call, observer: Observer): CallListener {
-  const { path, token, requiresLeader, timeoutMs } = call;
+  const { path, token, host, requiresLeader, timeoutMs } = call;
   let open: Observer | undefined = observer;
   const finish = (status: Status): void => {
     open?.onEnd(status);
@@ -72,6 +72,7 @@ function serveObserved(session: Session, call: Call, observer: Observer): CallLi
   const listener = session.serve({
     path,
     token,
+    host,
     requiresLeader,
     timeoutMs,
     write: (bytes) => {

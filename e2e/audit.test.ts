@@ -1,0 +1,168 @@
+/** The audit log of real processes under TLS, on their standard output. */
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { request, type RequestOptions } from "node:https";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
+import { nodeRng } from "@rhea/common/env-node";
+import { createCa, issue } from "@rhea/operator";
+import { until } from "./harness/process.js";
+import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
+
+const SECRET = "s3cr3t";
+const DENIED = { code: "PERMISSION_DENIED" };
+const PROCEDURE = `export const name = "set";
+export const version = 1;
+export function run([key], args) {
+  if (key.get() === args) throw new Error(args);
+  key.put(args);
+}`;
+
+interface Line extends Record<"api" | "user" | "address" | "operation" | "outcome", string> {
+  readonly claimedUser?: string;
+  readonly keyspace?: string;
+  readonly keys?: string[];
+  readonly ranges?: { start: string; end: string }[];
+}
+
+const briefly = ({ operation, keys = [], ranges = [], outcome }: Line): string =>
+  [operation, ...keys, ...ranges.map(({ start, end }) => `${start}..${end}`), outcome].join(" ");
+
+/** Resolves with the status of an etcd put, or undefined if the connection fails. */
+function postPut(url: string, tls: RequestOptions): Promise<number | undefined> {
+  return new Promise((resolve) => {
+    request(`${url}/v3/kv/put`, { method: "POST", agent: false, ...tls }, (reply) => resolve(reply.resume().statusCode))
+      .on("error", () => resolve(undefined))
+      .end(JSON.stringify({ key: btoa("k"), value: btoa(SECRET) }));
+  });
+}
+
+async function newAuthority(name: string, commonName: string) {
+  const validity = { nowMs: Date.now(), validMs: 3_600_000, rng: nodeRng };
+  const ca = await createCa({ name, isNameExact: true, ...validity });
+  const leaf = await issue({ ca, commonName, dnsNames: [], ipAddresses: [], usages: "client", ...validity });
+  return { der: new X509Certificate(ca.certPem).raw, client: { cert: leaf.certPem, key: leaf.keyPem } };
+}
+
+describe("the audit log of a cluster", function () {
+  this.timeout(150_000);
+  let folder: string;
+  let cluster: TlsCluster;
+  let root: RheaClient;
+  let ca: Buffer;
+
+  function lines(): Line[] {
+    const texts = [...cluster.processes.values()].flatMap(
+      (running) => running.said().match(/^\{"log":"audit".*\n/gm) ?? [],
+    );
+    assert.doesNotMatch(texts.join(""), new RegExp(`${SECRET}|${btoa(SECRET)}`));
+    // A change of leader can add an attempt with an unknown outcome.
+    return texts.map((text) => JSON.parse(text) as Line).filter(({ outcome }) => outcome !== "unknown");
+  }
+
+  async function expectLines(matches: (line: Line) => boolean, expected: string[]): Promise<void> {
+    await until("the lines are written", async () => lines().filter(matches).length >= expected.length);
+    assert.deepEqual(lines().filter(matches).map(briefly).sort(), expected.sort());
+    for (const { address } of lines().filter(matches)) assert.match(address, /^127\.0\.0\.1\b/);
+  }
+
+  before(async () => {
+    folder = mkdtempSync(join(tmpdir(), "rhea-e2e-audit-"));
+    writeFileSync(join(folder, "set.mjs"), PROCEDURE);
+    cluster = new TlsCluster([], ["--audit.enabled", "--etcd.address", "127.0.0.1:0", "--procedures", folder]);
+    cluster.flags[PD] = ["--audit.enabled"];
+    root = await cluster.open();
+    ca = readFileSync((await cluster.certificate("client", "any")).caFile);
+    const list = ["ada", "eve"].map((name) => ({ name, grants: [{ prefix: `${name}/`, access: "write" }] }));
+    await root.admin.setClusterConfig({ users: { list } });
+    await cluster.untilKnown("eve");
+  });
+  after(async () => {
+    await cluster.close();
+    rmSync(folder, { recursive: true });
+  });
+
+  it("has one line for each write, also across regions and with a stale route", async () => {
+    const ada = await cluster.connect("client", "ada");
+    await ada.put("ada/a", SECRET);
+    await until(
+      "a region begins at ada/m",
+      async () => {
+        const region = (await root.admin.regions()).routes[0]?.region;
+        if (Buffer.from(region?.endKey ?? "").toString() === "ada/m") return true;
+        // Refused while another operation is under way.
+        await root.admin
+          .addOperation({ kind: "split", regionId: region?.regionId ?? 0, splitKey: "ada/m" })
+          .catch(() => undefined);
+        return false;
+      },
+      60_000,
+    );
+    await ada.putIfAbsent("ada/a", SECRET);
+    await ada.atomic().put("ada/b", SECRET).get("ada/c").delete("ada/z").commit();
+    await ada.atomic().check("ada/a", { version: null }).put("ada/y", SECRET).commit();
+    await ada.atomic().get("ada/a").get("ada/z").commit();
+    await ada.scan({ prefix: "ada/" });
+    const set = () => ada.execute({ name: "set", version: 1, keys: ["ada/d", "ada/x"], args: SECRET });
+    await set();
+    await assert.rejects(set(), new RegExp(SECRET));
+    await ada.deleteRange("ada/a", "ada/c");
+    await expectLines(
+      ({ user }) => user === "ada",
+      [
+        "put ada/a ok",
+        "put_if_absent ada/a condition_failed",
+        "transaction ada/b ada/z ok",
+        "transaction ada/y condition_failed",
+        "execute ada/d ada/x ok",
+        "execute ada/d ada/x failed",
+        "delete_range ada/a..ada/c ok",
+      ],
+    );
+  });
+
+  it("has refused reads, writes and administrative calls, and nothing internal", async () => {
+    const eve = await cluster.connect("client", "eve");
+    await assert.rejects(eve.get("ada/a"), DENIED);
+    await assert.rejects(eve.scan({ prefix: "bob/" }), DENIED);
+    await assert.rejects(eve.put("ada/a", SECRET), DENIED);
+    await assert.rejects(eve.admin.setClusterConfig({ replicas: 1 }), DENIED);
+    await expectLines(
+      ({ user }) => user === "eve",
+      ["get ada/a denied", "scan bob/..bob0 denied", "put ada/a denied", "Pd/SetClusterConfig denied"],
+    );
+    await expectLines(
+      ({ user, operation }) => user === "root" && operation.includes("Cluster"),
+      ["Pd/SetClusterConfig ok"],
+    );
+    await expectLines(({ user }) => [PD, ...STORES].includes(user), []);
+    const metrics = async () => (await fetch(`http://${cluster.address(PD, "status")}/metrics`)).text();
+    assert.match(await metrics(), /^rhea_pd_audit_lines_total [1-9][^]*^rhea_pd_audit_dropped_lines_total 0$/m);
+  });
+
+  it("has each etcd call once, whichever store takes it, and refused certificates", async () => {
+    const [own, foreign] = [await newAuthority("team", "app"), await newAuthority("team", "mallory")];
+    await root.admin.keyspaces.create(
+      "team",
+      { settings: { clientCas: { certificates: [own.der] } } },
+      { timeoutMs: 60_000 },
+    );
+    const urls = (await root.admin.stores()).map(({ store }) => store?.etcdUrl ?? "");
+    for (const url of urls) assert.equal(await postPut(url, { ca, ...own.client }), 200);
+    assert.equal(await postPut(urls[0] ?? "", { ca, ...foreign.client }), 403);
+    await expectLines(
+      ({ user, keyspace }) => user === "app" && keyspace === "team",
+      urls.map(() => "KV/Put k ok"),
+    );
+    await expectLines(({ claimedUser }) => claimedUser === "mallory", ["connect denied"]);
+    for (const tls of [{}, foreign.client]) await postPut(`https://${cluster.address(PD)}`, { ca, ...tls });
+    await expectLines(
+      ({ api, operation }) => api === "native" && operation === "connect",
+      ["connect denied", "connect denied"],
+    );
+    const metrics = await fetch(`http://${cluster.address("store-0", "status")}/metrics`);
+    assert.match(await metrics.text(), /^rhea_store_audit_lines_total [1-9]/m);
+  });
+});

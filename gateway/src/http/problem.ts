@@ -51,6 +51,8 @@ interface ProblemOptions {
   readonly maybeApplied?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
   readonly failedCheck?: number | undefined;
+  /** For the audit log: the proven identity of a caller whose login is refused. */
+  readonly caller?: { readonly user?: string; readonly serviceAccount?: string };
 }
 
 /** A failed request. Its message is sent to the caller. */
@@ -60,6 +62,7 @@ export class Problem extends Error {
   readonly maybeApplied: boolean;
   readonly headers: Readonly<Record<string, string>>;
   readonly failedCheck: number | undefined;
+  readonly caller: ProblemOptions["caller"];
 
   constructor(code: ProblemCode, detail: string, options: ProblemOptions = {}) {
     super(detail);
@@ -70,6 +73,7 @@ export class Problem extends Error {
     this.status = this.maybeApplied && code !== "INTERNAL" ? 504 : (statuses[code] ?? 503);
     this.headers = { ...([429, 503].includes(this.status) && { "retry-after": "1" }), ...options.headers };
     this.failedCheck = options.failedCheck;
+    this.caller = options.caller;
   }
 
   toJSON(): Static<typeof PROBLEM> {

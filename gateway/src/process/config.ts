@@ -1,5 +1,5 @@
 /** The settings of `rhea-gateway`. */
-import { MEMBER_CONFIG, type ConfigOf, type ConfigSchema } from "@rhea/common";
+import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigOf, type ConfigSchema } from "@rhea/common";
 
 /** Every key of `rhea-gateway`, for `loadConfig`. */
 export const GATEWAY_CONFIG = {
@@ -66,6 +66,7 @@ export const GATEWAY_CONFIG = {
     doc: "after SIGTERM, how long to keep serving while not ready, for load balancers to notice",
   },
   logLevel: { type: "string", default: "info", values: ["error", "warn", "info", "debug"], doc: "minimum log level" },
+  ...AUDIT_CONFIG,
 } as const satisfies ConfigSchema;
 
 export type GatewayConfig = ConfigOf<typeof GATEWAY_CONFIG>;

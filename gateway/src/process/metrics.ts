@@ -1,11 +1,14 @@
 /** The Prometheus metrics of `rhea-gateway`. */
-import { DURATION_BOUNDS_MS } from "@rhea/common";
+import { DURATION_BOUNDS_MS, type AuditCounts } from "@rhea/common";
 import type { onResponseHookHandler } from "fastify";
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Exchanges } from "../http/exchange.js";
 import { isStream } from "../http/route.js";
 
-export function createMetrics(exchanges: Pick<Exchanges, "waiting" | "bufferedBytes">): {
+export function createMetrics(
+  exchanges: Pick<Exchanges, "waiting" | "bufferedBytes">,
+  audit?: AuditCounts,
+): {
   readonly registry: Registry;
   readonly onResponse: onResponseHookHandler;
 } {
@@ -43,6 +46,7 @@ export function createMetrics(exchanges: Pick<Exchanges, "waiting" | "bufferedBy
     "requests and responses that count against maxBufferedBytes",
     () => exchanges.bufferedBytes,
   );
+  countAuditLines(registry, audit);
   gauge("process_resident_memory_bytes", "resident memory", () => process.memoryUsage.rss());
   return {
     registry,
@@ -54,4 +58,19 @@ export function createMetrics(exchanges: Pick<Exchanges, "waiting" | "bufferedBy
       done();
     },
   };
+}
+
+function countAuditLines(registry: Registry, audit: AuditCounts | undefined): void {
+  const counter = (name: string, help: string, count: keyof AuditCounts): Counter =>
+    new Counter({
+      name,
+      help,
+      registers: [registry],
+      collect() {
+        this.reset();
+        this.inc(audit?.[count] ?? 0);
+      },
+    });
+  counter("rhea_gateway_audit_lines_total", "lines written to the audit log", "written");
+  counter("rhea_gateway_audit_dropped_lines_total", "audit lines lost to a slow or broken destination", "dropped");
 }

@@ -2,9 +2,10 @@
 import type { Server } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RheaError, withClosers, type Logger } from "@rhea/common";
-import { listenOn } from "@rhea/common/env-node";
+import { listenOn, openAuditLog } from "@rhea/common/env-node";
 import { startStatusServer } from "@rhea/rpc";
 import { plainTextAuthenticator } from "../auth/plain-text.js";
+import { auditProblems, auditedRoutes } from "../http/audit.js";
 import { Exchanges } from "../http/exchange.js";
 import { createHttpServer } from "../http/server.js";
 import { ROUTES } from "../routes/index.js";
@@ -27,8 +28,11 @@ export async function startGateway(config: GatewayConfig, logger: Logger): Promi
 
   return withClosers(async (closers) => {
     const exchanges = new Exchanges(config, closers.keep(authenticator));
-    const app = createHttpServer(ROUTES, exchanges, logger);
-    const metrics = createMetrics(exchanges);
+    const audit = openAuditLog(config, { server: config.name, logger });
+    closers.add(() => audit?.flush());
+    const app = createHttpServer(audit === undefined ? ROUTES : auditedRoutes(ROUTES, audit), exchanges, logger);
+    if (audit !== undefined) app.addHook("onSend", auditProblems(audit));
+    const metrics = createMetrics(exchanges, audit?.counts);
     app.addHook("onResponse", metrics.onResponse);
     await closers.keep(app).ready();
     const routes = statusPages(exchanges, metrics.registry);

@@ -75,6 +75,7 @@ export const LOCK_ROUTES = [
   defineRoute({
     ...ON_LOCK,
     operation: "renewLock",
+    writtenKeys: () => [],
     method: "PUT",
     isWrite: true,
     summary: "Renew a lock",

@@ -79,6 +79,7 @@ export const TRANSACTION = defineRoute({
   },
   keys: ({ body: { checks = [], gets = [], deletes = [], puts = [] } }) =>
     [...puts, ...deletes, ...checks, ...gets].map(keyOf),
+  writtenKeys: ({ body: { deletes = [], puts = [] } }) => [...puts, ...deletes].map(keyOf),
   async handle({ kv, body }) {
     const { checks = [], gets = [], deletes = [], puts = [] } = body;
     for (const [name, list] of Object.entries(body))

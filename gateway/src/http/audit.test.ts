@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ROUTES } from "../routes/index.js";
+import { useGateways } from "../testing/gateways.js";
+
+const SECRET = "s3cr3t";
+
+describe("the gateway's audit log @slow", function () {
+  const start = useGateways(this);
+  let folder: string;
+  let gateway: Awaited<ReturnType<typeof start>>;
+
+  /** Stops the gateway, which flushes its log. */
+  async function lines(): Promise<string[]> {
+    await gateway.running.close();
+    const text = readFileSync(join(folder, "audit"), "utf8");
+    assert.ok(!text.includes(SECRET));
+    return text
+      .trimEnd()
+      .split("\n")
+      .map((line) => {
+        const { address, operation, keys = [], outcome } = JSON.parse(line) as Record<string, string | string[]>;
+        assert.match(String(address), /^127\.0\.0\.1:\d+$/);
+        return [operation, keys, outcome].flat().join(" ");
+      });
+  }
+
+  beforeEach(async () => {
+    folder = mkdtempSync(join(tmpdir(), "rhea-audit-"));
+    gateway = await start("--audit.enabled", "--audit.file", join(folder, "audit"));
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  it("takes every route but a GET for a write", () => {
+    for (const { operation, method, isWrite } of ROUTES) assert.equal(isWrite, method !== "GET", operation);
+  });
+
+  it("has each write with the keys that it changes, and no read", async () => {
+    await gateway.send("PUT /v1/kv/a%FF", SECRET);
+    await gateway.untilMetric(/^rhea_gateway_audit_lines_total 1$/m);
+    await gateway.send("PUT /v1/kv/a%FF", SECRET, { "if-none-match": "*" });
+    await gateway.send("GET /v1/kv/absent");
+    await gateway.transact({ gets: [{ key: "a" }] });
+    await gateway.transact({ gets: [{ key: "a" }], puts: [{ key: "b", value: SECRET }], deletes: [{ key: "z" }] });
+    await gateway.send("POST /v1/txn", SECRET);
+    assert.deepEqual(await lines(), [
+      "put a%FF ok",
+      "put a%FF condition_failed",
+      "transaction b z ok",
+      "transaction failed",
+    ]);
+  });
+
+  it("has requests that are refused before a login", async () => {
+    for (const path of ["/v1/kv/k", "/v1/kv/%", "/openapi.json"])
+      await gateway.send(`GET ${path}`, undefined, { host: "other.invalid", authorization: `Bearer ${SECRET}` });
+    assert.deepEqual(await lines(), ["get k denied", "get denied", "other denied"]);
+  });
+
+  it("has a write whose caller left before the response", async () => {
+    gateway.raw("DELETE /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n\r\n").end();
+    await gateway.untilMetric(/^rhea_gateway_audit_lines_total 1$/m);
+    assert.deepEqual(await lines(), ["delete k ok"]);
+  });
+});

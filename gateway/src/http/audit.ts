@@ -1,0 +1,78 @@
+/** Reports writes and refusals to the audit log. The stores record the same calls, but see only the gateway's address. */
+import type { KeyRange } from "@rhea/client";
+import { auditAddressOf, fromLatin1, prefixEnd, toLatin1 } from "@rhea/common";
+import type { AuditLog, AuditResult, AuditTarget } from "@rhea/common";
+import type { FastifyRequest, onSendHookHandler } from "fastify";
+import type { Problem } from "./problem.js";
+import type { Route } from "./route.js";
+import { keyInPath, parametersOf } from "./url.js";
+
+const CONDITIONS: readonly Problem["code"][] = ["CONDITION_FAILED", "LOCK_HELD", "LOCK_LOST"];
+
+/** Records successful writes in their handlers, because Fastify skips the hooks of an empty response whose caller has left. */
+export function auditedRoutes(routes: readonly Route[], log: AuditLog): Route[] {
+  return routes.map((route) => {
+    const handle: Route["handle"] = async (call, exchange) => {
+      const result = await route.handle(call, exchange);
+      record(log, exchange.reply.request, { outcome: "ok" });
+      return result;
+    };
+    return route.isWrite ? { ...route, handle } : route;
+  });
+}
+
+/** Records refusals and failed writes. A problem's text is left out, because it can quote the request. */
+export function auditProblems(log: AuditLog): onSendHookHandler {
+  return (request, _reply, _payload, done) => {
+    const { problem } = request;
+    if (problem !== undefined && problem.status !== 429)
+      record(log, request, { outcome: outcomeOf(problem), code: problem.code });
+    done();
+  };
+}
+
+function outcomeOf({ maybeApplied, status, code }: Problem): AuditResult["outcome"] {
+  if (maybeApplied) return "unknown";
+  if (status === 401 || status === 403) return "denied";
+  return CONDITIONS.includes(code) ? "condition_failed" : "failed";
+}
+
+function record(log: AuditLog, request: FastifyRequest, result: AuditResult): void {
+  const { route } = request.routeOptions.config;
+  const isDenied = result.outcome === "denied";
+  if (!isDenied && route?.isWrite !== true) return;
+  const named = route && keysOf(route, request, isDenied);
+  if (!isDenied && named?.length === 0) return;
+  const { user = "", serviceAccount }: NonNullable<Problem["caller"]> = request.login ?? request.problem?.caller ?? {};
+  const actor = { user, serviceAccount, address: auditAddressOf(request.socket) };
+  log.record({ api: "http", ...actor, operation: route?.operation ?? "other", ...targetOf(named ?? []), ...result });
+}
+
+/** Undefined if they are malformed, or the request failed before they were read. */
+function keysOf(
+  route: Route,
+  { call, originalUrl }: FastifyRequest,
+  isDenied: boolean,
+): ReturnType<Route["keys"]> | undefined {
+  try {
+    if (call !== undefined) return (isDenied ? undefined : route.writtenKeys?.(call)) ?? route.keys(call);
+    const key = keyInPath(originalUrl, new Map(parametersOf(originalUrl)).get("keyEncoding") === "base64url");
+    return key.length === 0 ? undefined : [key];
+  } catch {
+    return undefined;
+  }
+}
+
+function targetOf(named: readonly (Buffer | KeyRange)[]): AuditTarget {
+  return {
+    keys: named.filter((one) => Buffer.isBuffer(one)),
+    ranges: named.flatMap((one) => (Buffer.isBuffer(one) ? [] : boundsOf(one))),
+  };
+}
+
+function boundsOf(range: KeyRange): { start: Buffer; end: Buffer } {
+  const text = (name: keyof KeyRange): string => toLatin1(Buffer.from(range[name] ?? ""));
+  const [, start = ""] = [text("prefix"), text("start")].sort();
+  const [end = ""] = [prefixEnd(text("prefix")) ?? "", text("end")].filter((one) => one !== "").sort();
+  return { start: fromLatin1(start), end: fromLatin1(end) };
+}

@@ -14,6 +14,7 @@ export const PROGRAMS = {
   rheactl: at("cli/dist/bin/rheactl.js"),
   store: at("store/dist/bin/rhea-store.js"),
   pd: at("pd/dist/bin/rhea-pd.js"),
+  gateway: at("gateway/dist/bin/rhea-gateway.js"),
 };
 
 export interface Ended {

@@ -6,6 +6,8 @@ import type { RheaClient } from "@rhea/client";
 export interface Login {
   /** Empty without TLS. */
   readonly user: string;
+  /** `NAMESPACE/NAME`, for a login by token. */
+  readonly serviceAccount?: string;
   /** A client with this user's rights, shared by the user's requests. */
   readonly kv: RheaClient;
 }

@@ -5,16 +5,16 @@ import { RheaError } from "@rhea/common";
 import { Problem } from "../http/problem.js";
 import type { GatewayConfig } from "../process/config.js";
 import type { Authenticator, Login } from "./authenticator.js";
+import { refuseForeignOrigin } from "./origin.js";
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
 
-/** A foreign Host is how DNS rebinding looks. Browsers leave Origin out of some requests, but not Sec-Fetch-Site. */
+/** A foreign Host is how DNS rebinding looks. */
 function refuseForeign({ headers }: IncomingMessage, allowsAnyHost: boolean): void {
-  const { host = "", origin, "sec-fetch-site": site = "none" } = headers;
+  const { host = "" } = headers;
   if (!allowsAnyHost && !LOOPBACK.test(host))
     throw new Problem("PERMISSION_DENIED", `the Host "${host}" is refused without TLS: use localhost or 127.0.0.1`);
-  if ((origin !== undefined && origin !== `http://${host}`) || (site !== "none" && site !== "same-origin"))
-    throw new Problem("PERMISSION_DENIED", `requests from web pages of another origin (${origin ?? site}) are refused`);
+  refuseForeignOrigin(headers, "http");
 }
 
 /** Throws INVALID_CONFIG for an address that is not loopback, unless `insecure` is set. */

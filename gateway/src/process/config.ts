@@ -1,5 +1,6 @@
 /** The settings of `rhea-gateway`. */
 import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigOf, type ConfigSchema } from "@rhea/common";
+import { AUTH_CONFIG } from "../auth/config.js";
 
 /** Every key of `rhea-gateway`, for `loadConfig`. */
 export const GATEWAY_CONFIG = {
@@ -26,6 +27,7 @@ export const GATEWAY_CONFIG = {
   },
   clusterId: { type: "integer", min: 1, doc: "id of the cluster; default: that of the first to answer" },
   insecure: MEMBER_CONFIG.insecure,
+  ...AUTH_CONFIG,
   timeoutMs: {
     type: "integer",
     default: 10_000,

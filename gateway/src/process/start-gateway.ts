@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RheaError, withClosers, type Logger } from "@rhea/common";
 import { listenOn, openAuditLog } from "@rhea/common/env-node";
 import { startStatusServer } from "@rhea/rpc";
-import { plainTextAuthenticator } from "../auth/plain-text.js";
+import { createAuthenticator } from "../auth/create-authenticator.js";
 import { auditProblems, auditedRoutes } from "../http/audit.js";
 import { Exchanges } from "../http/exchange.js";
 import { createHttpServer } from "../http/server.js";
@@ -24,7 +24,7 @@ export interface Gateway {
 export async function startGateway(config: GatewayConfig, logger: Logger): Promise<Gateway> {
   if (config.pd.length + config.stores.length === 0)
     throw new RheaError("INVALID_CONFIG", "the gateway needs the cluster's address: pass --pd HOST:PORT");
-  const authenticator = plainTextAuthenticator(config);
+  const authenticator = createAuthenticator(config, logger);
 
   return withClosers(async (closers) => {
     const exchanges = new Exchanges(config, closers.keep(authenticator));

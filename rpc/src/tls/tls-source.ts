@@ -28,6 +28,7 @@ interface TlsMaterial {
   /** For outgoing connections. */
   readonly context: SecureContext;
   readonly trusted: readonly X509Certificate[];
+  readonly certificate: X509Certificate;
   /** Serial number, issuer and expiry of this process's certificate, for messages. */
   readonly identity: string;
   /** The identity in this process's certificate; undefined if it names no role. */
@@ -76,7 +77,14 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   const options: SecureContextOptions = { ca, cert, key, ...FILTERED_TLS, ecdhCurve: "X25519:P-256" };
   const identity = `serial ${leaf.serialNumber}, issuer ${leaf.issuer.replaceAll("\n", ", ")}, valid to ${leaf.validTo}`;
   try {
-    return { options, context: createSecureContext(options), trusted, identity, owner: callerOf(leaf.subjectAltName) };
+    return {
+      options,
+      context: createSecureContext(options),
+      trusted,
+      certificate: leaf,
+      identity,
+      owner: callerOf(leaf.subjectAltName),
+    };
   } catch (cause) {
     throw refuse(files.certFile, RheaError.from(cause).message, cause);
   }

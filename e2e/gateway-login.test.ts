@@ -1,0 +1,193 @@
+/** Logins to a gateway under TLS, in front of real stores. The Kubernetes tests have the real API server. */
+import assert from "node:assert/strict";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { Agent, createServer, request, type RequestOptions, type Server } from "node:https";
+import { join } from "node:path";
+import { json, text } from "node:stream/consumers";
+import type { TlsFiles } from "@rhea/common";
+import { listenOn, nodeRng } from "@rhea/common/env-node";
+import { createCa, issue } from "@rhea/operator";
+import { PROGRAMS, launch, run, until } from "./harness/process.js";
+import { CLUSTER_ID, PD, TlsCluster } from "./harness/tls-cluster.js";
+
+const AUDIENCE = "rheakv.io/ns/demo";
+const read = (file: string) => readFileSync(file, "utf8");
+const pairOf = ({ certFile, keyFile }: TlsFiles) => ({ cert: read(certFile), key: read(keyFile) });
+
+/** The stand-in for the API server takes the last part for the ServiceAccount's name. */
+function bearer(account: string): RequestOptions {
+  const claims = Buffer.from(JSON.stringify({ aud: [AUDIENCE], exp: 2 ** 33 })).toString("base64url");
+  return { headers: { authorization: `Bearer e30.${claims}.${account}` } };
+}
+
+/** A certificate of the user ada and the host kv.example.com, from a new CA. */
+async function fromOtherCa() {
+  const validity = { nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng };
+  const ca = await createCa({ name: "other", ...validity });
+  const names = {
+    commonName: "ada",
+    dnsNames: ["kv.example.com"],
+    ipAddresses: ["127.0.0.1"],
+    uri: `rhea://${CLUSTER_ID}/client/ada`,
+  };
+  const { certPem: cert, keyPem: key } = await issue({ ca, usages: "both", ...names, ...validity });
+  return { ca: ca.certPem, pair: { cert, key } };
+}
+
+describe("a gateway under TLS", function () {
+  this.timeout(120_000);
+  let cluster: TlsCluster;
+  let apiServer: Server;
+  let [url, ca] = ["", ""];
+  let own: TlsFiles;
+  let ada: RequestOptions;
+  const at = (file = "") => join(cluster.dataDir("gateway"), file);
+  const send = (path: string, options: RequestOptions, body?: string) =>
+    new Promise<IncomingMessage>((resolve, reject) => {
+      request(url + path, { ca, agent: false, ...options }, resolve)
+        .on("error", reject)
+        .end(body);
+    });
+  const get = async (options: RequestOptions, key = "ada/1") => {
+    const response = await send(`/v1/kv/${key}`, options);
+    return `${response.statusCode ?? 0} ${await text(response)}`;
+  };
+  const untilGets = (options: RequestOptions, pattern: RegExp, key?: string) =>
+    until(String(pattern), async () => pattern.test(await get(options, key).catch(String)));
+  const setUsers = (...more: string[]) => {
+    const users = ["ada", "root", ...more].map((name) => ({
+      name,
+      serviceAccounts: [name, "shared"].map((account) => ({ namespace: "team", name: account })),
+    }));
+    writeFileSync(at("users.json"), JSON.stringify(users));
+  };
+  const writePair = (name: string, { cert, key }: { cert: string; key: string }) => {
+    writeFileSync(at(`${name}.crt`), cert);
+    writeFileSync(at(`${name}.key`), key);
+  };
+
+  before(async () => {
+    cluster = new TlsCluster();
+    const root = await cluster.open();
+    const list = ["ada", "bob"].map((name) => ({ name, grants: [{ prefix: `${name}/`, access: "write" }] }));
+    await root.admin.setClusterConfig({ users: { list } });
+    for (const { name } of list) await root.put(`${name}/1`, name);
+    await cluster.untilKnown("bob");
+    mkdirSync(at());
+    own = await cluster.certificate("gateway", "gateway");
+    [ca, ada] = [read(own.caFile), pairOf(await cluster.certificate("client", "ada"))];
+    for (const name of ["ada", "bob", "root"])
+      writePair(`user-${name}`, pairOf(await cluster.certificate(name === "root" ? "admin" : "client", name)));
+    writePair("tls", pairOf(own));
+    writePair("extra", (await fromOtherCa()).pair);
+    copyFileSync(own.caFile, at("ca.crt"));
+    writeFileSync(at("token"), "own");
+    setUsers();
+    apiServer = createServer(pairOf(own), (incoming, response) => {
+      void json(incoming).then((review) => {
+        const { token, audiences } = (review as { spec: { token: string; audiences: string[] } }).spec;
+        const user = { username: `system:serviceaccount:team:${token.split(".")[2] ?? ""}` };
+        response.statusCode = incoming.headers.authorization === "Bearer own" ? 201 : 403;
+        response.end(JSON.stringify({ status: { authenticated: true, audiences, user } }));
+      });
+    });
+    const gateway = launch(PROGRAMS.gateway, [
+      ...["--pd", cluster.address(PD), "--cluster-id", String(CLUSTER_ID), "--address", "127.0.0.1:0"],
+      "--heartbeat-ms=100",
+      ...["--tls.ca-file", own.caFile, "--tls.cert-file", at("tls.crt"), "--tls.key-file", at("tls.key")],
+      ...["--tls.extra-cert-file", at("extra.crt"), "--tls.extra-key-file", at("extra.key"), "--users-dir", at()],
+      ...["--token-review.audience", AUDIENCE, "--token-review.credentials-dir", at()],
+      ...["--token-review.url", `https://${await listenOn(apiServer, "127.0.0.1:0", "the API server")}`],
+    ]);
+    [, url = ""] = await gateway.says(/ready: url (\S+),/, 60_000);
+  });
+  after(async () => {
+    await cluster.close();
+    apiServer.close();
+  });
+
+  it("gives a token or a certificate its user's keys and no others", async () => {
+    const value = "v".repeat(500_000);
+    for (const login of [ada, bearer("ada")])
+      for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+        await text(await send("/v1/kv/ada/large", { ...login, maxVersion, method: "PUT" }, value));
+        assert.ok((await get({ ...login, maxVersion }, "ada/large")) === `200 ${value}`);
+        assert.match(await get(login, "bob/1"), /^403 .*PERMISSION_DENIED/);
+      }
+  });
+
+  it("says why it refuses a login", async () => {
+    const cases: [RequestOptions, RegExp][] = [
+      [{}, /^401 .*no credentials.*rheakv.io\/ns\/demo/],
+      [{ ...ada, auth: "a:b" }, /^401 .*Bearer TOKEN/],
+      [(await fromOtherCa()).pair, /^401 .*not valid for this cluster's CA/],
+      [pairOf(await cluster.certificate("admin", "ada")), /^403 .*7\/admin\/ada/],
+      [pairOf(await cluster.certificate("client", "ada", 8)), /^403 .*8\/client\/ada/],
+      [pairOf(await cluster.certificate("", "ada")), /^403 .*no role/],
+      [pairOf(await cluster.certificate("client", "eve")), /^403 .*no user eve/],
+      [{ ...ada, headers: { origin: "https://example.com" } }, /^403 .*another origin/],
+      [bearer("eve"), /^403 .*team\/eve belongs to no user/],
+      [bearer("shared"), /^403 .*both ada and root/],
+      [bearer("root"), /^503 .*must name rhea:..7\/client\/root/],
+    ];
+    for (const [options, expected] of cases) assert.match(await get(options), expected);
+  });
+
+  it("answers 503 while it may not review tokens", async () => {
+    writeFileSync(at("token"), "unbound");
+    const answer = await get(bearer("new"));
+    writeFileSync(at("token"), "own");
+    assert.match(answer, /^503 .*create TokenReviews/);
+  });
+
+  it("adds and removes a user on an open connection and ends its watch, twice", async () => {
+    const agent = new Agent({ keepAlive: true });
+    for (let round = 0; round < 2; round++) {
+      setUsers("bob");
+      await untilGets({ ...bearer("bob"), agent }, /^200 bob/, "bob/1");
+      const watch = await send("/v1/watch?prefix=bob/", bearer("bob"));
+      setUsers();
+      assert.match(await text(watch), /event: progress.*PERMISSION_DENIED/s);
+      await untilGets({ ...bearer("bob"), agent }, /^403 .*no user/, "bob/1");
+      assert.equal(await get({ ...bearer("ada"), agent }), "200 ada");
+    }
+  });
+
+  it("serves a renewed second certificate under its name, and accepts client certificates there", async () => {
+    const renewed = await fromOtherCa();
+    writePair("extra", renewed.pair);
+    await untilGets({ ...ada, ca: renewed.ca, servername: "kv.example.com" }, /^200 ada/);
+    assert.equal(await get(ada), "200 ada");
+  });
+
+  it("follows a CA rotation, and closes a connection of the old CA after a last request", async () => {
+    const next = await fromOtherCa();
+    const old = { ...ada, ca: ca + next.ca, agent: new Agent({ keepAlive: true }) };
+    assert.equal(await get(old), "200 ada");
+    const ofOldCa = await send("/v1/watch?prefix=ada/", ada);
+    const ofToken = await send("/v1/watch?prefix=ada/", bearer("ada"));
+    let events = "";
+    ofToken.on("data", (chunk) => (events += String(chunk)));
+    try {
+      writeFileSync(own.caFile, next.ca);
+      writePair("tls", next.pair);
+      await untilGets({ ...next.pair, ca: next.ca }, /^200 ada/);
+      assert.equal(await get(old), "200 ada");
+      assert.match(await get(old), /^401/);
+      assert.match(await text(ofOldCa), /its CA was retired: reconnect/);
+      await text(await send("/v1/kv/ada/2", { ...next.pair, ca: next.ca, method: "PUT" }));
+      await until("the token's watch goes on", async () => events.includes("ada/2"));
+    } finally {
+      ofToken.destroy();
+      writeFileSync(own.caFile, ca);
+      writePair("tls", pairOf(own));
+      await untilGets(ada, /^200/);
+    }
+  });
+
+  it("does not fall back to plain text when its settings are incomplete", async () => {
+    const { err } = await run(PROGRAMS.gateway, ["--pd", cluster.address(PD), "--users-dir", at()]);
+    assert.match(err, /--tls.ca-file is required with --users-dir/);
+  });
+});

@@ -1,0 +1,126 @@
+/** Terminates TLS and identifies client certificates. The handshake accepts a bad one, so that its holder learns why. */
+import type { X509Certificate } from "node:crypto";
+import type { IncomingMessage, RequestListener, ServerOptions } from "node:http";
+import { createServer, type Server } from "node:https";
+import type { Socket } from "node:net";
+import { createSecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
+import { callerOf, callerUri, type Logger, type TlsFiles } from "@rhea/common";
+import { nodeClock } from "@rhea/common/env-node";
+import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, throttleTlsReads } from "@rhea/rpc";
+import { Problem } from "../http/problem.js";
+import { unauthenticated } from "./bearer-token.js";
+
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+
+/** A client certificate that was valid at the handshake. */
+interface Peer {
+  readonly user: string;
+  readonly expiresMs: number;
+  /** The CAs on which that depends. */
+  readonly issuers: readonly X509Certificate[];
+}
+
+export class HttpsListener {
+  readonly #source: TlsSource;
+  readonly #extra: TlsSource | undefined;
+  readonly #clusterId: number;
+  readonly #logger: Logger;
+  readonly #peers = new WeakMap<Socket, Peer | Problem>();
+  /** By connection with an outdated certificate, the one request that it may still make; null once that has logged in. */
+  readonly #lastRequests = new WeakMap<Socket, IncomingMessage | null>();
+
+  /** `extra` is served to clients that ask for one of its names. Throws INVALID_CONFIG for unusable files. */
+  constructor(files: TlsFiles, extra: TlsFiles | undefined, clusterId: number, logger: Logger) {
+    this.#source = new TlsSource(files, { logger });
+    this.#extra = extra && new TlsSource(extra, { logger });
+    this.#clusterId = clusterId;
+    this.#logger = logger;
+  }
+
+  /** The server reloads its files until it closes. */
+  createServer(options: ServerOptions, listener: RequestListener): Server {
+    const extra = this.#extra;
+    let extraContext = extra && createSecureContext(contextOptions(extra));
+    const server = createServer({
+      ...options,
+      ...contextOptions(this.#source),
+      handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+      requestCert: true,
+      rejectUnauthorized: false,
+      SNICallback: (name, done) => done(null, extra?.material.certificate.checkHost(name) ? extraContext : undefined),
+    });
+    server.once(
+      "close",
+      this.#source.retain(() => server.setSecureContext(contextOptions(this.#source))),
+    );
+    if (extra)
+      server.once(
+        "close",
+        extra.retain(() => (extraContext = createSecureContext(contextOptions(extra)))),
+      );
+    throttleTlsReads(server, {
+      trusted: () => checkChainLimits,
+      ownerOf: () => undefined,
+      onRefused: (remote, why) => this.#logger.log("debug", "refused a TLS handshake", { remote, why }),
+    });
+    server.prependListener("tlsClientError", (_error, socket) => socket.destroy());
+    server.prependListener("secureConnection", (socket) => {
+      const certificate = socket.getPeerX509Certificate();
+      if (certificate !== undefined) this.#peers.set(socket, this.#identify(socket, certificate));
+    });
+    return server.on("request", (request, response) => {
+      const peer = this.#peers.get(request.socket);
+      // The client may have a renewed certificate, which it can present only in a new handshake.
+      if (peer instanceof Problem || (peer !== undefined && this.#isOutdated(peer))) {
+        response.setHeader("connection", "close");
+        if (!this.#lastRequests.has(request.socket)) this.#lastRequests.set(request.socket, request);
+      }
+      listener(request, response);
+    });
+  }
+
+  /** The user of the connection's certificate; undefined without one. Throws a Problem if the certificate is refused. */
+  userOf(request: IncomingMessage): string | undefined {
+    const peer = this.#peers.get(request.socket);
+    if (peer instanceof Problem) throw peer;
+    if (peer === undefined || !this.#isOutdated(peer)) return peer?.user;
+    if (this.#lastRequests.get(request.socket) !== request)
+      throw new Problem("UNAVAILABLE", "this connection's certificate has expired, or its CA was retired: reconnect");
+    this.#lastRequests.set(request.socket, null);
+    return peer.user;
+  }
+
+  #identify(socket: TLSSocket, certificate: X509Certificate): Peer | Problem {
+    if (!socket.authorized)
+      return unauthenticated(
+        `the client certificate is not valid for this cluster's CA: ${String(socket.authorizationError)}`,
+      );
+    const caller = callerOf(certificate.subjectAltName);
+    if (caller?.role !== "client" || caller.clusterId !== this.#clusterId) {
+      const expected = callerUri({ clusterId: this.#clusterId, role: "client", name: "USER" });
+      const named = caller?.role ? callerUri(caller) : "no role";
+      return new Problem(
+        "PERMISSION_DENIED",
+        `the client certificate names ${named}, but the gateway serves only this cluster's users: ${expected}`,
+      );
+    }
+    const { trusted } = this.#source.material;
+    const direct = trusted.filter((ca) => certificate.checkIssued(ca));
+    return {
+      user: caller.name,
+      expiresMs: Date.parse(certificate.validTo),
+      issuers: direct.length > 0 ? direct : trusted,
+    };
+  }
+
+  #isOutdated({ expiresMs, issuers }: Peer): boolean {
+    const { trusted } = this.#source.material;
+    const isTrusted = (issuer: X509Certificate) => trusted.some((ca) => ca.fingerprint256 === issuer.fingerprint256);
+    return expiresMs < nodeClock.wallMs() || !issuers.every(isTrusted);
+  }
+}
+
+/** Many load balancers reach their backends only by TLS 1.2. */
+function contextOptions({ material }: TlsSource): SecureContextOptions {
+  return { ...material.options, ...FILTERED_TLS_1_2 };
+}

@@ -1,0 +1,137 @@
+/** The users in `usersDir`, each with a client that opens at its first request. Clients reload their own certificates. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ConnectOptions } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { RheaError, callerUri, type Logger } from "@rhea/common";
+import { TlsSource } from "@rhea/rpc";
+import { Type, type Static } from "@sinclair/typebox";
+import { Ajv } from "ajv";
+import { Problem } from "../http/problem.js";
+import type { Login } from "./authenticator.js";
+
+const RELOAD_MS = 1_000;
+const CLOSE_DELAY_MS = 60_000;
+const ACCOUNT = Type.Object({ namespace: Type.String(), name: Type.String() }, { additionalProperties: false });
+const USERS_FILE = Type.Array(
+  Type.Object(
+    { name: Type.String({ pattern: "^[a-z0-9.-]+$" }), serviceAccounts: Type.Optional(Type.Array(ACCOUNT)) },
+    { additionalProperties: false },
+  ),
+);
+
+type Target = ConnectOptions & { readonly clusterId: number };
+
+export class Users {
+  readonly #directory: string;
+  readonly #target: Target;
+  readonly #ajv = new Ajv();
+  readonly #timer: NodeJS.Timeout;
+  readonly #logins = new Map<string, Promise<Login>>();
+  #text: string | undefined;
+  #names: readonly string[] = [];
+  /** By `NAMESPACE/NAME`, the users that name a ServiceAccount. */
+  readonly #owners = new Map<string, Set<string>>();
+  #probes = 0;
+  #isReady = false;
+
+  /** Throws INVALID_CONFIG for a missing or malformed users.json. Later, such a file leaves the users as they are. */
+  constructor(directory: string, target: Target, logger: Logger) {
+    this.#directory = directory;
+    this.#target = target;
+    this.#load();
+    let warning = "";
+    this.#timer = setInterval(() => {
+      try {
+        this.#load();
+        warning = "";
+      } catch (error) {
+        const { message } = RheaError.from(error);
+        if (message !== warning) logger.log("warn", `${message}; keeping the current users`);
+        warning = message;
+      }
+    }, RELOAD_MS).unref();
+  }
+
+  /** Throws PERMISSION_DENIED unless exactly one user names the account. */
+  ofServiceAccount(account: string): string {
+    const [user, other] = this.#owners.get(account) ?? [];
+    if (user !== undefined && other === undefined) return user;
+    const whose = user === undefined ? "no user" : `both ${user} and ${other ?? ""}`;
+    throw new Problem(
+      "PERMISSION_DENIED",
+      `the ServiceAccount ${account} belongs to ${whose}: list it in the serviceAccounts of one user`,
+    );
+  }
+
+  /** Rejects with PERMISSION_DENIED for an unknown user. */
+  async login(user: string): Promise<Login> {
+    if (!this.#names.includes(user)) throw new Problem("PERMISSION_DENIED", `the gateway has no user ${user}`);
+    const known = this.#logins.get(user);
+    if (known !== undefined) return known;
+    const opening = this.#open(user);
+    this.#logins.set(user, opening);
+    try {
+      return await opening;
+    } catch (error) {
+      if (this.#logins.get(user) === opening) this.#logins.delete(user);
+      throw error;
+    }
+  }
+
+  /** Rejects until the cluster has answered once. Probes try the users in turn, in case one has a broken certificate. */
+  async ready(): Promise<void> {
+    const user = this.#names[this.#probes++ % this.#names.length];
+    if (!this.#isReady && user !== undefined) await this.login(user);
+    this.#isReady = true;
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    this.#names = [];
+    await this.#closeRemoved();
+  }
+
+  async #open(user: string): Promise<Login> {
+    const path = (file: string) => join(this.#directory, file);
+    const tls = { caFile: path("ca.crt"), certFile: path(`user-${user}.crt`), keyFile: path(`user-${user}.key`) };
+    const { owner } = new TlsSource(tls, {}).material;
+    const expected = callerUri({ clusterId: this.#target.clusterId, role: "client", name: user });
+    // An administrator's certificate in this place would give the user every key.
+    if (owner === undefined || callerUri(owner) !== expected)
+      throw new RheaError("INVALID_CONFIG", `the gateway's ${tls.certFile} must name ${expected}`);
+    return { user, kv: await connect({ ...this.#target, tls }) };
+  }
+
+  #load(): void {
+    const file = join(this.#directory, "users.json");
+    try {
+      const text = readFileSync(file, "utf8");
+      if (text === this.#text) return;
+      const users: unknown = JSON.parse(text);
+      if (!this.#ajv.validate<Static<typeof USERS_FILE>>(USERS_FILE, users))
+        throw new RheaError("INVALID_CONFIG", this.#ajv.errorsText());
+      this.#text = text;
+      this.#replace(users);
+    } catch (cause) {
+      throw new RheaError("INVALID_CONFIG", `${file}: ${RheaError.from(cause).message}`, { cause });
+    }
+  }
+
+  #replace(users: Static<typeof USERS_FILE>): void {
+    this.#names = users.map(({ name }) => name);
+    this.#owners.clear();
+    for (const { name: user, serviceAccounts = [] } of users)
+      for (const account of serviceAccounts.map(({ namespace, name }) => `${namespace}/${name}`))
+        this.#owners.set(account, (this.#owners.get(account) ?? new Set<string>()).add(user));
+    // Until then, the user's watches end with the reason at their next heartbeat.
+    setTimeout(() => void this.#closeRemoved(), CLOSE_DELAY_MS).unref();
+  }
+
+  /** A client that failed to open has reported that to its requests. */
+  async #closeRemoved(): Promise<void> {
+    const removed = [...this.#logins].filter(([user]) => !this.#names.includes(user));
+    for (const [user] of removed) this.#logins.delete(user);
+    await Promise.allSettled(removed.map(async ([, login]) => (await login).kv.close()));
+  }
+}

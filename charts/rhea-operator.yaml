@@ -501,7 +501,7 @@ spec:
                       spec:
                         description: Part of a Kubernetes PodSpec. Containers, env
                           and volumes are merged by name. Rhea's container is named
-                          store, pd or backup.
+                          store, pd, backup or gateway.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
@@ -907,6 +907,215 @@ spec:
                     minimum: 0
                     type: integer
                 type: object
+              gateway:
+                description: GatewaySpec serves the HTTP API to the cluster's users,
+                  on port 443 of the Service NAME-gateway. An empty object turns it
+                  on. Requires TLS. No change restarts a store.
+                properties:
+                  certificateSecret:
+                    description: Secret in the cluster's namespace with a server certificate
+                      of your own, as tls.crt and tls.key. Clients that ask for one
+                      of its names get it instead of the operator's. Renewals apply
+                      without a restart.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  dnsNames:
+                    description: More names for the certificate that the operator
+                      issues to the gateway, such as that of a load balancer. Changes
+                      apply without a restart.
+                    items:
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  podTemplate:
+                    description: PodTemplate is merged over the gateway's pods, whose
+                      container is named gateway.
+                    properties:
+                      metadata:
+                        description: PodMetadata adds labels and annotations to the
+                          pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        description: Part of a Kubernetes PodSpec. Containers, env
+                          and volumes are merged by name. Rhea's container is named
+                          store, pd, backup or gateway.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  replicas:
+                    description: Number of gateway pods. Defaults to 2.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                  resources:
+                    description: ResourcesSpec sets the compute resources of each
+                      pod. Defaults to requests of 100m CPU and 128Mi memory, with
+                      no limits.
+                    properties:
+                      limits:
+                        description: ResourceLimits caps the resources a pod may use.
+                          A pod that exceeds its memory limit is killed.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU limit in cores, such as 500m or 2. Unlimited
+                              by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Storage limit for logs and temporary files,
+                              in bytes, such as 1Gi. Unlimited by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory limit in bytes, such as 512Mi. Unlimited
+                              by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        description: ResourceRequests lists the resources reserved
+                          for the pod. An omitted request uses the limit if one is
+                          set, otherwise the default.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU request in cores, such as 500m or 2.
+                              See resources for the default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Storage request for logs and temporary files,
+                              in bytes, such as 1Gi.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory request in bytes, such as 512Mi. See
+                              resources for the default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .requests.cpu
+                      message: resources.requests.cpu must not exceed resources.limits.cpu
+                      rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.cpu)
+                        || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu)))
+                        <= 0'
+                    - fieldPath: .requests.memory
+                      message: resources.requests.memory must not exceed resources.limits.memory
+                      rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.memory)
+                        || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
+                        <= 0'
+                  service:
+                    description: GatewayServiceSpec configures the Service NAME-gateway.
+                    properties:
+                      metadata:
+                        description: MetadataSpec adds labels and annotations to an
+                          object that the operator creates. Changes apply to existing
+                          objects, without a restart.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                      type:
+                        description: Type of the Service. With NodePort or LoadBalancer,
+                          the NetworkPolicy opens the gateway to all addresses. Defaults
+                          to ClusterIP.
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .dnsNames
+                  message: 'gateway.dnsNames must not name stores or PD: the gateway
+                    could pass for them'
+                  rule: '!has(self.dnsNames) || self.dnsNames.all(name, !name.matches(''-(pd|stores|etcd)[.][^.]+[.]svc''))'
               image:
                 description: Full image reference, including a tag or digest. Mutually
                   exclusive with version. If unset, see version.
@@ -1043,7 +1252,7 @@ spec:
                       spec:
                         description: Part of a Kubernetes PodSpec. Containers, env
                           and volumes are merged by name. Rhea's container is named
-                          store, pd or backup.
+                          store, pd, backup or gateway.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
@@ -1501,7 +1710,7 @@ spec:
                       spec:
                         description: Part of a Kubernetes PodSpec. Containers, env
                           and volumes are merged by name. Rhea's container is named
-                          store, pd or backup.
+                          store, pd, backup or gateway.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
@@ -1920,7 +2129,7 @@ spec:
                       spec:
                         description: Part of a Kubernetes PodSpec. Containers, env
                           and volumes are merged by name. Rhea's container is named
-                          store, pd or backup.
+                          store, pd, backup or gateway.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
@@ -2271,6 +2480,33 @@ spec:
                       maxItems: 16
                       type: array
                       x-kubernetes-list-type: set
+                    serviceAccounts:
+                      description: ServiceAccounts whose tokens log in to the gateway
+                        as this user. The token's audience must be rheakv.io/NAMESPACE/NAME
+                        of this cluster. A ServiceAccount can belong to only one user.
+                      items:
+                        description: ServiceAccountRef names a ServiceAccount.
+                        properties:
+                          name:
+                            description: Name of the ServiceAccount.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          namespace:
+                            description: Namespace of the ServiceAccount.
+                            maxLength: 63
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - namespace
+                        - name
+                        type: object
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-map-keys:
+                      - namespace
+                      - name
+                      x-kubernetes-list-type: map
                     weight:
                       description: Share of a busy store's time, relative to other
                         keyspaces and users. Defaults to 1.
@@ -2335,6 +2571,11 @@ spec:
                 keyspace it may use'
               rule: '!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled
                 || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled'
+            - fieldPath: .gateway
+              message: 'gateway requires TLS: without it there are no users, and any
+                HTTP request could change any key'
+              rule: '!has(self.gateway) || !has(self.tls) || !has(self.tls.enabled)
+                || self.tls.enabled'
             - fieldPath: .tls.enabled
               message: 'tls.enabled is immutable: processes with and without TLS cannot
                 talk to each other; create another cluster and copy the data'
@@ -2528,6 +2769,20 @@ spec:
                     type: string
                   stores:
                     description: Address that resolves to all stores, as HOST:PORT.
+                    type: string
+                type: object
+              gateway:
+                description: GatewayStatus describes the HTTP API. Unset without spec.gateway.
+                properties:
+                  audience:
+                    description: Audience that a ServiceAccount's token must have.
+                    type: string
+                  readyReplicas:
+                    description: Number of gateway pods that are ready.
+                    format: int32
+                    type: integer
+                  url:
+                    description: URL of the HTTP API inside Kubernetes.
                     type: string
                 type: object
               image:
@@ -3668,6 +3923,14 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, list, watch]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings]
+    resourceNames: [rhea-system-rhea-operator-token-review]
+    verbs: [get, patch]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterroles]
+    resourceNames: [rhea-system-rhea-operator-token-review]
+    verbs: [bind]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters, rheakeyspaces, rheadata]
     verbs: [get, list, watch, patch]
@@ -3686,6 +3949,12 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get]
+  - apiGroups: [""]
+    resources: [serviceaccounts]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, create, patch, delete]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -3695,6 +3964,22 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+---
+# Source: rhea/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: rhea-system-rhea-operator-token-review
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
+    app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
+rules:
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
 ---
 # Source: rhea/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -3762,6 +4047,23 @@ subjects:
   - kind: ServiceAccount
     name: rhea-operator
     namespace: rhea-system
+---
+# Source: rhea/templates/rbac.yaml
+# The operator maintains the subjects: the ServiceAccounts of the gateways.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: rhea-system-rhea-operator-token-review
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
+    app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: rhea-system-rhea-operator-token-review
 ---
 # Source: rhea/templates/rbac.yaml
 # Leader election and its Lease events.
@@ -3889,6 +4191,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: RHEA_TOKEN_REVIEW_BINDING
+              value: rhea-system-rhea-operator-token-review
           ports:
             - name: http
               containerPort: 8081
@@ -3936,4 +4240,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: a0cd569fca82eb3b01f7b53654bf35d7b671db3edd0ce52d989a40cd956cb035
+# checksum: a0397fc8bc38cd0295593b421cc2077f4aea30938db71c03ba4f17caec7c6400

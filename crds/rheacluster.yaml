@@ -125,6 +125,9 @@ spec:
                 - rule: "!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled"
                   message: "etcd.enabled requires TLS: a client's certificate says which keyspace it may use"
                   fieldPath: .etcd.enabled
+                - rule: "!has(self.gateway) || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled"
+                  message: "gateway requires TLS: without it there are no users, and any HTTP request could change any key"
+                  fieldPath: .gateway
                 - rule: "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)"
                   message: "tls.enabled is immutable: processes with and without TLS cannot talk to each other; create another cluster and copy the data"
                   fieldPath: .tls.enabled
@@ -345,7 +348,7 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                           properties: *metadata-properties
                         spec:
-                          description: Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.
+                          description: Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd, backup or gateway.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                     service: &headless-service
@@ -744,6 +747,27 @@ spec:
                           type: string
                           maxLength: 63
                           pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                      serviceAccounts:
+                        description: ServiceAccounts whose tokens log in to the gateway as this user. The token's audience must be rheakv.io/NAMESPACE/NAME of this cluster. A ServiceAccount can belong to only one user.
+                        type: array
+                        x-kubernetes-list-type: map
+                        x-kubernetes-list-map-keys: [namespace, name]
+                        maxItems: 16
+                        items:
+                          description: ServiceAccountRef names a ServiceAccount.
+                          type: object
+                          required: [namespace, name]
+                          properties:
+                            namespace:
+                              description: Namespace of the ServiceAccount.
+                              type: string
+                              maxLength: 63
+                              pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                            name:
+                              description: Name of the ServiceAccount.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
                       grants:
                         description: Keys the user can read or write.
                         type: array
@@ -781,6 +805,53 @@ spec:
                         description: Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys.
                         type: string
                         maxLength: 256
+                gateway:
+                  description: GatewaySpec serves the HTTP API to the cluster's users, on port 443 of the Service NAME-gateway. An empty object turns it on. Requires TLS. No change restarts a store.
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores|etcd)[.][^.]+[.]svc'))"
+                      message: "gateway.dnsNames must not name stores or PD: the gateway could pass for them"
+                      fieldPath: .dnsNames
+                  properties:
+                    replicas:
+                      description: Number of gateway pods. Defaults to 2.
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 100
+                    resources:
+                      description: ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits.
+                      type: object
+                      x-kubernetes-validations: *resource-rules
+                      properties: *resources
+                    podTemplate:
+                      description: PodTemplate is merged over the gateway's pods, whose container is named gateway.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties: *pod-template-properties
+                    service:
+                      description: GatewayServiceSpec configures the Service NAME-gateway.
+                      type: object
+                      properties:
+                        type:
+                          description: Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens the gateway to all addresses. Defaults to ClusterIP.
+                          type: string
+                          enum: [ClusterIP, NodePort, LoadBalancer]
+                        metadata: *metadata
+                    dnsNames:
+                      description: More names for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 16
+                      items:
+                        type: string
+                        maxLength: 253
+                        pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                    certificateSecret:
+                      description: Secret in the cluster's namespace with a server certificate of your own, as tls.crt and tls.key. Clients that ask for one of its names get it instead of the operator's. Renewals apply without a restart.
+                      type: string
+                      minLength: 1
+                      maxLength: 253
                 etcd:
                   description: EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces.
                   type: object
@@ -1393,6 +1464,20 @@ spec:
                     clientSecret:
                       description: Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses.
                       type: string
+                gateway:
+                  description: GatewayStatus describes the HTTP API. Unset without spec.gateway.
+                  type: object
+                  properties:
+                    url:
+                      description: URL of the HTTP API inside Kubernetes.
+                      type: string
+                    audience:
+                      description: Audience that a ServiceAccount's token must have.
+                      type: string
+                    readyReplicas:
+                      description: Number of gateway pods that are ready.
+                      type: integer
+                      format: int32
                 backup:
                   description: ClusterBackupStatus shows what can be restored. It is refreshed about once a minute.
                   type: object

@@ -135,11 +135,30 @@ spec:
     - name: billing
       weight: 2 # defaults to 1
       secretNamespaces: [billing]
+      serviceAccounts: [{ namespace: billing, name: invoices }]
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }
   dataGrants:
     - { namespace: billing, prefix: billing/config/ }
+  gateway:
+    replicas: 2
+    resources:
+      requests: { cpu: 100m, memory: 128Mi, ephemeral-storage: 64Mi }
+      limits: { cpu: 1, memory: 512Mi, ephemeral-storage: 64Mi }
+    podTemplate:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
+      spec:
+        nodeSelector: { kubernetes.io/os: linux }
+    service:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
+      type: ClusterIP
+    dnsNames: [kv.internal.example.com]
+    certificateSecret: kv-example-com
   etcd:
     enabled: true # defaults to false
     allowedNamespaces: [team-a]

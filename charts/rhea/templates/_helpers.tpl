@@ -104,6 +104,12 @@ annotations:
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get]
+- apiGroups: [""]
+  resources: [serviceaccounts]
+  verbs: [get, create, patch, delete]
+- apiGroups: [apps]
+  resources: [deployments]
+  verbs: [get, create, patch, delete]
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]
@@ -115,7 +121,7 @@ annotations:
   verbs: [create, patch]
 {{- end -}}
 
-{{/* Read access to cluster-scoped resources. */}}
+{{/* Read access to cluster-scoped resources, and the right to add gateways to one binding. */}}
 {{- define "rhea.clusterWideRules" -}}
 - apiGroups: [""]
   resources: [nodes, persistentvolumes]
@@ -123,4 +129,12 @@ annotations:
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [get, list, watch]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [{{ include "rhea.clusterWideName" . }}-token-review]
+  verbs: [get, patch]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterroles]
+  resourceNames: [{{ include "rhea.clusterWideName" . }}-token-review]
+  verbs: [bind]
 {{- end -}}

@@ -53,6 +53,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            {{- if .Values.rbac.create }}
+            - name: RHEA_TOKEN_REVIEW_BINDING
+              value: {{ include "rhea.clusterWideName" . }}-token-review
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

@@ -24,6 +24,27 @@ subjects:
   - kind: ServiceAccount
     name: {{ include "rhea.serviceAccountName" . }}
     namespace: {{ include "rhea.namespace" $ }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "rhea.clusterWideName" . }}-token-review
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
+rules:
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+---
+# The operator maintains the subjects: the ServiceAccounts of the gateways.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "rhea.clusterWideName" . }}-token-review
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ include "rhea.clusterWideName" . }}-token-review
 {{- range $namespace := .Values.watchNamespaces }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -44,3 +44,4 @@ export { connectEtcd, etcdEnableAuth, etcdGet, etcdPut, keyspaceFiles } from "./
 export type { KeyspaceFiles } from "./keyspace.js";
 export { startNumberedWrites } from "./numbered-writes.js";
 export type { NumberedWrites } from "./numbered-writes.js";
+export { applyGatewayExample, getFromPod } from "./gateway-example.js";

@@ -88,6 +88,8 @@ describe("chart", () => {
     assert.deepEqual(places(ofKind(objects, "Role")), [`a/${name}`, `b/${name}`, "rhea-system/rhea-operator-leader"]);
     const wide = ofKind(objects, "ClusterRole").find(({ metadata }) => metadata.name === name);
     assert.deepEqual(wide?.rules?.flatMap(({ resources }) => resources).sort(), [
+      "clusterrolebindings",
+      "clusterroles",
       "nodes",
       "persistentvolumes",
       "storageclasses",

@@ -27,7 +27,12 @@ interface Deployment extends Manifest {
 }
 
 interface Role extends Manifest {
-  readonly rules: readonly { readonly apiGroups: string[]; readonly resources: string[]; readonly verbs: string[] }[];
+  readonly rules: readonly {
+    readonly apiGroups: string[];
+    readonly resources: string[];
+    readonly resourceNames?: string[];
+    readonly verbs: string[];
+  }[];
 }
 
 const schema = JSON.parse(read("charts/rhea/values.schema.json")) as Tree;
@@ -128,8 +133,10 @@ describe("the operator in one file", () => {
   it("gives the operator the rights that it uses and no more", () => {
     const rights = (name: string) =>
       (named(name.endsWith("leader") ? "Role" : "ClusterRole", name) as Role).rules.flatMap(
-        ({ apiGroups, resources, verbs }) =>
-          resources.map((resource) => `${apiGroups.join()}/${resource}: ${verbs.join(" ")}`),
+        ({ apiGroups, resources, resourceNames = [], verbs }) =>
+          resources.map(
+            (resource) => `${[apiGroups.join(), resource, ...resourceNames].join("/")}: ${verbs.join(" ")}`,
+          ),
       );
     const READ = "get list watch";
     const WRITE = `${READ} create patch delete`;
@@ -140,10 +147,14 @@ describe("the operator in one file", () => {
       `/persistentvolumes: ${READ}`,
       `/pods: ${WRITE}`,
       `/secrets: ${WRITE}`,
+      "/serviceaccounts: get create patch delete",
       `/services: ${WRITE}`,
+      "apps/deployments: get create patch delete",
       "events.k8s.io/events: create patch",
       `networking.k8s.io/networkpolicies: ${WRITE}`,
       `policy/poddisruptionbudgets: ${WRITE}`,
+      "rbac.authorization.k8s.io/clusterrolebindings/rhea-system-rhea-operator-token-review: get patch",
+      "rbac.authorization.k8s.io/clusterroles/rhea-system-rhea-operator-token-review: bind",
       "rheakv.io/rheabackups/status: patch",
       `rheakv.io/rheabackups: ${READ}`,
       "rheakv.io/rheaclusters/status: patch",
@@ -156,6 +167,7 @@ describe("the operator in one file", () => {
       `rheakv.io/rheastores: ${WRITE}`,
       `storage.k8s.io/storageclasses: ${READ}`,
     ]);
+    assert.deepEqual(rights("rhea-system-rhea-operator-token-review"), ["authentication.k8s.io/tokenreviews: create"]);
     assert.deepEqual(rights("rhea-operator-leader"), [
       "coordination.k8s.io/leases: get create update",
       "events.k8s.io/events: create patch",

@@ -12,13 +12,14 @@ export {
   asYaml,
   auditSettings,
   clusterSettings,
+  gatewaySettings,
   pdSettings,
   restartSettings,
   storeSettings,
 } from "./process-settings.js";
 export type { ProcessSettings } from "./process-settings.js";
 export { podOf, resolveCluster } from "./resolve.js";
-export type { DesiredCluster, DesiredEtcd, DesiredPod, DesiredStorage } from "./resolve.js";
+export type { DesiredCluster, DesiredEtcd, DesiredGateway, DesiredPod, DesiredStorage } from "./resolve.js";
 export { API_VERSION, KIND } from "./gen/rhea-cluster.js";
 export { STORE_KIND } from "./gen/rhea-store.js";
 export type {

@@ -31,6 +31,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "tls",
   "users",
   "dataGrants",
+  "gateway",
   "etcd.enabled",
   "etcd.allowedNamespaces",
   "etcd.service",

@@ -55,6 +55,10 @@ export function auditSettings({ audit }: { readonly audit?: AuditSpec }) {
   return { "audit.enabled": audit?.enabled === true ? true : undefined };
 }
 
+export function gatewaySettings(desired: DesiredCluster): ProcessSettings {
+  return { logLevel: desired.logLevel, ...auditSettings(desired) };
+}
+
 interface RestartSpecs {
   readonly raft?: RaftSpec;
   readonly changelog?: ChangelogSpec;

@@ -4,6 +4,7 @@ import type {
   AutoscaleSpec,
   EtcdServiceSpec,
   EtcdSpec,
+  GatewaySpec,
   MergeSpec,
   MetadataSpec,
   PauseSpec,
@@ -77,6 +78,15 @@ export interface DesiredEtcd extends Pick<EtcdSpec, "keyspacePorts" | "serverNam
   readonly service?: EtcdServiceSpec;
 }
 
+/** How the HTTP API is served on Kubernetes. */
+export interface DesiredGateway extends Pick<GatewaySpec, "certificateSecret"> {
+  readonly replicas: number;
+  readonly pod: DesiredPod;
+  readonly serviceType: "ClusterIP" | "NodePort" | "LoadBalancer";
+  /** For its certificate, beside those of the Service. */
+  readonly dnsNames: readonly string[];
+}
+
 /** A RheaCluster with all defaults applied: the planner's desired state. It is never written back. */
 export interface DesiredCluster {
   readonly name: string;
@@ -125,7 +135,8 @@ export interface DesiredCluster {
   readonly deletionPolicy: "Retain" | "Delete";
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
   /** As PD keeps them. */
-  readonly users: readonly Omit<UserSpec, "secretNamespaces">[];
+  readonly users: readonly Omit<UserSpec, "secretNamespaces" | "serviceAccounts">[];
+  readonly gateway?: DesiredGateway;
   /** Absent: no keyspace is served. */
   readonly etcd?: DesiredEtcd;
   readonly procedures: ProceduresSpec;
@@ -143,6 +154,7 @@ export const DEFAULT_CHANGELOG = { keepSeconds: 3_600, maxBytes: 256 * 2 ** 20 }
 const DEFAULT_MERGE = { maxBytes: 20 * 2 ** 20, maxKeys: 200_000, afterSeconds: 1_800, limit: 8 };
 const PD_REQUESTS = { cpu: "100m", memory: "128Mi" };
 const STORE_REQUESTS = { cpu: "100m", memory: "256Mi" };
+const GATEWAY_REQUESTS = { cpu: "100m", memory: "128Mi" };
 const STORAGE_SIZE = "10Gi";
 
 /** Defaults that come from the operator's configuration. */
@@ -207,7 +219,10 @@ export function resolveCluster(
       ...(tls.issuerSecret === undefined ? {} : { issuerSecret: tls.issuerSecret }),
       leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
     },
-    users: (cluster.spec.users ?? []).map(({ secretNamespaces: _namespaces, ...user }) => user),
+    users: (cluster.spec.users ?? []).map(
+      ({ secretNamespaces: _namespaces, serviceAccounts: _accounts, ...user }) => user,
+    ),
+    ...defined({ gateway: cluster.spec.gateway && gatewayOf(cluster.spec.gateway) }),
     ...(cluster.spec.etcd?.enabled === true ? { etcd: etcdOf(cluster.spec) } : {}),
     procedures: cluster.spec.procedures ?? {},
     plugins: cluster.spec.plugins ?? {},
@@ -274,6 +289,11 @@ function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): DesiredEtcd {
       keyspaceDomain: etcd?.keyspaceDomain,
     }),
   };
+}
+
+function gatewayOf({ replicas = 2, dnsNames = [], certificateSecret, ...pod }: GatewaySpec): DesiredGateway {
+  const serviceType = pod.service?.type ?? "ClusterIP";
+  return { replicas, pod: podOf(pod, GATEWAY_REQUESTS), serviceType, dnsNames, ...defined({ certificateSecret }) };
 }
 
 function pauseOf({ until, reason = "" }: PauseSpec): NonNullable<DesiredCluster["pause"]> {

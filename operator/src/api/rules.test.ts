@@ -109,7 +109,7 @@ describe("table of rules", () => {
 describe("docs/operating/troubleshooting.md", () => {
   it("names every refusal of a RheaCluster or a RheaKeyspace", () => {
     const text = readFileSync(new URL("../../../docs/operating/troubleshooting.md", import.meta.url), "utf8");
-    const phrases = [...text.matchAll(/`([^`]+)`/g)].map(([, phrase = ""]) => phrase.replace(/^\.\.\./, ""));
+    const phrases = [...text.matchAll(/`([^`\n]+)`/g)].map(([, phrase = ""]) => phrase.replace(/^\.\.\./, ""));
     const long = phrases.filter((phrase) => phrase.length > 15);
     const missing = [...CEL_RULES, ...KEYSPACE_CEL_RULES].filter(
       ({ message }) => !long.some((phrase) => message.includes(phrase)),

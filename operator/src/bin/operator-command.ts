@@ -24,6 +24,11 @@ export function operatorCommand(env: MainContext["env"]): Command {
     )
     .option("--cluster-domain <DOMAIN>", "the cluster's DNS domain, for certificates", parseDomain, "cluster.local")
     .option("--watch-namespaces <LIST>", "namespaces to watch, comma-separated; empty: all", list, [])
+    .option(
+      "--token-review-binding <NAME>",
+      "ClusterRoleBinding to which gateways are added, so that they may create TokenReviews; unset: you grant that [RHEA_TOKEN_REVIEW_BINDING]",
+      env["RHEA_TOKEN_REVIEW_BINDING"],
+    )
     .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")
     .option(
       "--health-address <HOST:PORT>",

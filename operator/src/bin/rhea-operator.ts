@@ -20,6 +20,7 @@ interface Options {
   readonly healthAddress: string;
   readonly logLevel: LogLevel;
   readonly kubeconfig?: string;
+  readonly tokenReviewBinding?: string;
   readonly workers: number;
 }
 
@@ -54,7 +55,11 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     connectPd,
     connectData: { native: connectNativeStore, keyspace: connectKeyspaceStore },
     readAgentStatus,
-    settings: { defaultImage: options.defaultImage, clusterDomain: options.clusterDomain },
+    settings: {
+      defaultImage: options.defaultImage,
+      clusterDomain: options.clusterDomain,
+      tokenReviewBinding: options.tokenReviewBinding,
+    },
     namespaces: options.watchNamespaces,
     workers: options.workers,
     hasKeyspaces: true,

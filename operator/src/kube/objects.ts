@@ -25,7 +25,9 @@ export interface ObjectKey {
   readonly namespace?: string;
 }
 
+export type ClusterRoleBinding = Wire<Api.V1ClusterRoleBinding>;
 export type ConfigMap = Wire<Api.V1ConfigMap>;
+export type Deployment = Wire<Api.V1Deployment>;
 /** An event of `events.k8s.io/v1`. */
 export type KubeEvent = Wire<Api.EventsV1Event>;
 export type Lease = Wire<Api.V1Lease>;
@@ -38,6 +40,7 @@ export type Pod = Wire<Api.V1Pod>;
 export type PodDisruptionBudget = Wire<Api.V1PodDisruptionBudget>;
 export type Secret = Wire<Api.V1Secret>;
 export type Service = Wire<Api.V1Service>;
+export type ServiceAccount = Wire<Api.V1ServiceAccount>;
 export type StorageClass = Wire<Api.V1StorageClass>;
 
 /** An object of a custom resource whose type the caller does not need. */

@@ -27,7 +27,14 @@ function clusterWide<T extends KubeObject>(group: string, version: string, plura
 
 /** Every kind in use here. */
 export const RESOURCES = {
+  clusterRoleBindings: clusterWide<Kube.ClusterRoleBinding>(
+    "rbac.authorization.k8s.io",
+    "v1",
+    "clusterrolebindings",
+    "ClusterRoleBinding",
+  ),
   configMaps: namespaced<Kube.ConfigMap>("", "v1", "configmaps", "ConfigMap"),
+  deployments: namespaced<Kube.Deployment>("apps", "v1", "deployments", "Deployment"),
   events: namespaced<Kube.KubeEvent>("events.k8s.io", "v1", "events", "Event"),
   leases: namespaced<Kube.Lease>("coordination.k8s.io", "v1", "leases", "Lease"),
   namespaces: clusterWide<Kube.Namespace>("", "v1", "namespaces", "Namespace"),
@@ -53,6 +60,7 @@ export const RESOURCES = {
   rheaKeyspaces: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheakeyspaces", "RheaKeyspace"),
   rheaStores: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheastores", "RheaStore"),
   secrets: namespaced<Kube.Secret>("", "v1", "secrets", "Secret"),
+  serviceAccounts: namespaced<Kube.ServiceAccount>("", "v1", "serviceaccounts", "ServiceAccount"),
   services: namespaced<Kube.Service>("", "v1", "services", "Service"),
   storageClasses: clusterWide<Kube.StorageClass>("storage.k8s.io", "v1", "storageclasses", "StorageClass"),
 } as const;

@@ -4,9 +4,9 @@ import type { Pod } from "./objects.js";
 export type ContainerStatus = NonNullable<NonNullable<Pod["status"]>["containerStatuses"]>[number];
 
 /** The container is named after the pod's component. */
-export function rheaContainerName(pod: Pod | undefined): "pd" | "store" | "backup" {
+export function rheaContainerName(pod: Pod | undefined): "pd" | "store" | "backup" | "gateway" {
   const component = pod?.metadata?.labels?.["app.kubernetes.io/component"];
-  return component === "pd" || component === "backup" ? component : "store";
+  return component === "pd" || component === "backup" || component === "gateway" ? component : "store";
 }
 
 export function rheaContainer(pod: Pod | undefined): NonNullable<Pod["spec"]>["containers"][number] | undefined {

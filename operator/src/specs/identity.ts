@@ -23,6 +23,9 @@ type Named = Pick<ClusterIdentity, "name" | "pdCluster">;
 /** The two kinds of processes. */
 export type Component = "store" | "pd";
 
+/** Every kind of pod, as in the component label. */
+export type Workload = Component | "backup" | "gateway";
+
 /** Ports in pods and of services. */
 export const PORTS = {
   pd: 7400,
@@ -30,6 +33,7 @@ export const PORTS = {
   store: 7410,
   storeStatus: 7411,
   etcd: 2379,
+  gateway: 7480,
   pdRaft: 7400 + RAFT_PORT_OFFSET,
   storeRaft: 7410 + RAFT_PORT_OFFSET,
 } as const;
@@ -133,6 +137,20 @@ export function etcdUrl(cluster: NamespacedName): string {
   return `https://${etcdHost(cluster)}:${PORTS.etcd}`;
 }
 
+/** Returns the name of the gateway's Deployment, Service, ServiceAccount, budget and Secret of users. */
+export function gatewayName(cluster: Named): string {
+  return `${cluster.name}-gateway`;
+}
+
+export function gatewayHost(cluster: NamespacedName): string {
+  return `${gatewayName(cluster)}.${cluster.namespace}.svc`;
+}
+
+/** The audience of ServiceAccount tokens. Unlike the cluster's ID, it is known in advance and survives a restore. */
+export function tokenAudience({ namespace, name }: NamespacedName): string {
+  return `rheakv.io/${namespace}/${name}`;
+}
+
 /** Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. */
 export function claimName(member: string, volume: "data" | "log"): string {
   return `${volume}-${member}`;
@@ -183,7 +201,7 @@ export function serviceAddress(cluster: ClusterIdentity, component: Component): 
 }
 
 /** Returns the labels by which services, budgets and policies choose pods. They never change, so they are few. */
-export function selectorOf(cluster: Named, component?: Component | "backup"): Record<string, string> {
+export function selectorOf(cluster: Named, component?: Workload): Record<string, string> {
   return {
     [CLUSTER_LABEL]: cluster.name,
     ...(component === undefined ? {} : { [COMPONENT_LABEL]: component }),
@@ -191,7 +209,7 @@ export function selectorOf(cluster: Named, component?: Component | "backup"): Re
 }
 
 /** Returns all labels of an object of a cluster, of a component, of a member. */
-export function labelsOf(cluster: Named, component?: Component | "backup", member?: string): Record<string, string> {
+export function labelsOf(cluster: Named, component?: Workload, member?: string): Record<string, string> {
   return {
     "app.kubernetes.io/name": "rhea",
     "app.kubernetes.io/instance": cluster.name,
@@ -212,7 +230,7 @@ export function ownedBy(cluster: Pick<ClusterIdentity, "name" | "uid">): OwnerRe
 export function metadataOf(
   cluster: ClusterIdentity,
   name: string,
-  component?: Component | "backup",
+  component?: Workload,
   member?: string,
 ): ObjectMeta & { readonly name: string; readonly namespace: string } {
   return {

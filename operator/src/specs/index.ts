@@ -23,6 +23,8 @@ export {
   clientSecretName,
   etcdHost,
   etcdUrl,
+  gatewayHost,
+  gatewayName,
   legacyClusterId,
   isCopiedFrom,
   labelsOf,
@@ -38,6 +40,7 @@ export {
   serviceHost,
   serviceName,
   tlsSecretName,
+  tokenAudience,
   userSecretName,
 } from "./identity.js";
 export type { ClusterIdentity, Component } from "./identity.js";
@@ -49,7 +52,7 @@ export {
   withTemplateOf,
 } from "./pod-settings.js";
 export type { PodSettings } from "./pod-settings.js";
-export { buildDisruptionBudget } from "./disruption-budget.js";
+export { buildDisruptionBudget, buildGatewayDisruptionBudget } from "./disruption-budget.js";
 export {
   KEYSPACE_CLUSTER_LABEL,
   KEYSPACE_CLUSTER_NAMESPACE_LABEL,
@@ -61,14 +64,15 @@ export {
   keyspaceOwner,
   keyspaceSecretNames,
 } from "./keyspace.js";
-export { buildBackupNetworkPolicy, buildNetworkPolicy } from "./network-policy.js";
+export { buildBackupNetworkPolicy, buildGatewayNetworkPolicy, buildNetworkPolicy } from "./network-policy.js";
 export { buildPdPod, joinsOthers } from "./pd-pod.js";
 export { withPlacement } from "./placement.js";
 export { buildRheaStore } from "./rhea-store.js";
 export { buildSecret, clientFiles, retainedSecretAnnotations, secretData, secretTexts } from "./secrets.js";
-export { buildEtcdService, buildService } from "./services.js";
+export { buildEtcdService, buildGatewayService, buildService } from "./services.js";
 export { buildStorePod } from "./store-pod.js";
 export { USER_KEYS_ANNOTATION, metadataPatch } from "./user-metadata.js";
 export { buildVolumeClaim, extraClaimMetadata } from "./volume-claim.js";
 export { DEFAULT_POD_ANNOTATIONS, mergeTemplate } from "./pod-template.js";
 export { AGENT_PORT, JOB_ANNOTATION, buildBackupPod } from "./backup-pod.js";
+export { buildGatewayDeployment, buildGatewayServiceAccount } from "./gateway-deployment.js";

@@ -1,10 +1,17 @@
-import type { DesiredEtcd } from "../api/index.js";
+import type { DesiredCluster, DesiredEtcd } from "../api/index.js";
 import type { NetworkPolicy } from "../kube/index.js";
 import { etcdPorts } from "./etcd-ports.js";
-import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Component } from "./identity.js";
+import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Workload } from "./identity.js";
 
 /** The second one is OpenShift's. Where the resolver runs differs from cluster to cluster. */
 const DNS_PORTS = [53, 5353];
+/** A policy cannot select the API server, and sees its port behind the Service. The last two are minikube's and MicroK8s'. */
+const API_SERVER_PORTS = [443, 6443, 8443, 16443];
+
+const tcp = (port: number) => ({ protocol: "TCP", port });
+const namespaces = (labels: Readonly<Record<string, string>> | undefined) => ({
+  namespaceSelector: labels === undefined ? {} : { matchLabels: { ...labels } },
+});
 
 /**
  * Builds a cluster's NetworkPolicy. Ingress: its own pods on the raft ports, clients and the operator on the gRPC ports, and anyone on the read-only
@@ -20,7 +27,6 @@ export function buildNetworkPolicy(
   guests: readonly string[] = [],
   etcd?: DesiredEtcd,
 ): NetworkPolicy {
-  const tcp = (port: number) => ({ protocol: "TCP", port });
   const clientPorts = [tcp(PORTS.pd), tcp(PORTS.store)];
   const ownPorts = [...clientPorts, tcp(PORTS.pdRaft), tcp(PORTS.storeRaft)];
   const ownPods = { podSelector: { matchLabels: selectorOf(cluster) } };
@@ -28,10 +34,7 @@ export function buildNetworkPolicy(
     namespaceSelector: {},
     podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } },
   };
-  const namespaces = (labels: typeof clientNamespaceLabels) => ({
-    namespaceSelector: labels === undefined ? {} : { matchLabels: { ...labels } },
-  });
-  const podsOf = (name: string, component: Component | "backup") => ({
+  const podsOf = (name: string, component: Workload) => ({
     podSelector: { matchLabels: selectorOf({ name }, component) },
   });
   // Clients of a load balancer or node port are in no namespace. An empty list admits every source.
@@ -57,7 +60,12 @@ export function buildNetworkPolicy(
         { ports: [tcp(PORTS.pdStatus), tcp(PORTS.storeStatus)] },
         ...(guests.length === 0 || clientNamespaceLabels === undefined
           ? []
-          : [{ from: guests.map((name) => podsOf(name, "backup")), ports: [tcp(PORTS.pd)] }]),
+          : [
+              {
+                from: guests.flatMap((name) => [podsOf(name, "backup"), podsOf(name, "gateway")]),
+                ports: [tcp(PORTS.pd)],
+              },
+            ]),
         ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
         ...(etcd === undefined ? [] : [{ from: etcdClients, ports: etcdPorts(etcd).map(({ port }) => tcp(port)) }]),
       ],
@@ -78,6 +86,25 @@ export function buildBackupNetworkPolicy(cluster: ClusterIdentity): NetworkPolic
     // No cluster's name has a dot, so this is never another cluster's policy.
     metadata: metadataOf(cluster, `${cluster.name}.backup`, "backup"),
     spec: { podSelector: { matchLabels: selectorOf(cluster, "backup") }, policyTypes: ["Egress"], egress: [{}] },
+  };
+}
+
+/** Adds to the cluster's policy: clients reach the gateway, and the gateway reaches the API server to review tokens. */
+export function buildGatewayNetworkPolicy(
+  cluster: ClusterIdentity,
+  { gateway, networkPolicy }: DesiredCluster,
+): NetworkPolicy {
+  const from = gateway?.serviceType === "ClusterIP" ? [namespaces(networkPolicy.clientNamespaceLabels)] : [];
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: metadataOf(cluster, `${cluster.name}.gateway`, "gateway"),
+    spec: {
+      podSelector: { matchLabels: selectorOf(cluster, "gateway") },
+      policyTypes: ["Ingress", "Egress"],
+      ingress: [{ from, ports: [tcp(PORTS.gateway)] }],
+      egress: [{ ports: API_SERVER_PORTS.map(tcp) }],
+    },
   };
 }
 

@@ -4,7 +4,7 @@ import type { DesiredPod } from "../api/index.js";
 import { defined } from "../defined.js";
 import type { Pod } from "../kube/index.js";
 import type { Host, StorePlacement } from "../plan/index.js";
-import { MEMBER_LABEL, selectorOf, type ClusterIdentity, type Component } from "./identity.js";
+import { MEMBER_LABEL, selectorOf, type ClusterIdentity, type Component, type Workload } from "./identity.js";
 
 type PodSpec = NonNullable<Pod["spec"]>;
 type Affinity = NonNullable<PodSpec["affinity"]>;
@@ -21,6 +21,13 @@ export function placement(cluster: ClusterIdentity, component: Component, desire
       tolerateForever("node.kubernetes.io/not-ready"),
       tolerateForever("node.kubernetes.io/unreachable"),
     ],
+    ...spreading(cluster, component, desiredPod),
+  };
+}
+
+/** Prefers nodes and zones that have no pod of this component yet. */
+export function spreading(cluster: ClusterIdentity, component: Workload, desiredPod: DesiredPod): Partial<PodSpec> {
+  return {
     ...(desiredPod.topologyKeys.includes(HOSTNAME) ? { affinity: antiAffinity(cluster, component) } : {}),
     ...(desiredPod.topologyKeys.length === 0
       ? {}
@@ -36,7 +43,7 @@ export function placement(cluster: ClusterIdentity, component: Component, desire
 }
 
 /** The scheduler ignores all spread constraints on a node that lacks one of their keys, as nodes without a zone do. Anti-affinity still applies. */
-function antiAffinity(cluster: ClusterIdentity, component: Component): Affinity {
+function antiAffinity(cluster: ClusterIdentity, component: Workload): Affinity {
   const podAffinityTerm = { topologyKey: HOSTNAME, labelSelector: { matchLabels: selectorOf(cluster, component) } };
   return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } };
 }

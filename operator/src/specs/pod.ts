@@ -39,7 +39,7 @@ export const RESTRICTED_CONTAINER = {
 };
 
 /** Where the image expects things. */
-const PATHS = {
+export const PATHS = {
   data: "/var/lib/rhea",
   log: "/var/lib/rhea-log",
   tls: "/etc/rhea/tls",
@@ -47,7 +47,7 @@ const PATHS = {
 } as const;
 
 /** Settings that name a pod's certificate. */
-const TLS_FILES = {
+export const TLS_FILES = {
   "tls.caFile": `${PATHS.tls}/ca.crt`,
   "tls.certFile": `${PATHS.tls}/tls.crt`,
   "tls.keyFile": `${PATHS.tls}/tls.key`,
@@ -259,6 +259,10 @@ function volumesOf(options: PodOptions): NonNullable<PodSpec["volumes"]> {
   ];
 }
 
-function probe(path: string, times: Pick<Probe, "periodSeconds" | "timeoutSeconds" | "failureThreshold">): Probe {
+/** A probe of the port named `status`. */
+export function probe(
+  path: string,
+  times: Pick<Probe, "periodSeconds" | "timeoutSeconds" | "failureThreshold">,
+): Probe {
   return { httpGet: { path, port: "status", scheme: "HTTP" }, successThreshold: 1, ...times };
 }

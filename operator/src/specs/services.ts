@@ -1,10 +1,11 @@
-import type { DesiredEtcd, MetadataSpec } from "../api/index.js";
+import type { DesiredEtcd, DesiredGateway, MetadataSpec } from "../api/index.js";
 import type { Service } from "../kube/index.js";
 import { etcdPorts } from "./etcd-ports.js";
 import {
   NEXT_ORDINAL_ANNOTATION,
   PORTS,
   etcdServiceName,
+  gatewayName,
   metadataOf,
   selectorOf,
   serviceName,
@@ -53,6 +54,20 @@ export function buildEtcdService(cluster: ClusterIdentity, etcd: DesiredEtcd | u
       ipFamilyPolicy: "PreferDualStack",
       selector: selectorOf(cluster, "store"),
       ports: etcdPorts(etcd).map(({ name, port }) => ({ name, port, targetPort: name, protocol: "TCP" })),
+    },
+  };
+}
+
+export function buildGatewayService(cluster: ClusterIdentity, gateway: DesiredGateway): Service {
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: withUserMetadata(metadataOf(cluster, gatewayName(cluster), "gateway"), gateway.pod.serviceMetadata),
+    spec: {
+      type: gateway.serviceType,
+      ipFamilyPolicy: "PreferDualStack",
+      selector: selectorOf(cluster, "gateway"),
+      ports: [{ name: "https", port: 443, targetPort: "https", protocol: "TCP" }],
     },
   };
 }

@@ -71,6 +71,7 @@ function everywhere(metadata: object): object {
     restoreFrom: { podTemplate },
     stores: { ...shared, logStorage: { metadata } },
     etcd: { service: { metadata } },
+    gateway: { service: { metadata }, podTemplate },
   };
 }
 
@@ -388,6 +389,21 @@ const SPECS: Rows = [
   ["an unknown log level", undefined, { config: { logLevel: "trace" } }, "schema"],
   ["etcd turned on, with a name", {}, { etcd: { enabled: true, dnsNames: ["app-stores.example.com"] } }, ACCEPTED],
   ["etcd without TLS", undefined, { etcd: { enabled: true }, tls: { enabled: false } }, "etcd.enabled requires TLS"],
+  ["a gateway turned on, with a name", {}, { gateway: { dnsNames: ["kv.example.com"] } }, ACCEPTED],
+  ["a gateway without TLS", undefined, { gateway: {}, tls: { enabled: false } }, "gateway requires TLS"],
+  ["a gateway under PD's name", undefined, { gateway: { dnsNames: ["rules-pd.ns.svc"] } }, "gateway.dnsNames must not"],
+  [
+    "a gateway that requests more CPU than its limit",
+    undefined,
+    { gateway: { resources: { requests: { cpu: 2 }, limits: { cpu: 1 } } } },
+    "resources.requests.cpu must not exceed",
+  ],
+  [
+    "a gateway that requests more memory than its limit",
+    undefined,
+    { gateway: { resources: { requests: { memory: "2Gi" }, limits: { memory: "1Gi" } } } },
+    "resources.requests.memory must not exceed",
+  ],
   ["neither etcd nor TLS", undefined, { etcd: { enabled: false }, tls: { enabled: false } }, ACCEPTED],
   ["etcd under PD's name", undefined, { etcd: { dnsNames: ["rules-pd-0.rules-pd.ns.svc"] } }, "must not name stores"],
   ["ports for two keyspaces", {}, keyspacePorts(2400, 2401), ACCEPTED],

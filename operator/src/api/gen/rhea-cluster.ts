@@ -99,7 +99,7 @@ export interface PodMetadata {
 export interface PodTemplate {
   /** PodMetadata adds labels and annotations to the pods. */
   readonly metadata?: PodMetadata;
-  /** Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup. */
+  /** Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd, backup or gateway. */
   readonly spec?: Readonly<Record<string, unknown>>;
 }
 
@@ -303,6 +303,14 @@ export interface TlsSpec {
   readonly leafValidDays?: number;
 }
 
+/** ServiceAccountRef names a ServiceAccount. */
+export interface ServiceAccountRef {
+  /** Namespace of the ServiceAccount. */
+  readonly namespace: string;
+  /** Name of the ServiceAccount. */
+  readonly name: string;
+}
+
 /** GrantSpec grants access to all keys with a given prefix. */
 export interface GrantSpec {
   /** Key prefix, such as team-a/. An empty prefix matches all keys. */
@@ -319,6 +327,8 @@ export interface UserSpec {
   readonly weight?: number;
   /** Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy. */
   readonly secretNamespaces?: readonly string[];
+  /** ServiceAccounts whose tokens log in to the gateway as this user. The token's audience must be rheakv.io/NAMESPACE/NAME of this cluster. A ServiceAccount can belong to only one user. */
+  readonly serviceAccounts?: readonly ServiceAccountRef[];
   /** Keys the user can read or write. */
   readonly grants: readonly GrantSpec[];
 }
@@ -329,6 +339,30 @@ export interface DataGrant {
   readonly namespace: string;
   /** Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys. */
   readonly prefix: string;
+}
+
+/** GatewayServiceSpec configures the Service NAME-gateway. */
+export interface GatewayServiceSpec {
+  /** Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens the gateway to all addresses. Defaults to ClusterIP. */
+  readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
+  /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
+  readonly metadata?: MetadataSpec;
+}
+
+/** GatewaySpec serves the HTTP API to the cluster's users, on port 443 of the Service NAME-gateway. An empty object turns it on. Requires TLS. No change restarts a store. */
+export interface GatewaySpec {
+  /** Number of gateway pods. Defaults to 2. */
+  readonly replicas?: number;
+  /** ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits. */
+  readonly resources?: ResourcesSpec;
+  /** PodTemplate is merged over the gateway's pods, whose container is named gateway. */
+  readonly podTemplate?: PodTemplate;
+  /** GatewayServiceSpec configures the Service NAME-gateway. */
+  readonly service?: GatewayServiceSpec;
+  /** More names for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart. */
+  readonly dnsNames?: readonly string[];
+  /** Secret in the cluster's namespace with a server certificate of your own, as tls.crt and tls.key. Clients that ask for one of its names get it instead of the operator's. Renewals apply without a restart. */
+  readonly certificateSecret?: string;
 }
 
 /** EtcdServiceSpec configures the Service NAME-etcd. */
@@ -547,6 +581,8 @@ export interface RheaClusterSpec {
   readonly users?: readonly UserSpec[];
   /** Native keys that RheaData objects in other namespaces may manage. Those in the cluster's own namespace may manage all keys. */
   readonly dataGrants?: readonly DataGrant[];
+  /** GatewaySpec serves the HTTP API to the cluster's users, on port 443 of the Service NAME-gateway. An empty object turns it on. Requires TLS. No change restarts a store. */
+  readonly gateway?: GatewaySpec;
   /** EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces. */
   readonly etcd?: EtcdSpec;
   /** PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time. */
@@ -691,6 +727,16 @@ export interface EndpointsStatus {
   readonly clientSecret?: string;
 }
 
+/** GatewayStatus describes the HTTP API. Unset without spec.gateway. */
+export interface GatewayStatus {
+  /** URL of the HTTP API inside Kubernetes. */
+  readonly url?: string;
+  /** Audience that a ServiceAccount's token must have. */
+  readonly audience?: string;
+  /** Number of gateway pods that are ready. */
+  readonly readyReplicas?: number;
+}
+
 /** ClusterBackupStatus shows what can be restored. It is refreshed about once a minute. */
 export interface ClusterBackupStatus {
   /** The location that these times describe. */
@@ -769,6 +815,8 @@ export interface RheaClusterStatus {
   readonly blocked?: readonly BlockedStatus[];
   /** EndpointsStatus tells clients how to reach the cluster. */
   readonly endpoints?: EndpointsStatus;
+  /** GatewayStatus describes the HTTP API. Unset without spec.gateway. */
+  readonly gateway?: GatewayStatus;
   /** ClusterBackupStatus shows what can be restored. It is refreshed about once a minute. */
   readonly backup?: ClusterBackupStatus;
   /** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
@@ -871,6 +919,12 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
     "message": "etcd.enabled requires TLS: a client's certificate says which keyspace it may use",
     "fieldPath": ".etcd.enabled"
+  },
+  {
+    "path": "spec",
+    "rule": "!has(self.gateway) || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
+    "message": "gateway requires TLS: without it there are no users, and any HTTP request could change any key",
+    "fieldPath": ".gateway"
   },
   {
     "path": "spec",
@@ -1037,6 +1091,44 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.issuerSecret) || !has(self.enabled) || self.enabled",
     "message": "tls.issuerSecret requires TLS: remove it, or enable TLS",
     "fieldPath": ".issuerSecret"
+  },
+  {
+    "path": "spec.gateway",
+    "rule": "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores|etcd)[.][^.]+[.]svc'))",
+    "message": "gateway.dnsNames must not name stores or PD: the gateway could pass for them",
+    "fieldPath": ".dnsNames"
+  },
+  {
+    "path": "spec.gateway.resources",
+    "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.cpu) || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0",
+    "message": "resources.requests.cpu must not exceed resources.limits.cpu",
+    "fieldPath": ".requests.cpu"
+  },
+  {
+    "path": "spec.gateway.resources",
+    "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0",
+    "message": "resources.requests.memory must not exceed resources.limits.memory",
+    "fieldPath": ".requests.memory"
+  },
+  {
+    "path": "spec.gateway.podTemplate.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.gateway.podTemplate.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.gateway.service.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.gateway.service.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
   },
   {
     "path": "spec.etcd",
@@ -1210,6 +1302,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "rule": "!has(self.etcd) || !has(self.etcd.enabled) || !self.etcd.enabled || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
           "message": "etcd.enabled requires TLS: a client's certificate says which keyspace it may use",
           "fieldPath": ".etcd.enabled"
+        },
+        {
+          "rule": "!has(self.gateway) || !has(self.tls) || !has(self.tls.enabled) || self.tls.enabled",
+          "message": "gateway requires TLS: without it there are no users, and any HTTP request could change any key",
+          "fieldPath": ".gateway"
         },
         {
           "rule": "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)",
@@ -1596,7 +1693,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "spec": {
-                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd, backup or gateway.",
                   "type": "object",
                   "x-kubernetes-preserve-unknown-fields": true
                 }
@@ -2017,7 +2114,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "spec": {
-                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd, backup or gateway.",
                   "type": "object",
                   "x-kubernetes-preserve-unknown-fields": true
                 }
@@ -2479,6 +2576,38 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
                 }
               },
+              "serviceAccounts": {
+                "description": "ServiceAccounts whose tokens log in to the gateway as this user. The token's audience must be rheakv.io/NAMESPACE/NAME of this cluster. A ServiceAccount can belong to only one user.",
+                "type": "array",
+                "x-kubernetes-list-type": "map",
+                "x-kubernetes-list-map-keys": [
+                  "namespace",
+                  "name"
+                ],
+                "maxItems": 16,
+                "items": {
+                  "description": "ServiceAccountRef names a ServiceAccount.",
+                  "type": "object",
+                  "required": [
+                    "namespace",
+                    "name"
+                  ],
+                  "properties": {
+                    "namespace": {
+                      "description": "Namespace of the ServiceAccount.",
+                      "type": "string",
+                      "maxLength": 63,
+                      "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                    },
+                    "name": {
+                      "description": "Name of the ServiceAccount.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    }
+                  }
+                }
+              },
               "grants": {
                 "description": "Keys the user can read or write.",
                 "type": "array",
@@ -2535,6 +2664,257 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "type": "string",
                 "maxLength": 256
               }
+            }
+          }
+        },
+        "gateway": {
+          "description": "GatewaySpec serves the HTTP API to the cluster's users, on port 443 of the Service NAME-gateway. An empty object turns it on. Requires TLS. No change restarts a store.",
+          "type": "object",
+          "x-kubernetes-validations": [
+            {
+              "rule": "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores|etcd)[.][^.]+[.]svc'))",
+              "message": "gateway.dnsNames must not name stores or PD: the gateway could pass for them",
+              "fieldPath": ".dnsNames"
+            }
+          ],
+          "properties": {
+            "replicas": {
+              "description": "Number of gateway pods. Defaults to 2.",
+              "type": "integer",
+              "format": "int32",
+              "minimum": 1,
+              "maximum": 100
+            },
+            "resources": {
+              "description": "ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits.",
+              "type": "object",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.cpu) || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0",
+                  "message": "resources.requests.cpu must not exceed resources.limits.cpu",
+                  "fieldPath": ".requests.cpu"
+                },
+                {
+                  "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0",
+                  "message": "resources.requests.memory must not exceed resources.limits.memory",
+                  "fieldPath": ".requests.memory"
+                }
+              ],
+              "properties": {
+                "requests": {
+                  "description": "ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default.",
+                  "type": "object",
+                  "properties": {
+                    "cpu": {
+                      "description": "CPU request in cores, such as 500m or 2. See resources for the default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "memory": {
+                      "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "ephemeral-storage": {
+                      "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    }
+                  }
+                },
+                "limits": {
+                  "description": "ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed.",
+                  "type": "object",
+                  "properties": {
+                    "cpu": {
+                      "description": "CPU limit in cores, such as 500m or 2. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "memory": {
+                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "ephemeral-storage": {
+                      "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    }
+                  }
+                }
+              }
+            },
+            "podTemplate": {
+              "description": "PodTemplate is merged over the gateway's pods, whose container is named gateway.",
+              "type": "object",
+              "x-kubernetes-preserve-unknown-fields": true,
+              "properties": {
+                "metadata": {
+                  "description": "PodMetadata adds labels and annotations to the pods.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true,
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                },
+                "spec": {
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd, backup or gateway.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true
+                }
+              }
+            },
+            "service": {
+              "description": "GatewayServiceSpec configures the Service NAME-gateway.",
+              "type": "object",
+              "properties": {
+                "type": {
+                  "description": "Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens the gateway to all addresses. Defaults to ClusterIP.",
+                  "type": "string",
+                  "enum": [
+                    "ClusterIP",
+                    "NodePort",
+                    "LoadBalancer"
+                  ]
+                },
+                "metadata": {
+                  "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
+                  "type": "object",
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                }
+              }
+            },
+            "dnsNames": {
+              "description": "More names for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 16,
+              "items": {
+                "type": "string",
+                "maxLength": 253,
+                "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+              }
+            },
+            "certificateSecret": {
+              "description": "Secret in the cluster's namespace with a server certificate of your own, as tls.crt and tls.key. Clients that ask for one of its names get it instead of the operator's. Renewals apply without a restart.",
+              "type": "string",
+              "minLength": 1,
+              "maxLength": 253
             }
           }
         },
@@ -3144,7 +3524,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "spec": {
-                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd, backup or gateway.",
                   "type": "object",
                   "x-kubernetes-preserve-unknown-fields": true
                 }
@@ -3470,7 +3850,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "spec": {
-                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd, backup or gateway.",
                   "type": "object",
                   "x-kubernetes-preserve-unknown-fields": true
                 }
@@ -3859,6 +4239,25 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "clientSecret": {
               "description": "Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses.",
               "type": "string"
+            }
+          }
+        },
+        "gateway": {
+          "description": "GatewayStatus describes the HTTP API. Unset without spec.gateway.",
+          "type": "object",
+          "properties": {
+            "url": {
+              "description": "URL of the HTTP API inside Kubernetes.",
+              "type": "string"
+            },
+            "audience": {
+              "description": "Audience that a ServiceAccount's token must have.",
+              "type": "string"
+            },
+            "readyReplicas": {
+              "description": "Number of gateway pods that are ready.",
+              "type": "integer",
+              "format": "int32"
             }
           }
         },

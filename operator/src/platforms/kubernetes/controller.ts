@@ -4,6 +4,7 @@ import { RESOURCES, Informer, type Change, type KubeObject, type Resource } from
 import { createController, Expectations, WorkQueue, type RuntimeMetrics } from "../../runtime/index.js";
 import { CLUSTER_LABEL, MANAGED_BY, MANAGER } from "../../specs/index.js";
 import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
+import { pruneTokenReviewers } from "./gateway/token-reviewers.js";
 import type { PlatformMetrics } from "./metrics.js";
 import { forgetCluster, reconcileCluster } from "./reconcile.js";
 import type { SharedCaches } from "./shared-caches.js";
@@ -70,7 +71,9 @@ export function createClusterController(options: ClusterControllerOptions): Clus
         if (isClosed) return;
         throw error;
       }
-      if (!isClosed) controller.start();
+      if (isClosed) return;
+      controller.start();
+      await pruneTokenReviewers(deps, options.namespace);
     },
     get hasSynced() {
       return informers.every((each) => each.hasSynced);

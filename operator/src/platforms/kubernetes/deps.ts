@@ -63,6 +63,8 @@ export interface OperatorSettings {
   readonly defaultImage: string;
   /** DNS domain of the Kubernetes cluster, for the names in certificates. Default `cluster.local`. */
   readonly clusterDomain?: string;
+  /** The ClusterRoleBinding that lets gateways create TokenReviews. Absent: an administrator grants that. */
+  readonly tokenReviewBinding?: string | undefined;
 }
 
 /** The dependencies of `reconcileCluster`. */

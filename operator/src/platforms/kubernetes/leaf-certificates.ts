@@ -5,6 +5,8 @@ import { hasLeft, type Action, type Observed } from "../../plan/index.js";
 import {
   clientSecretName,
   etcdHost,
+  gatewayHost,
+  gatewayName,
   memberHost,
   serviceHost,
   tlsSecretName,
@@ -56,6 +58,7 @@ export function desiredLeaves(
       ...memberLeaf(identity, domain, "store", name, ofEtcd),
       ...addresses,
     })),
+    ...(desired.gateway ? [{ ...gatewayLeaf(identity, domain, desired.gateway.dnsNames), ...addresses }] : []),
     clientLeaf(identity, clientSecretName(identity), "admin", clientSecretName(identity)),
     ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name)),
   ];
@@ -68,6 +71,18 @@ function clientLeaf(
   name: string,
 ): DesiredLeaf {
   return { name: secret, commonName: name, dnsNames: [], uri: callerUri({ clusterId, role, name }), usages: "client" };
+}
+
+/** Only for serving: the gateway calls the stores with its users' certificates. */
+function gatewayLeaf(cluster: ClusterIdentity, domain: string, more: readonly string[]): DesiredLeaf {
+  const name = gatewayName(cluster);
+  return {
+    name: tlsSecretName(name),
+    commonName: name,
+    dnsNames: [...withDomain([gatewayHost(cluster)], domain), ...LOCAL.dnsNames, ...more],
+    uri: callerUri({ clusterId: cluster.clusterId, role: "gateway", name }),
+    usages: "server",
+  };
 }
 
 /** With and without the cluster domain. */

@@ -12,6 +12,9 @@ import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { recordActionEvents, recordBlockedEvents, recordRepairEvents } from "./events.js";
 import { execute, needsPersistedState, type ExecuteContext } from "./execute.js";
+import { withGatewayConditions, type GatewayOutcome } from "./gateway/status.js";
+import { syncGateway } from "./gateway/sync-gateway.js";
+import { pruneTokenReviewers } from "./gateway/token-reviewers.js";
 import { ReconcilerState } from "./reconciler-state.js";
 import { relabelUncachedClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
@@ -60,6 +63,7 @@ export async function reconcileCluster(
   const cached = liveCluster(caches, key);
   if (cached === undefined) {
     forgetCluster(deps, key);
+    await pruneTokenReviewers(deps, key.slice(0, key.indexOf("/")));
     return {}; // garbage collection deletes what it owned
   }
   const state = expectations.satisfied(key, Object.values(caches));
@@ -90,9 +94,11 @@ export async function reconcileCluster(
   if (await needsNewCluster(context)) return replaceLostCluster(context);
   let outcome: Outcome;
   let backup: BackupOutcome;
+  let gateway: GatewayOutcome;
   try {
     outcome = await applyPlan({ ...context, plan: stopAgentFirst(context, planned) });
     backup = await syncBackup({ ...context, writer: withSyncBudget(writer, clock) });
+    gateway = await syncGateway({ ...context, writer: withSyncBudget(writer, clock) });
   } catch (error) {
     if (isNamespaceTerminating(error)) return { requeueAfterMs: RESYNC_MS }; // the cluster is about to be deleted
     throw error;
@@ -100,13 +106,14 @@ export async function reconcileCluster(
   const refused = [...retained.refused, ...finalizer.refused, ...templates.map(({ blocked }) => blocked)];
   await writeStatus(
     context,
-    [...outcome.blocked, ...refused, ...reportMixedImages(objects)],
+    [...outcome.blocked, ...refused, ...gateway.blocked, ...reportMixedImages(objects)],
     outcome.certificates,
     backup,
+    gateway,
   );
   const isConverged =
     planned.actions.length === 0 && outcome.failures === 0 && (isReady(planned.status) || isIdle(context));
-  return { requeueAfterMs: isConverged ? RESYNC_MS : BUSY_MS };
+  return { requeueAfterMs: isConverged && gateway.unready?.isStalled !== false ? RESYNC_MS : BUSY_MS };
 }
 
 async function replaceLostCluster(context: ReconcileContext): Promise<{ readonly requeueAfterMs: number }> {
@@ -280,6 +287,7 @@ async function writeStatus(
   blocked: readonly Blocked[],
   certificates: Outcome["certificates"],
   backup: BackupOutcome,
+  gateway?: GatewayOutcome,
 ): Promise<void> {
   const { deps, reconcilerState, objects, observed, plan: planned, writer } = context;
   const times = readClocks(deps.clock);
@@ -295,11 +303,12 @@ async function writeStatus(
   const status = clusterStatus({
     objects,
     observed,
-    plan: withBackupConditions(planned, backup.conditions),
+    plan: withGatewayConditions(withBackupConditions(planned, backup.conditions), gateway?.unready),
     blocked,
     certificates,
     times,
     backup: backup.status,
+    gateway: gateway?.status,
   });
   recordBlockedEvents(context, blocked, times.nowMs);
   recordRepairEvents(context, observed.view?.operations ?? []);

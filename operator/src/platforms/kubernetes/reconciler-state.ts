@@ -76,6 +76,9 @@ export class ReconcilerState {
   /** Statuses as they were written last, by kind and name. */
   readonly statuses = new Map<string, { readonly text: string; readonly atMs: number }>();
 
+  /** The gateway's Deployment as it was last applied, with the generation that resulted. */
+  appliedGateway: string | undefined;
+
   constructor(uid: string) {
     this.uid = uid;
   }

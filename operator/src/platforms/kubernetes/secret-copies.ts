@@ -1,12 +1,13 @@
 /**
- * Keeps copies of users' Secrets in their applications' namespaces. A copy needs the consent of both sides: the cluster
+ * Keeps copies of users' Secrets, and of the gateway's CA certificates, in their applications' namespaces.
+ * A copy needs the consent of both sides: the cluster
  * lists the namespace, and the namespace has a Secret that names the cluster. The operator only fills that Secret, so
  * the right to edit a RheaCluster is no right to create or overwrite Secrets elsewhere.
  */
 import { RheaError } from "@rhea/common";
 import { RESOURCES, keyOf, type Secret } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
-import { userSecretName } from "../../specs/index.js";
+import { gatewayName, tlsSecretName, userSecretName } from "../../specs/index.js";
 import type { ReconcileContext } from "./reconcile-context.js";
 import { retainableSecrets } from "./retention.js";
 import { isSubset } from "./subset.js";
@@ -20,25 +21,35 @@ const BUDGET_MS = 2_000;
 
 type Context = Pick<ReconcileContext, "deps" | "objects" | "reconcilerState">;
 
+interface Copy {
+  readonly source: Secret;
+  readonly namespace: string;
+  /** What it delivers, and what to do instead of creating it, for messages. */
+  readonly what: string;
+  readonly alternative: string;
+  /** A failure is not reported. */
+  readonly isOptional?: boolean;
+}
+
 /** Returns the copies that cannot be made. They leave the cluster Ready: a team's manifests often wait for that. */
 export async function syncSecretCopies(context: Context): Promise<readonly Blocked[]> {
   const { clock } = context.deps;
   const checks = context.reconcilerState.secretCopies;
-  const copies = wantedCopies(context);
+  const copies = new Map([...userCopies(context), ...gatewayCaCopies(context)]);
   for (const key of checks.keys()) if (!copies.has(key)) checks.delete(key);
   const atMs = clock.monotonicMs();
   const ageOf = (key: string) => atMs - (checks.get(key)?.atMs ?? -Number.MAX_SAFE_INTEGER);
-  for (const [key, { source, namespace }] of [...copies].sort(([a], [b]) => ageOf(b) - ageOf(a))) {
+  for (const [key, copy] of [...copies].sort(([a], [b]) => ageOf(b) - ageOf(a))) {
     if (clock.monotonicMs() - atMs > BUDGET_MS) break;
-    const sourceVersion = source.metadata?.resourceVersion;
+    const sourceVersion = copy.source.metadata?.resourceVersion;
     if (checks.get(key)?.sourceVersion === sourceVersion && ageOf(key) < POLL_MS) continue;
-    const refused = await attempt(`Secret ${key}`, () => fill(context, source, namespace));
+    const refused = await attempt(`Secret ${key}`, () => fill(context, copy));
     checks.set(key, { sourceVersion, atMs, blocked: refused.map(({ object, reason }) => ({ object, reason })) });
   }
-  return [...copies.keys()].flatMap((key) => checks.get(key)?.blocked ?? []);
+  return [...copies].flatMap(([key, { isOptional }]) => (isOptional ? [] : (checks.get(key)?.blocked ?? [])));
 }
 
-function wantedCopies({ deps, objects }: Context): Map<string, { source: Secret; namespace: string }> {
+function userCopies({ deps, objects }: Context): Map<string, Copy> {
   const { identity, object } = objects;
   const sources = new Map(retainableSecrets(deps.caches, objects).map((secret) => [secret.metadata?.name, secret]));
   return new Map(
@@ -48,17 +59,39 @@ function wantedCopies({ deps, objects }: Context): Map<string, { source: Secret;
       if (source === undefined) return []; // not issued yet
       return secretNamespaces
         .filter((namespace) => namespace !== identity.namespace)
-        .map((namespace) => [`${namespace}/${name}`, { source, namespace }] as const);
+        .map((namespace) => {
+          const alternative = `remove ${namespace} from spec.users[].secretNamespaces`;
+          return [`${namespace}/${name}`, { source, namespace, what: "the user's certificate", alternative }] as const;
+        });
     }),
   );
 }
 
-async function fill({ deps: { kube, isLeader }, objects }: Context, source: Secret, namespace: string): Promise<void> {
+function gatewayCaCopies({ deps, objects: { identity, desired, object } }: Context): Map<string, Copy> {
+  const server = deps.caches.secrets.store.get(`${identity.namespace}/${tlsSecretName(gatewayName(identity))}`);
+  const ca = server?.data?.["ca.crt"];
+  if (desired.gateway === undefined || ca === undefined) return new Map();
+  const name = `${gatewayName(identity)}-ca`;
+  const common = {
+    source: { metadata: { ...server?.metadata, name }, data: { "ca.crt": ca } },
+    what: "the gateway's CA certificate",
+    alternative: "set spec.gateway.certificateSecret",
+    // Clients may already trust a CA that the user chose.
+    isOptional: (desired.gateway.certificateSecret ?? desired.tls.issuerSecret) !== undefined,
+  };
+  const accounts = (object.spec.users ?? []).flatMap(({ serviceAccounts = [] }) => serviceAccounts);
+  return new Map(accounts.map(({ namespace }) => [`${namespace}/${name}`, { ...common, namespace }]));
+}
+
+async function fill(
+  { deps: { kube, isLeader }, objects }: Context,
+  { source, namespace, what, alternative }: Copy,
+): Promise<void> {
   const copy = await kube.find(RESOURCES.secrets, { ...keyOf(source), namespace }, { timeoutMs: BUDGET_MS });
   if (copy?.metadata?.annotations?.[COPY_FROM_ANNOTATION] !== objects.key)
     throw new RheaError(
       "OPERATION_REFUSED",
-      `to receive the user's certificate, it must exist with the annotation ${COPY_FROM_ANNOTATION}: ${objects.key}; or remove ${namespace} from spec.users[].secretNamespaces`,
+      `to receive ${what}, it must exist with the annotation ${COPY_FROM_ANNOTATION}: ${objects.key}; or ${alternative}`,
     );
   if (isSubset(source.data, copy.data)) return;
   // Without expectations, because the caches will never show this write.

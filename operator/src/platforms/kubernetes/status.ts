@@ -27,6 +27,7 @@ export interface StatusInput {
   readonly blocked: readonly Blocked[];
   readonly certificates: CertificatesState | undefined;
   readonly times: Times;
+  readonly gateway?: RheaClusterStatus["gateway"];
   readonly backup?: RheaClusterStatus["backup"];
 }
 
@@ -55,6 +56,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
     ...defined({
       image: currentImage(objects),
       backup: input.backup,
+      gateway: input.gateway,
       minVolumeSizes: minVolumeSizes(objects),
       certificates: certificates && certificatesStatus(certificates),
       autoscale: autoscaleStatus(plan, times),

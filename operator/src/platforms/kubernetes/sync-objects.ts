@@ -61,7 +61,8 @@ export async function syncObjects(
   ];
 }
 
-async function ensureOrDelete<T extends KubeObject>(
+/** Applies or deletes an object of a cached kind. Returns the rejected write, if any. */
+export async function ensureOrDelete<T extends KubeObject>(
   isWanted: boolean,
   store: ReadonlyMap<string, T>,
   resource: Resource<T>,

@@ -44,12 +44,14 @@ export class Writer {
   }
 
   /** Forced server-side apply. Throws OPERATION_REFUSED if the existing object does not belong to the cluster. */
-  async apply<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void> {
+  async apply<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<T> {
     // The caches have only what carries our labels, so the API server is asked.
     const live = await this.#deps.kube.find(resource, keyOf(object), this.#options());
     if (live !== undefined && isForeign(live, this.#clusterName)) throw notOwnedError(resource, live);
     this.#requireLeader();
-    this.#wrote(resource, await this.#deps.kube.apply(resource, object, this.#options()));
+    const applied = await this.#deps.kube.apply(resource, object, this.#options());
+    this.#wrote(resource, applied);
+    return applied;
   }
 
   /** Sets the status. An object that is gone needs none. */

@@ -1,0 +1,160 @@
+import assert from "node:assert/strict";
+import { silentLogger } from "@rhea/common";
+import { RESOURCES } from "../../../kube/index.js";
+import { buildSecret, labelsOf, secretTexts } from "../../../specs/index.js";
+import { CLUSTERS, type PlatformDeps } from "../deps.js";
+import type { ReconcileContext } from "../reconcile-context.js";
+import { ReconcilerState } from "../reconciler-state.js";
+import { syncSecretCopies } from "../secret-copies.js";
+import { containerWith, makeFixture, metadataOf } from "../testing/platform-fixture.js";
+import { syncGateway } from "./sync-gateway.js";
+import { pruneTokenReviewers } from "./token-reviewers.js";
+
+const NAME = "demo-gateway";
+const user = (name: string, account = name) => ({
+  name,
+  grants: [],
+  serviceAccounts: [{ namespace: "team", name: account }],
+});
+
+function setUp() {
+  const api = makeFixture({ gateway: {}, users: [user("billing"), user("ca")] });
+  const { identity } = api.objects();
+  for (const name of ["user-billing", "user-ca", "client", "gateway-tls"])
+    api.put(
+      RESOURCES.secrets,
+      buildSecret(identity, `demo-${name}`, { "ca.crt": "CA", "tls.crt": name, "tls.key": name }),
+    );
+  api.put(RESOURCES.pods, {
+    metadata: metadataOf("demo-store-0"),
+    status: { conditions: [{ type: "Ready", status: "True" }], containerStatuses: [containerWith({ ready: true })] },
+  });
+  api.put(RESOURCES.clusterRoleBindings, {
+    metadata: { name: "review" },
+    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "review" },
+    subjects: [{ kind: "ServiceAccount", namespace: "other", name: NAME }],
+  });
+  const settings = { tokenReviewBinding: "review" };
+  const deps = {
+    ...api,
+    settings,
+    logger: silentLogger,
+    isLeader: () => true,
+    clock: { monotonicMs: () => 0 },
+  } as unknown as PlatformDeps;
+  const reconcilerState = new ReconcilerState(identity.uid);
+  const context = (mode = "Reconcile") =>
+    ({ deps, reconcilerState, objects: api.objects(), writer: api.writer, plan: { mode } }) as ReconcileContext;
+  return {
+    api,
+    deps,
+    context,
+    sync: (spec: object = {}, mode?: string) => {
+      api.edit(CLUSTERS, "demo", { spec });
+      api.writes.length = 0;
+      return syncGateway(context(mode));
+    },
+    reviewers: () => api.get(RESOURCES.clusterRoleBindings, "review")?.subjects?.map(({ namespace }) => namespace),
+    addPod: (status = {}) =>
+      api.put(RESOURCES.pods, { metadata: metadataOf("gateway-1", { labels: labelsOf(identity, "gateway") }), status }),
+  };
+}
+
+describe("spec.gateway", () => {
+  it("creates its objects once and removes them all, the second time too", async () => {
+    const { api, sync, reviewers } = setUp();
+    for (let round = 0; round < 2; round++) {
+      const { status } = await sync({ gateway: {} });
+      assert.deepEqual(status, { url: "https://demo-gateway.ns.svc", audience: "rheakv.io/ns/demo", readyReplicas: 0 });
+      const created = api.writes.filter((write) => write.startsWith("apply"));
+      assert.deepEqual([created.length, reviewers()], [6, ["other", "ns"]]);
+      await sync();
+      assert.equal(api.writes.length, 0);
+      await sync({ gateway: null });
+      for (const write of created) assert.ok(api.writes.includes(write.replace("apply", "delete")), write);
+      assert.deepEqual([api.get(RESOURCES.secrets, `${NAME}-tls`), reviewers()], [undefined, ["other"]]);
+    }
+  });
+
+  it("mounts only users' certificates, and delivers a change without a rollout", async () => {
+    const { api, sync, addPod } = setUp();
+    await sync();
+    addPod();
+    await sync({ users: [user("ca"), user("unissued")] });
+    await sync();
+    assert.deepEqual(api.writes, ["patch pods gateway-1"]);
+    assert.deepEqual(secretTexts(api.get(RESOURCES.secrets, NAME) ?? {}), {
+      "ca.crt": "CA",
+      "user-ca.crt": "user-ca",
+      "user-ca.key": "user-ca",
+      "users.json": '[{"name":"ca","serviceAccounts":[{"namespace":"team","name":"ca"}]}]',
+    });
+    const volumes = api.get(RESOURCES.deployments, NAME)?.spec?.template.spec?.volumes;
+    assert.deepEqual(
+      volumes?.map(({ secret }) => secret?.secretName),
+      [`${NAME}-tls`, NAME],
+    );
+  });
+
+  it("follows suspend, reverts an edit of the Deployment, and writes nothing while paused", async () => {
+    const { api, sync } = setUp();
+    const replicas = () => api.get(RESOURCES.deployments, NAME)?.spec?.replicas;
+    await sync({ suspend: true });
+    assert.equal(replicas(), 0);
+    await sync({ suspend: false });
+    api.edit(RESOURCES.deployments, NAME, { metadata: { generation: 9 }, spec: { replicas: 7 } });
+    await sync({}, "Paused");
+    assert.equal(replicas(), 7);
+    await sync();
+    assert.equal(replicas(), 2);
+  });
+
+  it("is unready until the rollout is complete, and names a pod's failure", async () => {
+    const { api, sync, addPod } = setUp();
+    assert.ok((await sync()).unready);
+    api.edit(RESOURCES.deployments, NAME, { status: { replicas: 3, updatedReplicas: 1, readyReplicas: 2 } });
+    addPod({
+      containerStatuses: [containerWith({ name: "gateway", lastState: { terminated: { reason: "OOMKilled" } } })],
+    });
+    assert.match((await sync()).unready?.message ?? "", /1 are up to date: pod gateway-1: OOMKilled/);
+    api.edit(RESOURCES.deployments, NAME, { status: { replicas: 2, updatedReplicas: 2 } });
+    assert.equal((await sync()).unready, undefined);
+  });
+
+  for (const [what, spec, reason] of [
+    [
+      "another ServiceAccount for the pods",
+      { gateway: { podTemplate: { spec: { serviceAccountName: "x" } } } },
+      /serviceAccountName cannot be set/,
+    ],
+    ["a ServiceAccount of two users", { users: [user("a", "app"), user("b", "app")] }, /users a and b name it/],
+    ["ServiceAccounts without a gateway", { gateway: null }, /set spec.gateway/],
+  ] as const)
+    it(`reports ${what}`, async () => assert.match((await setUp().sync(spec)).blocked[0]?.reason ?? "", reason));
+
+  it("neither binds nor deletes somebody else's ServiceAccount of its name", async () => {
+    const { api, sync, reviewers } = setUp();
+    api.put(RESOURCES.serviceAccounts, { metadata: { name: NAME, namespace: "ns" } });
+    assert.match((await sync()).blocked[0]?.reason ?? "", /does not belong to this cluster/);
+    assert.deepEqual(reviewers(), ["other"]);
+    await sync({ gateway: null });
+    assert.ok(api.get(RESOURCES.serviceAccounts, NAME));
+  });
+
+  it("unbinds the gateways of deleted clusters, but only in watched namespaces", async () => {
+    const { deps, sync, reviewers } = setUp();
+    await sync();
+    await pruneTokenReviewers(deps, "ns");
+    assert.deepEqual(reviewers(), ["other", "ns"]);
+    await pruneTokenReviewers(deps, undefined);
+    assert.deepEqual(reviewers(), ["ns"]);
+  });
+
+  it("gives the ServiceAccounts' namespaces the CA certificate and no key", async () => {
+    const { api, context } = setUp();
+    const annotations = { "rheakv.io/copy-from": "ns/demo" };
+    api.put(RESOURCES.secrets, { metadata: { name: `${NAME}-ca`, namespace: "team", annotations } });
+    assert.deepEqual(await syncSecretCopies(context()), []);
+    assert.deepEqual(secretTexts(api.get(RESOURCES.secrets, `${NAME}-ca`, "team") ?? {}), { "ca.crt": "CA" });
+  });
+});

@@ -1,0 +1,69 @@
+/**
+ * Maintains the subjects of the chart's ClusterRoleBinding for TokenReviews. One binding serves all gateways, because
+ * RBAC can restrict a patch to one name but not a creation, and a RheaCluster cannot own a cluster-scoped object.
+ */
+import { RheaError } from "@rhea/common";
+import { RESOURCES, type ClusterRoleBinding } from "../../../kube/index.js";
+import { gatewayName, type ClusterIdentity } from "../../../specs/index.js";
+import type { PlatformDeps } from "../deps.js";
+import { Writer } from "../writer.js";
+
+type Subjects = NonNullable<ClusterRoleBinding["subjects"]>;
+
+const TIMEOUT_MS = 2_000;
+/** The reconciles of other clusters write the same object. */
+const ATTEMPTS = 5;
+
+/** Adds or removes a cluster's gateway. */
+export function setTokenReviewer(deps: PlatformDeps, cluster: ClusterIdentity, isWanted: boolean): Promise<void> {
+  const own = { kind: "ServiceAccount", namespace: cluster.namespace, name: gatewayName(cluster) };
+  return updateSubjects(deps, (subjects) => [
+    ...subjects.filter(({ namespace, name }) => namespace !== own.namespace || name !== own.name),
+    ...(isWanted ? [own] : []),
+  ]);
+}
+
+/**
+ * Removes the gateways of deleted clusters. It runs after a deletion and when the operator starts, so that no finalizer
+ * is needed. A failure is logged: the subject that stays names a deleted ServiceAccount.
+ *
+ * @param namespace must be covered by the caches; undefined: all namespaces
+ */
+export async function pruneTokenReviewers(deps: PlatformDeps, namespace: string | undefined): Promise<void> {
+  const hasCluster = (subject: Subjects[number]) =>
+    [...deps.caches.rheaclusters.store.values()].some(
+      ({ metadata = {} }) =>
+        metadata.namespace === subject.namespace && gatewayName({ name: metadata.name ?? "" }) === subject.name,
+    );
+  try {
+    await updateSubjects(deps, (subjects) =>
+      subjects.filter((subject) => (namespace !== undefined && subject.namespace !== namespace) || hasCluster(subject)),
+    );
+  } catch (error) {
+    deps.logger.log("warn", "the TokenReview binding could not be pruned", { error: RheaError.from(error).message });
+  }
+}
+
+/** `change` either adds or removes subjects. */
+async function updateSubjects(
+  { kube, isLeader, settings }: PlatformDeps,
+  change: (subjects: Subjects) => Subjects,
+): Promise<void> {
+  const name = settings.tokenReviewBinding;
+  if (name === undefined) return;
+  const writer = new Writer({ kube, isLeader }, name, undefined, () => TIMEOUT_MS);
+  for (let attempt = 1; ; attempt++) {
+    const binding = await kube.find(RESOURCES.clusterRoleBindings, { name }, { timeoutMs: TIMEOUT_MS });
+    const before = binding?.subjects ?? [];
+    const subjects = change(before);
+    if (subjects.length === before.length) return;
+    if (binding === undefined)
+      throw new RheaError("KUBE_NOT_FOUND", `ClusterRoleBinding ${name} does not exist: apply the chart again`);
+    try {
+      await writer.patch(RESOURCES.clusterRoleBindings, binding, { subjects });
+      return;
+    } catch (error) {
+      if (RheaError.from(error).code !== "KUBE_CONFLICT" || attempt === ATTEMPTS) throw error;
+    }
+  }
+}

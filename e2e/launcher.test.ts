@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { connectAdmin } from "@rhea/client/env-node";
-import { pickPort, startLocalCluster } from "@rhea/operator/env-node";
+import { inspectLocalCluster, pickPort, startLocalCluster } from "@rhea/operator/env-node";
 import { isAlive, killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { etcdctl } from "./harness/real-etcd.js";
 
@@ -18,8 +19,8 @@ metadata: { name: demo }
 spec: { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { replicas: 1 } }
 `;
 const EXAMPLE = readFileSync(new URL("../examples/kubernetes/keyspace.yaml", import.meta.url), "utf8");
-/** From the port base: PD, its status, the first store, its status and its etcd API. */
-const OFFSETS = [0, 1, 10, 11, 12];
+/** From the port base: PD, its status, the first store, its status, its etcd API and the HTTP API. */
+const OFFSETS = [0, 1, 10, 11, 12, 15];
 
 async function freeBase(): Promise<number> {
   const base = await pickPort([], new Set());
@@ -60,6 +61,29 @@ describe("rhea", function () {
     const read = async (path: string) => (await fetch(url + path)).text();
     await until("the dashboard shows Ready", async () => (await read("api/activity")).includes('"type":"Ready"'));
     assert.ok((await read("api/keys")).includes(`rheactl --data-dir '${dataDir}' put`));
+  });
+
+  it("serves HTTP despite a taken port, after --once and after each crash, until --stop", async () => {
+    const base = await freeBase();
+    const squatters = [15, 15 - 1_000].map((offset) => createServer().listen(base + offset, "127.0.0.1"));
+    const { out } = await rhea(file, "--once", `--port-base=${base}`).finally(() => {
+      for (const server of squatters) server.close();
+    });
+    assert.match(out, /is in use: demo-gateway takes .* for raft, so keep port bases 2000 apart/);
+    const [, url = "", line = ""] = /^HTTP API: (\S+)\n(.*)/m.exec(out) ?? [];
+    assert.match(spawnSync("sh", ["-c", line], { env: { PATH: process.env["PATH"] } }).stdout.toString(), /1$/);
+    const pid = async () => (await inspectLocalCluster(dataDir))?.status.gateway?.pid ?? assert.fail("no gateway");
+    assert.match((await foreground(base)).said(), /demo-gateway is already running/);
+    for (let crash = 0; crash < 2; crash++) {
+      process.kill(await pid(), "SIGKILL");
+      const response = await until("it is back", () => fetch(`${url}/v1/kv/a`).catch(() => undefined), WAIT_MS);
+      assert.equal(await response.text(), "1");
+    }
+    const last = await pid();
+    await rhea("--stop");
+    assert.equal(isAlive(last), false);
+    const without = await rhea("--once", "--no-gateway");
+    assert.deepEqual([without.code, without.out.includes("HTTP API")], [0, false]);
   });
 
   it("stops its servers in order at SIGHUP", async () => {

@@ -24,6 +24,7 @@ describe("the options of rhea", () => {
     assert.deepEqual(parse("~/a.yaml", "--data-dir=~/d"), {
       file: join(homedir(), "a.yaml"),
       dataDir: join(homedir(), "d"),
+      gateway: true,
     });
   });
 

@@ -19,6 +19,7 @@ export interface Options {
   readonly file: string | undefined;
   readonly dataDir: string;
   readonly portBase?: number;
+  readonly gateway: boolean;
   readonly once?: true;
   readonly status?: true;
   readonly stop?: true;
@@ -44,12 +45,14 @@ export function localCommand({
     .addOption(
       new Option(
         "--port-base <N>",
-        "first port: PD listens on N, the stores on N+10, N+20, ... and their etcd API on N+12, N+22, ... " +
-          "(default: the ports used last, else 7400, with etcd from 2379)",
+        "first port: PD listens on N, the stores on N+10, N+20, ..., their etcd API on N+12, N+22, ... and the HTTP API on N+15; " +
+          "raft uses N+1000, N+1010, ..., so keep the bases of two clusters 2000 apart " +
+          "(default: the ports used last, else 7400, with etcd from 2379 and HTTP on 7480)",
       )
         .argParser(parsePortBase)
         .conflicts(["status", "stop", "reset"]),
     )
+    .addOption(new Option("--no-gateway", "do not serve the HTTP API").conflicts(["status", "stop", "reset"]))
     .option("--once", "wait until Ready, print the table, and leave the cluster running")
     .option("--status", "print the state of the cluster")
     .option("--stop", "stop the cluster and keep its data")

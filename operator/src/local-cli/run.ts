@@ -43,6 +43,7 @@ export async function runCluster(
     namedFile: options.file === undefined ? undefined : resolve(options.file),
     place,
     portBase,
+    gateway: options.gateway,
     programs,
     commands,
     killOnExit: once ? "unless-adopted" : true,

@@ -4,12 +4,13 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname } from "node:path";
-import { memberEnvironmentOn } from "@rhea/common";
+import { RAFT_PORT_OFFSET, memberEnvironmentOn } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { buildIdOf } from "./build-id.js";
 import type { Layout } from "./layout.js";
 import type { PlatformOptions } from "./platform-options.js";
-import { pickPort } from "./ports.js";
+import { isPortBase } from "./port-base.js";
+import { isFree, pickPort } from "./ports.js";
 import type { OperatorState, ProcessEntry } from "./state-file.js";
 import type { Supervisor } from "./supervisor.js";
 
@@ -23,13 +24,15 @@ export async function withPorts(
   first: number,
   etcd?: number,
 ): Promise<ProcessEntry> {
-  const others = [...state.pds, ...state.stores].filter(({ name }) => name !== entry.name);
+  const others = [...state.pds, ...state.stores, ...(state.gateway ? [state.gateway] : [])].filter(
+    ({ name }) => name !== entry.name,
+  );
   const taken = new Set(others.flatMap(({ port, statusPort, etcdPort = 0 }) => [port, statusPort, etcdPort]));
   const pick = async (before: number, usual: number, what: string) => {
     const wanted = before !== 0 ? before : ports === "default" || state.portBase !== undefined ? usual : 0;
     const port = await pickPort(wanted === 0 ? [] : [wanted], taken);
     if (wanted !== 0 && port !== wanted)
-      onEvent(`port ${wanted} is in use: ${entry.name} takes ${port} for its ${what}`);
+      onEvent(`port ${wanted} is in use: ${entry.name} takes ${port} for its ${what}${await raftAdvice(wanted)}`);
     taken.add(port);
     return port;
   };
@@ -38,6 +41,13 @@ export async function withPorts(
   if (etcd !== undefined)
     return { ...entry, port, statusPort, etcdPort: await pick(entry.etcdPort ?? 0, etcd, "etcd clients") };
   return { ...entry, port, statusPort, ...(entry.etcdPort === undefined ? {} : { etcdPort: 0 }) };
+}
+
+/** No table shows the raft ports, so a collision with one is hard to explain. */
+async function raftAdvice(busyPort: number): Promise<string> {
+  const below = busyPort - RAFT_PORT_OFFSET;
+  if (!isPortBase(below) || (await isFree(below))) return "";
+  return `; a cluster on port ${below} uses ${busyPort} for raft, so keep port bases ${2 * RAFT_PORT_OFFSET} apart`;
 }
 
 /** Whether a store's program knows the key `etcd.address`: an older build would refuse to start with it. */

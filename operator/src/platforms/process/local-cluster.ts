@@ -19,6 +19,7 @@ import { LocalData } from "./data.js";
 import { readInitialManifests, initialState, isSame, renameProblem } from "./initial-state.js";
 import { LocalKeyspaces } from "./keyspaces.js";
 import { layoutOf, type Layout } from "./layout.js";
+import { LocalGateway } from "./local-gateway.js";
 import type { LocalClusterOptions } from "./local-options.js";
 import { describeCluster, withPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, type DataDirLock } from "./lock.js";
@@ -94,6 +95,7 @@ class Operator implements LocalCluster {
   readonly #data: LocalData;
   readonly #jobs: LocalJobs;
   readonly #backups: LocalBackups;
+  readonly #gateway: LocalGateway | undefined;
   readonly #wakeup = createWakeup();
   readonly #listeners = new Set<(status: LocalStatus, iteration: number) => void>();
   /** Actions that failed when they were tried last, by description. */
@@ -138,6 +140,8 @@ class Operator implements LocalCluster {
       onEnd: () => this.#wakeup.notify(),
     });
     this.#backups = new LocalBackups(this.#platform, this.#jobs, (line) => this.#emit(line));
+    if (options.gateway !== undefined)
+      this.#gateway = new LocalGateway(this.#platform, options.gateway, (line) => this.#emit(line));
     this.#data = new LocalData(this.#platform, (line) => this.#emit(line));
     this.#keyspaces = new LocalKeyspaces(this.#platform, layout, this.#jobs, (line) => this.#emit(line));
   }
@@ -247,6 +251,7 @@ class Operator implements LocalCluster {
     this.#lock.requireHeld();
     const planned = (this.#options.decide ?? plan)(observed, this.#desired, nodeClock.monotonicMs());
     const decided = await this.#backups.sync(planned, observed.view);
+    if (decided.mode === "Reconcile") await this.#gateway?.sync(this.#desired);
     this.#platform.saveAutoscaleState(decided.autoscale);
     this.#publish(decided, iteration);
     if (decided.mode === "Reconcile" && decided.actions.length > 0) {
@@ -312,9 +317,15 @@ class Operator implements LocalCluster {
   #publish(decided: Plan, iteration: number): void {
     const pending = [...this.#keyspaces.problems, ...this.#data.problems];
     const pendingReason = this.#keyspaces.problems.length > 0 ? "KeyspacesPending" : "DataPending";
-    const reason = pending.length > 0 ? pendingReason : this.#backups.isBusy ? "BackupRunning" : undefined;
+    const gatewayReason = this.#gateway?.isStarting ? "GatewayNotReady" : undefined;
+    const reason = pending.length > 0 ? pendingReason : this.#backups.isBusy ? "BackupRunning" : gatewayReason;
     const shown = reason === undefined ? decided : withPending(decided, reason);
-    const problems = [...this.#failures.values(), ...pending, ...this.#backups.problems];
+    const problems = [
+      ...this.#failures.values(),
+      ...pending,
+      ...this.#backups.problems,
+      ...(this.#gateway?.problems ?? []),
+    ];
     this.#saveReport({
       conditions: this.#backups.conditions,
       backup: decided.status.backup,

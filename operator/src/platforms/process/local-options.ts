@@ -30,6 +30,8 @@ export interface LocalClusterOptions {
    * `unless-adopted` spares a cluster that was already running.
    */
   readonly killOnExit?: boolean | "unless-adopted";
+  /** Whether to run the HTTP gateway. Default: none is started, and one that is running stays until `stop()`. */
+  readonly gateway?: boolean | undefined;
   /** The commands that messages suggest. Default: those of a checkout. */
   readonly commands?: CommandNames;
   /** Default: the built programs of this project. */

@@ -34,6 +34,8 @@ export interface LocalStatus {
   /** As `status` of a RheaCluster. */
   readonly cluster: Omit<Plan["status"], "conditions"> & { readonly conditions: readonly Condition[] };
   readonly processes: readonly ProcessRow[];
+  /** Present while the HTTP gateway runs. */
+  readonly gateway?: { readonly url: string; readonly pid: number } | undefined;
   /** The keyspaces that the cluster file declares. */
   readonly keyspaces?: readonly string[];
   /** Errors and blocked actions, one line each, starting with a rejected cluster file. */
@@ -73,6 +75,7 @@ export function describeCluster(
     const stateName = store === undefined || kind === "stopped" ? STATE_NAMES[kind] : store.state;
     return { ...rowOf(entry, stateName, store), role: "store", dataPath: layout.storeDir(entry.name) };
   });
+  const pid = state.gateway && supervisor.identity(state.gateway.name)?.pid;
   return {
     name: state.name,
     dataDir: layout.root,
@@ -80,6 +83,7 @@ export function describeCluster(
     isReady: isReady(status),
     cluster: { ...status, conditions },
     processes: [...pdRows, ...storeRows],
+    gateway: pid === undefined ? undefined : { url: `http://${addressOf(state.gateway?.port ?? 0)}`, pid },
     keyspaces: state.keyspaces ?? [],
     problems: [
       ...(state.refusedFile === undefined ? [] : [`the cluster file was rejected: ${state.refusedFile}`]),

@@ -9,6 +9,8 @@ export interface Programs {
   readonly pd: string;
   /** Runs backups and restores. Default: that of this build. */
   readonly rheactl?: string;
+  /** Serves the HTTP API. Default: that of this build. */
+  readonly gateway?: string;
   /** Whether the store knows `etcd.address`. Default: its `--help` is consulted. */
   readonly servesEtcd?: boolean;
 }
@@ -19,6 +21,7 @@ export function programsIn(root: string): Required<Programs> {
     store: join(root, "store/dist/bin/rhea-store.js"),
     pd: join(root, "pd/dist/bin/rhea-pd.js"),
     rheactl: join(root, "cli/dist/bin/rheactl.js"),
+    gateway: join(root, "gateway/dist/bin/rhea-gateway.js"),
     servesEtcd: true,
   };
 }

@@ -3,16 +3,23 @@ import { sep } from "node:path";
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
-import type { DesiredCluster } from "../../api/index.js";
+import { asTexts, asYaml, type DesiredCluster } from "../../api/index.js";
 import { FRESH_POLL_MS, type Action, type AutoscaleState, type Observed, type ProcessState } from "../../plan/index.js";
 import { isPdAction, executeOnPd } from "../pd-actions.js";
 import { buildIdOf } from "./build-id.js";
 import { directoryState, hasPdMetadata, requireDirectory, writeClusterFile } from "./data-files.js";
 import { launch, servesEtcd, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
-import type { PlatformOptions } from "./platform-options.js";
-import { etcdPort, pdPort, storePort } from "./port-base.js";
-import { describeDifference, pdConfig, pdStartedWith, storeConfig, startedWith } from "./process-config.js";
+import { BUILT_PROGRAMS, type PlatformOptions } from "./platform-options.js";
+import { etcdPort, gatewayPort, pdPort, storePort } from "./port-base.js";
+import {
+  describeDifference,
+  localGatewaySettings,
+  pdConfig,
+  pdStartedWith,
+  storeConfig,
+  startedWith,
+} from "./process-config.js";
 import { findProcess, type ProcessIdentity } from "./process-identity.js";
 import { writeState, type OperatorState, type PdEntry, type ProcessEntry, type StoreEntry } from "./state-file.js";
 import { Supervisor } from "./supervisor.js";
@@ -20,6 +27,8 @@ import { startWatchdog, type Watchdog } from "./watchdog.js";
 
 /** Time for leader transfers between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 15_000;
+/** Time for requests in progress. The reconcile loop waits for it. */
+const GATEWAY_STOP_GRACE_MS = 3_000;
 
 /** Observes local processes and executes the plan's actions on them, for the loop in local-cluster.ts. The data directory must be locked. */
 export class Platform {
@@ -61,6 +70,7 @@ export class Platform {
     for (const { name, process, program } of [
       ...this.#state.pds.map((entry) => ({ ...entry, program: programs.pd })),
       ...this.#state.stores.map((entry) => ({ ...entry, program: programs.store })),
+      ...(this.#state.gateway ? [{ ...this.#state.gateway, program: this.#gatewayProgram }] : []),
     ]) {
       const found = findProcess(program, layout.configFile(name));
       if (found === undefined) continue;
@@ -163,8 +173,33 @@ export class Platform {
     if (this.#options.isReadOnly !== true) await writeState(this.#options.layout, this.#state);
   }
 
-  /** Stops the stores, then PD. */
+  gatewayProcess(desired: DesiredCluster): ProcessState {
+    const { gateway } = this.#state;
+    if (gateway === undefined) return { kind: "stopped" };
+    return this.#processOf(gateway, asTexts(localGatewaySettings(this.#options.layout, this.#state, gateway, desired)));
+  }
+
+  async startGateway(desired: DesiredCluster): Promise<void> {
+    const { layout } = this.#options;
+    const before = this.#state.gateway ?? newEntry(`${this.#state.name}-gateway`, 0);
+    const gateway = await withPorts(this.#options, this.#state, before, gatewayPort(this.#state.portBase));
+    await this.update({ gateway });
+    const settings = localGatewaySettings(layout, this.#state, gateway, desired);
+    const process = await launch(layout, this.supervisor, gateway.name, this.#gatewayProgram, asYaml(settings));
+    await this.update({ gateway: { ...gateway, process, settings: asTexts(settings) } });
+  }
+
+  async stopGateway(): Promise<void> {
+    if (this.#state.gateway) await this.supervisor.stop(this.#state.gateway.name, GATEWAY_STOP_GRACE_MS);
+  }
+
+  get #gatewayProgram(): string {
+    return this.#options.programs.gateway ?? BUILT_PROGRAMS.gateway;
+  }
+
+  /** Stops the gateway, the stores and then PD. */
   async stopAll(): Promise<void> {
+    await this.stopGateway();
     await Promise.all(this.#state.stores.map(({ name }) => this.supervisor.stop(name, STOP_GRACE_MS)));
     const leader = this.#pd.view?.members.find(({ isLeader }) => isLeader)?.name;
     const followers = this.#state.pds.filter(({ name }) => name !== leader);

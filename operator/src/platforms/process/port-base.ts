@@ -3,8 +3,9 @@ import type { OperatorState, ProcessEntry } from "./state-file.js";
 
 const DEFAULT_BASE = 7400;
 const DEFAULT_ETCD_PORT = 2379;
+const DEFAULT_GATEWAY_PORT = 7480;
 const MIN_BASE = 1024;
-/** Leaves room for the stores above it. */
+/** Leaves room for the stores and the raft ports above it. */
 const MAX_BASE = 64_000;
 
 /** What {@link isPortBase} accepts, for error messages. */
@@ -29,6 +30,11 @@ export function etcdPort(ordinal: number, base?: number): number {
   return base === undefined ? DEFAULT_ETCD_PORT + ordinal : storePort(ordinal, base) + 2;
 }
 
+/** The port of the HTTP API. Its status port is the next one. */
+export function gatewayPort(base?: number): number {
+  return base === undefined ? DEFAULT_GATEWAY_PORT : base + 15;
+}
+
 /** Moves all ports of a stopped cluster to a base. A process that has no port yet gets one when it starts. */
 export function withPortBase(state: OperatorState, portBase: number): OperatorState {
   const move = <T extends ProcessEntry>(entry: T, port: number): T =>
@@ -36,6 +42,7 @@ export function withPortBase(state: OperatorState, portBase: number): OperatorSt
   return {
     ...state,
     portBase,
+    ...(state.gateway && { gateway: move(state.gateway, gatewayPort(portBase)) }),
     pds: state.pds.map((entry) => move(entry, pdPort(entry.ordinal, portBase))),
     stores: state.stores.map((entry) => ({
       ...move(entry, storePort(entry.ordinal, portBase)),

@@ -5,6 +5,7 @@ import {
   asTexts,
   asYaml,
   auditSettings,
+  gatewaySettings,
   pdSettings,
   restartSettings,
   routeSettings,
@@ -78,6 +79,24 @@ export function storeConfig(
     ...storeSettings(desired),
     "audit.file": desired.audit.enabled ? layout.auditFile(entry.name) : undefined,
   });
+}
+
+/** The gateway's settings. A change of any takes a restart. */
+export function localGatewaySettings(
+  layout: Layout,
+  state: OperatorState,
+  { name, port, statusPort }: ProcessEntry,
+  desired: DesiredCluster,
+) {
+  return {
+    name,
+    clusterId: state.clusterId,
+    address: localAddress(port),
+    statusAddress: localAddress(statusPort),
+    [PD_KEY]: pdAddresses(state),
+    ...gatewaySettings(desired),
+    "audit.file": desired.audit.enabled ? layout.auditFile(name) : undefined,
+  };
 }
 
 /** The settings of a store whose change takes a restart: what a user can change, and where PD is. */

@@ -77,6 +77,8 @@ export interface OperatorState {
   readonly nextPdOrdinal: number;
   readonly pds: readonly PdEntry[];
   readonly stores: readonly StoreEntry[];
+  /** Absent if no HTTP gateway was ever started. */
+  readonly gateway?: ProcessEntry;
 }
 
 /** Makes the state of a data directory that has none yet. */

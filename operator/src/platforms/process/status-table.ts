@@ -29,6 +29,7 @@ export function renderStatus(status: LocalStatus, from: string, columns = Infini
     isBackupFailing ? `${heading}; backups are failing` : heading,
     "",
     ...renderProcesses([HEADINGS, ...status.processes.map((row) => cells(row, from))], columns),
+    ...gatewayLines(status),
     ...(to === undefined
       ? []
       : ["", `backup: restorable from ${since ?? to} to ${to}; last verified: ${lastVerifiedTime}`]),
@@ -74,6 +75,12 @@ export function renderHints(
     `  kill -9 ${victim?.pid ?? "PID"}   (${victim?.name ?? "a store"}: writes continue, and it is restarted)`,
     ...etcd,
   ];
+}
+
+function gatewayLines({ gateway }: LocalStatus): readonly string[] {
+  if (gateway === undefined) return [];
+  const key = quote(`${gateway.url}/v1/kv/a`);
+  return ["", `HTTP API: ${gateway.url}`, `  curl -X PUT -d 1 ${key} && curl ${key}`];
 }
 
 /** Without TLS, no client certificate names the keyspace, so etcd's clients reach it through a proxy. */

@@ -9,6 +9,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   "slow-disks": () => import("./cloud/slow-disks.js"),
   "scale-out": () => import("./cloud/scale-out.js"),
   failover: () => import("./failover.js"),
+  "slow-store": () => import("./slow-store.js"),
   locks: () => import("./locks.js"),
   commands: () => import("./commands.js"),
   scale: () => import("./scale.js"),

@@ -24,8 +24,11 @@ export interface System {
 }
 
 /** After a failure the cluster's folder stays. */
-export function withKeyspaceCluster<T>(use: (cluster: KeyspaceCluster) => Promise<T>): Promise<T> {
-  const cluster = new KeyspaceCluster();
+export function withKeyspaceCluster<T>(
+  use: (cluster: KeyspaceCluster) => Promise<T>,
+  { canCut = false } = {},
+): Promise<T> {
+  const cluster = new KeyspaceCluster({ canCut });
   let hasFailed = false;
   const run = async () => {
     try {

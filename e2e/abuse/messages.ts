@@ -5,6 +5,7 @@ import {
   Command,
   CommandKind,
   KvMethods,
+  LatencyMethods,
   MergeMethods,
   PdMethods,
   RaftMethods,
@@ -23,6 +24,7 @@ export type AnyMethod = Method<object, never, object, object>;
 /** All there are: a new one is tried without a line here. */
 export const METHODS = [
   KvMethods,
+  LatencyMethods,
   MergeMethods,
   TransactionMethods,
   VerifyMethods,

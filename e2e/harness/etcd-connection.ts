@@ -53,6 +53,11 @@ export class Connection {
     this.#session.on("error", () => undefined); // its calls get it too
   }
 
+  /** False once the server has sent GOAWAY. */
+  get isOpen(): boolean {
+    return !this.#session.closed && !this.#session.destroyed;
+  }
+
   put(key: string, value: Buffer): Promise<void> {
     return this.#call("KV/Put", PutRequest.encode({ key: Buffer.from(key), value }), () => undefined);
   }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Admin } from "@rhea/client";
+import type { Admin, RheaClient } from "@rhea/client";
 import { pickPort } from "@rhea/operator/env-node";
 import { PeerRole, keyspaceRange, type KeyspaceInfo, type KeyspaceSettingsInit, type StoreInfo } from "@rhea/proto";
 import { HandCluster } from "./hand-cluster.js";
@@ -72,6 +72,10 @@ export class KeyspaceCluster {
     return this.#ports.get(member)?.status ?? assert.fail(`there is no ${member}`);
   }
 
+  client(): Promise<RheaClient> {
+    return this.#hand.client();
+  }
+
   async admin(): Promise<Admin> {
     return (await this.#hand.client()).admin;
   }
@@ -135,6 +139,12 @@ export class KeyspaceCluster {
   cutOff(store: string): () => void {
     assert(this.#network !== undefined, "this cluster was not made with canCut");
     return this.#network.cutOff(store, this.#hand.process(store).pid);
+  }
+
+  /** Adds `ms` in each direction between a store and everything but its etcd clients. Linux only. */
+  delay(store: string, ms: number): void {
+    assert(this.#network !== undefined, "this cluster was not made with canCut");
+    this.#network.delay(store, this.#hand.process(store).pid, ms);
   }
 
   async create(name: string, settings: KeyspaceSettingsInit = {}): Promise<KeyspaceInfo> {

@@ -47,21 +47,42 @@ export class Network {
   /** Holds back all bytes to and from a member, as a dead switch does: nobody is told, and they arrive when the function returned is called. */
   cutOff(member: string, pid: number): () => void {
     const held: Link[] = [];
-    const cut = (link: Link, known?: ReadonlySet<string>) => {
-      const { remotePort = 0, localPort = 0 } = link.near;
-      if (link.to !== member && !(known ?? connectionsOf(pid)).has(`${remotePort}>${localPort}`)) return;
+    const stop = this.#forEachLink(member, pid, (link) => {
       held.push(link);
       link.near.cork();
       link.far.cork();
+    });
+    return () => {
+      stop();
+      for (const { near, far } of held) for (const socket of [near, far]) socket.uncork();
+    };
+  }
+
+  /** From now on, all bytes to and from a member take `ms` longer. */
+  delay(member: string, pid: number, ms: number): void {
+    const relay = (from: Socket, to: Socket) =>
+      from
+        .unpipe(to)
+        .on("data", (chunk: Buffer) => setTimeout(() => to.write(chunk), ms))
+        .on("end", () => setTimeout(() => to.end(), ms))
+        .resume();
+    this.#forEachLink(member, pid, ({ near, far }) => {
+      relay(near, far);
+      relay(far, near);
+    });
+  }
+
+  /** Visits a member's links, and its new ones until the function returned is called. */
+  #forEachLink(member: string, pid: number, visit: (link: Link) => void): () => void {
+    const cut = (link: Link, known?: ReadonlySet<string>) => {
+      const { remotePort = 0, localPort = 0 } = link.near;
+      if (link.to === member || (known ?? connectionsOf(pid)).has(`${remotePort}>${localPort}`)) visit(link);
     };
     this.#cuts.add(cut);
     // Once for all: the kernel's table is slow to read, and no link carries anything meanwhile.
     const known = connectionsOf(pid);
     for (const link of this.#links) cut(link, known);
-    return () => {
-      this.#cuts.delete(cut);
-      for (const { near, far } of held) for (const socket of [near, far]) socket.uncork();
-    };
+    return () => void this.#cuts.delete(cut);
   }
 
   close(): void {

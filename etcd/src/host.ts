@@ -103,6 +103,8 @@ export interface Host extends Omit<Environment, "disk"> {
   place(keyspace: string): Promise<boolean>;
   /** Whether a restore has closed the cluster. Only management calls are served then. */
   isRestoring?(): boolean;
+  /** Why PD wants reads to avoid this store, as in `StoreInfo.slowCause`; empty if it does not. */
+  slowCause?(): string;
   /** For metrics: latencies of the disk, which all keyspaces share. */
   readonly diskTimes?: { readonly logSyncTimes: Durations; readonly engineWriteTimes: Durations };
   /** For metrics: a call that arrived at this store has ended with a gRPC status code. */

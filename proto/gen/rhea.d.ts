@@ -1334,6 +1334,7 @@ export interface ReadResult {
   stamps: ReadStamp[];
   leaderStoreId: number;
   membersChanged: boolean;
+  slowCause: string;
 }
 export interface ReadResultInit {
   readonly value?: Uint8Array | null | undefined;
@@ -1349,6 +1350,7 @@ export interface ReadResultInit {
   readonly stamps?: readonly ReadStampInit[] | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly membersChanged?: boolean | undefined;
+  readonly slowCause?: string | undefined;
 }
 export declare const ReadResult: MessageCodec<ReadResult, ReadResultInit>;
 export interface KvResult {
@@ -1705,6 +1707,7 @@ export interface ClusterConfig {
   hotWriteLimit: number | null;
   hotRegionLoad: number | null;
   scatterLimit: number | null;
+  slowStoreEvictLimit: number | null;
 }
 export interface ClusterConfigInit {
   readonly replicas?: number | null | undefined;
@@ -1733,6 +1736,7 @@ export interface ClusterConfigInit {
   readonly hotWriteLimit?: number | null | undefined;
   readonly hotRegionLoad?: number | null | undefined;
   readonly scatterLimit?: number | null | undefined;
+  readonly slowStoreEvictLimit?: number | null | undefined;
 }
 export declare const ClusterConfig: MessageCodec<ClusterConfig, ClusterConfigInit>;
 export interface Users {
@@ -2077,6 +2081,29 @@ export interface StoreStatsInit {
   readonly keyspaces?: readonly KeyspaceUsageInit[] | undefined;
 }
 export declare const StoreStats: MessageCodec<StoreStats, StoreStatsInit>;
+export interface StoreLatency {
+  syncMs: number;
+  loopLagMs: number;
+  roundTripMs: number;
+  cpuPercent: number;
+}
+export interface StoreLatencyInit {
+  readonly syncMs?: number | undefined;
+  readonly loopLagMs?: number | undefined;
+  readonly roundTripMs?: number | undefined;
+  readonly cpuPercent?: number | undefined;
+}
+export declare const StoreLatency: MessageCodec<StoreLatency, StoreLatencyInit>;
+export interface StorePingRequest {}
+export interface StorePingRequestInit {}
+export declare const StorePingRequest: MessageCodec<StorePingRequest, StorePingRequestInit>;
+export interface StorePingResponse {
+  loopLagMs: number;
+}
+export interface StorePingResponseInit {
+  readonly loopLagMs?: number | undefined;
+}
+export declare const StorePingResponse: MessageCodec<StorePingResponse, StorePingResponseInit>;
 export interface StorePressure {
   indexBytes: number;
   indexLimitBytes: number;
@@ -2224,6 +2251,7 @@ export interface StoreToPd {
   learners: StoreLearners | null;
   hotRanges: HotRange[];
   timestampsEndMs: number;
+  latency: StoreLatency | null;
 }
 export interface StoreToPdInit {
   readonly header?: PdHeaderInit | null | undefined;
@@ -2239,6 +2267,7 @@ export interface StoreToPdInit {
   readonly learners?: StoreLearnersInit | null | undefined;
   readonly hotRanges?: readonly HotRangeInit[] | undefined;
   readonly timestampsEndMs?: number | undefined;
+  readonly latency?: StoreLatencyInit | null | undefined;
 }
 export declare const StoreToPd: MessageCodec<StoreToPd, StoreToPdInit>;
 export interface HotRange {
@@ -2311,6 +2340,7 @@ export interface PdToStore {
   learners: StoreLearners | null;
   timestampsEndMs: number;
   isRestoring: boolean;
+  slowCause: string;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -2323,6 +2353,7 @@ export interface PdToStoreInit {
   readonly learners?: StoreLearnersInit | null | undefined;
   readonly timestampsEndMs?: number | undefined;
   readonly isRestoring?: boolean | undefined;
+  readonly slowCause?: string | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -2541,6 +2572,8 @@ export interface StoreInfo {
   evictLeadersMsLeft: number;
   connected: boolean;
   drainOrigin: string;
+  slowCause: string;
+  latency: StoreLatency | null;
 }
 export interface StoreInfoInit {
   readonly store?: StoreInit | null | undefined;
@@ -2556,6 +2589,8 @@ export interface StoreInfoInit {
   readonly evictLeadersMsLeft?: number | undefined;
   readonly connected?: boolean | undefined;
   readonly drainOrigin?: string | undefined;
+  readonly slowCause?: string | undefined;
+  readonly latency?: StoreLatencyInit | null | undefined;
 }
 export declare const StoreInfo: MessageCodec<StoreInfo, StoreInfoInit>;
 export interface StoreRequest {
@@ -2741,6 +2776,7 @@ export interface PdStoreRecord {
   diskLostReason: string;
   setLabels: Record<string, string>;
   logFrame: number;
+  slowCause: string;
 }
 export interface PdStoreRecordInit {
   readonly store?: StoreInit | null | undefined;
@@ -2750,6 +2786,7 @@ export interface PdStoreRecordInit {
   readonly diskLostReason?: string | undefined;
   readonly setLabels?: Record<string, string> | undefined;
   readonly logFrame?: number | undefined;
+  readonly slowCause?: string | undefined;
 }
 export declare const PdStoreRecord: MessageCodec<PdStoreRecord, PdStoreRecordInit>;
 export interface PdBootstrapRecord {

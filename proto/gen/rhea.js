@@ -2369,6 +2369,7 @@ function readReadResult(r) {
   let $stamps = [];
   let $leaderStoreId = 0;
   let $membersChanged = false;
+  let $slowCause = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2385,12 +2386,13 @@ function readReadResult(r) {
       case 106: { const end = r.enter(); $stamps.push(readReadStamp(r)); r.leave(end); break; }
       case 128: $leaderStoreId = r.uint64(); break;
       case 136: $membersChanged = r.bool(); break;
+      case 146: $slowCause = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged };
+  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause };
 }
-function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged }, w = new Writer()) {
+function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, stamps: $stamps, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged, slowCause: $slowCause }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($exists != null && $exists !== false) w.uint32(16).bool($exists);
   if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(26).fork()).ldelim();
@@ -2404,6 +2406,7 @@ function writeReadResult({ value: $value, exists: $exists, entries: $entries, mo
   if ($stamps != null) for (let i = 0; i < $stamps.length; i++) writeReadStamp($stamps[i], w.uint32(106).fork()).ldelim();
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(128).uint64($leaderStoreId);
   if ($membersChanged != null && $membersChanged !== false) w.uint32(136).bool($membersChanged);
+  if ($slowCause != null && $slowCause !== "") w.uint32(146).string($slowCause);
   return w;
 }
 export const ReadResult = { encode: writeReadResult, decode: (bytes) => readReadResult(readerOf(bytes)) };
@@ -3092,6 +3095,7 @@ function readClusterConfig(r) {
   let $hotWriteLimit = null;
   let $hotRegionLoad = null;
   let $scatterLimit = null;
+  let $slowStoreEvictLimit = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3121,12 +3125,13 @@ function readClusterConfig(r) {
       case 192: $hotWriteLimit = r.uint32(); break;
       case 200: $hotRegionLoad = r.uint32(); break;
       case 208: $scatterLimit = r.uint32(); break;
+      case 216: $slowStoreEvictLimit = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -3153,6 +3158,7 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($hotWriteLimit != null) w.uint32(192).uint32($hotWriteLimit);
   if ($hotRegionLoad != null) w.uint32(200).uint32($hotRegionLoad);
   if ($scatterLimit != null) w.uint32(208).uint32($scatterLimit);
+  if ($slowStoreEvictLimit != null) w.uint32(216).uint32($slowStoreEvictLimit);
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -3839,6 +3845,63 @@ function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $a
 }
 export const StoreStats = { encode: writeStoreStats, decode: (bytes) => readStoreStats(readerOf(bytes)) };
 
+function readStoreLatency(r) {
+  let $syncMs = 0;
+  let $loopLagMs = 0;
+  let $roundTripMs = 0;
+  let $cpuPercent = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $syncMs = r.uint32(); break;
+      case 16: $loopLagMs = r.uint32(); break;
+      case 24: $roundTripMs = r.uint32(); break;
+      case 32: $cpuPercent = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { syncMs: $syncMs, loopLagMs: $loopLagMs, roundTripMs: $roundTripMs, cpuPercent: $cpuPercent };
+}
+function writeStoreLatency({ syncMs: $syncMs, loopLagMs: $loopLagMs, roundTripMs: $roundTripMs, cpuPercent: $cpuPercent }, w = new Writer()) {
+  if ($syncMs != null && $syncMs !== 0) w.uint32(8).uint32($syncMs);
+  if ($loopLagMs != null && $loopLagMs !== 0) w.uint32(16).uint32($loopLagMs);
+  if ($roundTripMs != null && $roundTripMs !== 0) w.uint32(24).uint32($roundTripMs);
+  if ($cpuPercent != null && $cpuPercent !== 0) w.uint32(32).uint32($cpuPercent);
+  return w;
+}
+export const StoreLatency = { encode: writeStoreLatency, decode: (bytes) => readStoreLatency(readerOf(bytes)) };
+
+function readStorePingRequest(r) {
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      default: r.skipField(tag);
+    }
+  }
+  return {  };
+}
+function writeStorePingRequest({  }, w = new Writer()) {
+  return w;
+}
+export const StorePingRequest = { encode: writeStorePingRequest, decode: (bytes) => readStorePingRequest(readerOf(bytes)) };
+
+function readStorePingResponse(r) {
+  let $loopLagMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $loopLagMs = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { loopLagMs: $loopLagMs };
+}
+function writeStorePingResponse({ loopLagMs: $loopLagMs }, w = new Writer()) {
+  if ($loopLagMs != null && $loopLagMs !== 0) w.uint32(8).uint32($loopLagMs);
+  return w;
+}
+export const StorePingResponse = { encode: writeStorePingResponse, decode: (bytes) => readStorePingResponse(readerOf(bytes)) };
+
 function readStorePressure(r) {
   let $indexBytes = 0;
   let $indexLimitBytes = 0;
@@ -4111,6 +4174,7 @@ function readStoreToPd(r) {
   let $learners = null;
   let $hotRanges = [];
   let $timestampsEndMs = 0;
+  let $latency = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4127,12 +4191,13 @@ function readStoreToPd(r) {
       case 90: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
       case 146: { const end = r.enter(); $hotRanges.push(readHotRange(r)); r.leave(end); break; }
       case 160: $timestampsEndMs = r.uint64(); break;
+      case 170: { const end = r.enter(); $latency = readStoreLatency(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs };
+  return { header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency };
 }
-function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs }, w = new Writer()) {
+function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions: $regions, stepResults: $stepResults, fullRound: $fullRound, heldPeers: $heldPeers, knownStores: $knownStores, featureLevel: $featureLevel, hasHistory: $hasHistory, learners: $learners, hotRanges: $hotRanges, timestampsEndMs: $timestampsEndMs, latency: $latency }, w = new Writer()) {
   if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
   if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(26).fork()).ldelim();
@@ -4146,6 +4211,7 @@ function writeStoreToPd({ header: $header, store: $store, stats: $stats, regions
   if ($learners != null) writeStoreLearners($learners, w.uint32(90).fork()).ldelim();
   if ($hotRanges != null) for (let i = 0; i < $hotRanges.length; i++) writeHotRange($hotRanges[i], w.uint32(146).fork()).ldelim();
   if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
+  if ($latency != null) writeStoreLatency($latency, w.uint32(170).fork()).ldelim();
   return w;
 }
 export const StoreToPd = { encode: writeStoreToPd, decode: (bytes) => readStoreToPd(readerOf(bytes)) };
@@ -4282,6 +4348,7 @@ function readPdToStore(r) {
   let $learners = null;
   let $timestampsEndMs = 0;
   let $isRestoring = false;
+  let $slowCause = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4295,12 +4362,13 @@ function readPdToStore(r) {
       case 66: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
       case 160: $timestampsEndMs = r.uint64(); break;
       case 240: $isRestoring = r.bool(); break;
+      case 250: $slowCause = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring, slowCause: $slowCause }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -4311,6 +4379,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($learners != null) writeStoreLearners($learners, w.uint32(66).fork()).ldelim();
   if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
   if ($isRestoring != null && $isRestoring !== false) w.uint32(240).bool($isRestoring);
+  if ($slowCause != null && $slowCause !== "") w.uint32(250).string($slowCause);
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };
@@ -4719,6 +4788,8 @@ function readStoreInfo(r) {
   let $evictLeadersMsLeft = 0;
   let $connected = false;
   let $drainOrigin = "";
+  let $slowCause = "";
+  let $latency = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -4735,12 +4806,14 @@ function readStoreInfo(r) {
       case 88: $evictLeadersMsLeft = r.uint64(); break;
       case 96: $connected = r.bool(); break;
       case 106: $drainOrigin = r.stringVerify(); break;
+      case 162: $slowCause = r.stringVerify(); break;
+      case 170: { const end = r.enter(); $latency = readStoreLatency(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin };
+  return { store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin, slowCause: $slowCause, latency: $latency };
 }
-function writeStoreInfo({ store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin }, w = new Writer()) {
+function writeStoreInfo({ store: $store, stats: $stats, lastHeartbeatMsAgo: $lastHeartbeatMsAgo, regionCount: $regionCount, leaderCount: $leaderCount, pendingPeerCount: $pendingPeerCount, drainedRatio: $drainedRatio, drainBlocked: $drainBlocked, drainTotal: $drainTotal, diskLost: $diskLost, evictLeadersMsLeft: $evictLeadersMsLeft, connected: $connected, drainOrigin: $drainOrigin, slowCause: $slowCause, latency: $latency }, w = new Writer()) {
   if ($store != null) writeStore($store, w.uint32(10).fork()).ldelim();
   if ($stats != null) writeStoreStats($stats, w.uint32(18).fork()).ldelim();
   if ($lastHeartbeatMsAgo != null && $lastHeartbeatMsAgo !== 0) w.uint32(24).uint64($lastHeartbeatMsAgo);
@@ -4754,6 +4827,8 @@ function writeStoreInfo({ store: $store, stats: $stats, lastHeartbeatMsAgo: $las
   if ($evictLeadersMsLeft != null && $evictLeadersMsLeft !== 0) w.uint32(88).uint64($evictLeadersMsLeft);
   if ($connected != null && $connected !== false) w.uint32(96).bool($connected);
   if ($drainOrigin != null && $drainOrigin !== "") w.uint32(106).string($drainOrigin);
+  if ($slowCause != null && $slowCause !== "") w.uint32(162).string($slowCause);
+  if ($latency != null) writeStoreLatency($latency, w.uint32(170).fork()).ldelim();
   return w;
 }
 export const StoreInfo = { encode: writeStoreInfo, decode: (bytes) => readStoreInfo(readerOf(bytes)) };
@@ -5113,6 +5188,7 @@ function readPdStoreRecord(r) {
   let $diskLostReason = "";
   let $setLabels = {};
   let $logFrame = 0;
+  let $slowCause = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -5123,12 +5199,13 @@ function readPdStoreRecord(r) {
       case 42: $diskLostReason = r.stringVerify(); break;
       case 50: r.pairInto($setLabels); break;
       case 56: $logFrame = r.uint64(); break;
+      case 66: $slowCause = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { store: $store, drainTotal: $drainTotal, diskLost: $diskLost, drainOrigin: $drainOrigin, diskLostReason: $diskLostReason, setLabels: $setLabels, logFrame: $logFrame };
+  return { store: $store, drainTotal: $drainTotal, diskLost: $diskLost, drainOrigin: $drainOrigin, diskLostReason: $diskLostReason, setLabels: $setLabels, logFrame: $logFrame, slowCause: $slowCause };
 }
-function writePdStoreRecord({ store: $store, drainTotal: $drainTotal, diskLost: $diskLost, drainOrigin: $drainOrigin, diskLostReason: $diskLostReason, setLabels: $setLabels, logFrame: $logFrame }, w = new Writer()) {
+function writePdStoreRecord({ store: $store, drainTotal: $drainTotal, diskLost: $diskLost, drainOrigin: $drainOrigin, diskLostReason: $diskLostReason, setLabels: $setLabels, logFrame: $logFrame, slowCause: $slowCause }, w = new Writer()) {
   if ($store != null) writeStore($store, w.uint32(10).fork()).ldelim();
   if ($drainTotal != null && $drainTotal !== 0) w.uint32(16).uint32($drainTotal);
   if ($diskLost != null && $diskLost !== false) w.uint32(24).bool($diskLost);
@@ -5136,6 +5213,7 @@ function writePdStoreRecord({ store: $store, drainTotal: $drainTotal, diskLost: 
   if ($diskLostReason != null && $diskLostReason !== "") w.uint32(42).string($diskLostReason);
   if ($setLabels != null) for (const [k, v] of Object.entries($setLabels)) w.uint32(50).fork().uint32(10).string(k).uint32(18).string(v).ldelim();
   if ($logFrame != null && $logFrame !== 0) w.uint32(56).uint64($logFrame);
+  if ($slowCause != null && $slowCause !== "") w.uint32(66).string($slowCause);
   return w;
 }
 export const PdStoreRecord = { encode: writePdStoreRecord, decode: (bytes) => readPdStoreRecord(readerOf(bytes)) };

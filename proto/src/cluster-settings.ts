@@ -157,6 +157,13 @@ export const CLUSTER_SETTINGS = {
     max: MAX_UINT32,
     doc: "concurrent scatter-region operations, which spread the pieces of a split; 0 = off",
   },
+  slowStoreEvictLimit: {
+    key: "schedule.slowStoreEvictLimit",
+    type: "integer",
+    default: 128,
+    max: MAX_UINT32,
+    doc: "concurrent leader transfers off slow stores, regardless of operationLimit; 0 = slow stores are only reported",
+  },
   locationLabels: {
     key: "schedule.locationLabels",
     type: "string",

@@ -37,6 +37,8 @@ export const SNAPSHOTS_LEVEL = 9;
 export const VERSIONS_LEVEL = 9;
 /** From this level on changelogs record which transaction made a change. */
 export const TRANSACTION_IDS_LEVEL = 9;
+/** Stores that support this level answer round-trip probes. */
+export const LATENCY_PING_LEVEL = 9;
 
 /** The message for a feature that the cluster cannot use yet. Pass the cluster's `activeLevel` if it is known. */
 export function needsLevel(feature: string, level: number, activeLevel?: number): string {

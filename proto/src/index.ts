@@ -7,6 +7,7 @@ export {
   CliMethods,
   KeyspaceMethods,
   KvMethods,
+  LatencyMethods,
   MergeMethods,
   PdMethods,
   RaftMethods,
@@ -26,6 +27,7 @@ export {
   MERGE_LEVEL,
   RAISE_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
+  LATENCY_PING_LEVEL,
   SNAPSHOTS_LEVEL,
   TRANSACTION_IDS_LEVEL,
   TRANSACTIONS_LEVEL,
@@ -70,6 +72,7 @@ export { MAX_SPLIT_CHILDREN, childrenFor, loadOf, type Extent } from "./splits.j
 export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
+export { describeSlowCause, withoutLoopLag } from "./slow-stores.js";
 export { STARTED_EMPTY } from "./started-empty.js";
 export * from "../gen/rhea.js";
 export { callProblem, nameProblem } from "./procedure-call.js";

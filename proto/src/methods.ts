@@ -89,6 +89,11 @@ export const MergeMethods = {
   Fates: method("/rhea.Merge/Fates", "unary", pb.RegionFatesRequest, pb.RegionFatesResponse, SAME_ROLE),
 };
 
+/** Round-trip probes: stores to each other. */
+export const LatencyMethods = {
+  Ping: method("/rhea.Latency/Ping", "unary", pb.StorePingRequest, pb.StorePingResponse, SAME_ROLE),
+};
+
 /** Two-phase commit, and the locks of snapshot reads: stores to each other. */
 export const TransactionMethods = {
   ReadLock: method("/rhea.Transactions/ReadLock", "unary", pb.ReadLockRequest, pb.ReadLockResponse, SAME_ROLE),

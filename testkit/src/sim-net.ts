@@ -23,7 +23,7 @@ const CONNECT_TIMEOUT_MS = 1_000;
 const REFUSED = "ECONNREFUSED, connection refused";
 
 export type SimNet = Pick<Network, "faults" | "tap" | "intercept" | "delivered" | "stragglers" | "digest" | Controls>;
-type Controls = "processNet" | "block" | "unblock" | "unblockAll" | "reset";
+type Controls = "processNet" | "block" | "unblock" | "unblockAll" | "reset" | "slowNodes";
 
 /** Makes a network without nodes. `delayMs`: what every message takes; default: drawn for each. */
 export function createSimNet(queue: EventQueue, random: SimRandom, delayMs?: number): SimNet {
@@ -169,6 +169,7 @@ class Channel implements RpcChannel {
         network.queue.plan(CONNECT_TIMEOUT_MS, () => fail(this.#unavailable("no route")));
         return;
       }
+      const addedMs = network.addedDelay(node, hostOf(this.address));
       network.afterLatency(() => {
         const server = network.servers.get(this.address);
         const handler = server?.calls.get(method.path);
@@ -179,7 +180,7 @@ class Channel implements RpcChannel {
           return;
         }
         const respond = (complete: () => void): void => {
-          if (server.isOpen && !this.#isBlocked()) network.afterLatency(complete);
+          if (server.isOpen && !this.#isBlocked()) network.afterLatency(complete, addedMs);
         };
         server.endpoint.arrive(bytes, () => {
           handler(bytes, { remote: node }).then(
@@ -187,7 +188,7 @@ class Channel implements RpcChannel {
             (error: unknown) => respond(() => fail(RheaError.from(error))),
           );
         });
-      });
+      }, addedMs);
     });
   };
 

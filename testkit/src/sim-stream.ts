@@ -50,6 +50,8 @@ export class NetworkState {
   /** Directions, as `from>to`. */
   readonly blocked = new Set<string>();
   readonly held: { readonly connection: Connection; readonly send: () => void; readonly link: string }[] = [];
+  /** By node: ms added to every message that it sends or receives. */
+  readonly slowNodes = new Map<string, number>();
   readonly #fixedDelayMs: number | undefined;
   #digest = 0;
 
@@ -76,9 +78,13 @@ export class NetworkState {
     return 0.1 + random.fraction() * 0.8 + (random.chance(faults.tailRatio) ? random.fraction() * faults.tailMs : 0);
   }
 
+  addedDelay(one: string, other: string): number {
+    return (this.slowNodes.get(one) ?? 0) + (this.slowNodes.get(other) ?? 0);
+  }
+
   /** Runs `arrive` once a message has crossed the network. */
-  afterLatency(arrive: () => void): void {
-    this.queue.plan(this.delay(), arrive);
+  afterLatency(arrive: () => void, addedMs = 0): void {
+    this.queue.plan(this.delay() + addedMs, arrive);
   }
 }
 
@@ -264,7 +270,8 @@ class Packet {
     const connection = this.#connection;
     const { network } = connection;
     const { queue } = network;
-    let atMs = Math.max(queue.nowMs + network.delay(), this.#isFirst ? 0 : connection.openMs);
+    const delayMs = network.delay() + network.addedDelay(connection.client.node, connection.server.node);
+    let atMs = Math.max(queue.nowMs + delayMs, this.#isFirst ? 0 : connection.openMs);
     if (!overtakes) atMs = this.#to.lastArrivalMs = Math.max(atMs, this.#to.lastArrivalMs);
     if (this.#isFirst) connection.openMs = atMs;
     queue.plan(atMs - queue.nowMs, () => this.#arrive(overtakes));

@@ -201,6 +201,12 @@ spec:
           labels: { severity: critical }
           annotations:
             summary: {{ "A keyspace of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has reached its quota and refuses puts. kubectl get rheakeyspaces shows which." | quote }}
+        - alert: RheaStoreSlow
+          expr: rhea_pd_store_slow == 1
+          for: 2m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} is slow. Cause: {{ $labels.cause }}." | quote }}
         - alert: RheaStoreBusy
           expr: avg_over_time(rhea_pd_store_busy[10m]) > 0.5
           for: 5m

@@ -14,7 +14,7 @@ import {
   type StoreInfo,
 } from "@rhea/client";
 import { healthText, scanRegions } from "@rhea/dashboard/cluster";
-import { isLowOnSpace } from "@rhea/proto";
+import { describeSlowCause, isLowOnSpace } from "@rhea/proto";
 import { warn } from "../diagnostics.js";
 import { bytesText, durationText, keyText } from "../output.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
@@ -111,6 +111,7 @@ function storeJson(info: StoreInfo): object {
     version: store?.version,
     incarnation: store?.incarnation,
     ...rest,
+    slowCause: info.slowCause,
     capacity: stats?.capacity,
     available: stats?.available,
     usedSize: stats?.usedSize,
@@ -135,7 +136,8 @@ export async function stores(
     info.store?.name ?? "",
     info.store?.address ?? "",
     storeStateName(info.store?.state ?? 0) +
-      (info.diskLost ? " (disk lost)" : isLowOnSpace(info.stats) ? " (disk full)" : ""),
+      (info.diskLost ? " (disk lost)" : isLowOnSpace(info.stats) ? " (disk full)" : "") +
+      (info.slowCause === "" ? "" : ` (${describeSlowCause(info.slowCause)})`),
     info.regionCount,
     info.leaderCount,
     info.pendingPeerCount,

@@ -9,7 +9,14 @@ const COUNTS = { keysWritten: 1_000, keysRead: 500, bytesWritten: 102_400, bytes
 
 function stateWith(regionCount: number, name = "store-0"): ClusterState {
   const ids = Array.from({ length: regionCount }, (_, at) => at + 1);
-  const stats = { ...COUNTS, intervalStart: 1_000, intervalEnd: 3_000, usedSize: 2_048, available: 2 ** 30 };
+  const stats = {
+    ...COUNTS,
+    intervalStart: 1_000,
+    intervalEnd: 3_000,
+    usedSize: 2_048,
+    available: 2 ** 30,
+    busyReasons: [] as string[],
+  };
   const store = { store: { storeId: 7, name, state: 0 }, stats, leaderCount: 3, regionCount, lastHeartbeatMsAgo: 5 };
   const range = (id: number) => ({
     startKey: Buffer.from(`k${id}`),
@@ -17,8 +24,8 @@ function stateWith(regionCount: number, name = "store-0"): ClusterState {
   });
   return {
     stores: [
-      { ...store, connected: true },
-      { ...store, connected: false },
+      { ...store, connected: true, slowCause: "" },
+      { ...store, connected: false, slowCause: "" },
     ] as StoreInfo[],
     routes: ids.map(
       (regionId) =>

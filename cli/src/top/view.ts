@@ -2,7 +2,7 @@
 import { storeStateName, type Operation, type StoreInfo } from "@rhea/client";
 import { fromLatin1 } from "@rhea/common";
 import { storeRates, sumRates, summarizeRegions, type RegionScan } from "@rhea/dashboard/cluster";
-import { isLowOnSpace } from "@rhea/proto";
+import { describeSlowCause, isLowOnSpace } from "@rhea/proto";
 import { keyText } from "../output.js";
 
 /** PD's responses to one poll. */
@@ -22,6 +22,7 @@ function storeView(info: StoreInfo) {
       ...(info.connected ? [] : ["silent"]), // disconnected; the word is part of the JSON output
       ...(info.connected && stats?.isBusy === true ? ["busy"] : []),
       ...(isLowOnSpace(stats) ? ["disk full"] : []),
+      ...(info.slowCause === "" ? [] : [describeSlowCause(info.slowCause)]),
     ],
     leaders: info.leaderCount,
     regions: info.regionCount,

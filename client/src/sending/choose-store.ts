@@ -36,7 +36,10 @@ export function chooseStore(
     if (replica === undefined || connection === undefined) continue;
     if (isHanging(operation, connection, now)) {
       if (tried === undefined) fallback ??= connection;
-    } else if (now >= connection.suspectUntilMs && (!replica.isLearner || operation.isStale)) {
+    } else if (
+      now >= Math.max(connection.suspectUntilMs, connection.slowUntilMs) &&
+      (!replica.isLearner || operation.isStale)
+    ) {
       return connection;
     } else if (fallback === undefined || isHanging(operation, fallback, now)) {
       fallback = connection;

@@ -13,6 +13,8 @@ import type { StoreConnection } from "./store-connection.js";
 const TIMEOUT_FACTOR = { ofAttempt: 1 / 4, ofLatency: 4 } as const;
 /** A replica that failed a read is skipped for this long, or every read would wait for it first. */
 const SKIP_MS = 5_000;
+/** After this long, reads try a slow store again, and learn whether it still is. */
+export const AVOID_SLOW_MS = 15_000;
 
 export class ReplicaReads {
   readonly #location: Location;
@@ -36,6 +38,7 @@ export class ReplicaReads {
     for (const { storeId } of route.replicas) {
       const connection = untried(operation, storeId, this.#stores);
       if (connection === undefined || now < (skippedUntil?.get(storeId) ?? now)) continue;
+      if (now < connection.slowUntilMs) continue;
       if (now >= connection.suspectUntilMs && !connection.hasPendingPing && !isHanging(operation, connection, now))
         healthy.push(connection);
     }
@@ -77,6 +80,11 @@ export class ReplicaReads {
     if (equals.length > 1) for (const { connection } of equals) connection.measure(now);
     return best?.connection;
   }
+}
+
+/** A store that is far from the others may still be the nearest, for reads that do not ask the leader. */
+export function shouldAvoidStore({ prefers }: Operation, { slowCause, leaderStoreId }: ReadResult): boolean {
+  return slowCause !== "" && !(slowCause === "network" && prefers === "nearest" && leaderStoreId === 0);
 }
 
 /** Whether a read has waited long enough for a replica. Half of the call's time is always left for the leader. */

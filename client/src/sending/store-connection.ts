@@ -96,6 +96,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   averageLatencyMs = 0;
   /** Until then other stores are preferred: it refused or broke a connection. */
   suspectUntilMs = 0;
+  /** The store has reported that it is slow, so until then calls prefer other replicas unless it leads. */
+  slowUntilMs = 0;
   /** Until then it is not dialled again. */
   reconnectAtMs = 0;
   /** Until then even leader hints to this store are ignored: it was unresponsive, and another try costs a whole attempt. */

@@ -27,6 +27,12 @@ describe("store failures", () => {
     assert.deepEqual(health(1, 2), ["no quorum", "under-replicated"]);
   });
 
+  it("include slowness, with its cause", () => {
+    const stats = { busyReasons: [], faults: [], disputes: [] };
+    const info = { stats, connected: true, lastHeartbeatMsAgo: 0, slowCause: "disk_stalled" };
+    assert.deepEqual(storeRow(info as unknown as StoreInfo).problems, ["is slow: disk stalled"]);
+  });
+
   it("cost a quorum where two voters share a zone", () => {
     assert.deepEqual(failureImpacts(REGIONS, storesWithFrozen(), ["zone", "rack"]), [
       { level: "zone", domains: 3, worst: "a", unavailableRegions: 1, leaders: 2 },

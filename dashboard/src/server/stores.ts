@@ -18,6 +18,7 @@ function problemsOf(info: StoreInfo): string[] {
   const { isBusy, busyReasons, faults, disputes } = info.stats;
   return [
     ...(isBusy ? [`is busy: ${busyReasons.join(", ").replaceAll("_", " ") || "no reason given"}`] : []),
+    ...(info.slowCause === "" ? [] : [`is slow: ${info.slowCause.replace("_", " ")}`]),
     ...faults.slice(0, 3).map(({ regionId, message }) => `has a failed replica of region ${regionId}: ${message}`),
     ...disputes.slice(0, 3).map(({ regionId }) => `reports divergent replicas of region ${regionId}`),
   ];

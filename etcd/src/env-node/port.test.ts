@@ -122,6 +122,21 @@ describe("the etcd port", () => {
     );
   });
 
+  it("sends GOAWAY without failing an open call or the next one", async () => {
+    const other = connectHttp2(`http://${await open()}`);
+    await once(other, "remoteSettings");
+    waiting = deferred();
+    const answer = ask("Wait", Buffer.of(1));
+    await waiting.promise;
+    const openCall = last;
+    port!.drainConnections();
+    await once(other, "goaway");
+    assert.deepEqual(await ask("Echo", Buffer.of(2)), Buffer.of(2));
+    openCall.write(message(Buffer.of(3)));
+    openCall.end();
+    assert.deepEqual(await answer, Buffer.of(3));
+  });
+
   it("ends calls that outlast its closing", async () => {
     await open();
     waiting = deferred();

@@ -38,6 +38,8 @@ export interface EtcdPortOptions {
 export interface EtcdPort {
   /** host:port as bound. */
   readonly address: string;
+  /** Asks the clients to use a new connection for further calls. Open calls continue. */
+  drainConnections(): void;
   /** Sends clients elsewhere and lets open calls finish. After `graceMs` they end with UNAVAILABLE, and half a second later all sockets are closed. */
   close(graceMs: number): Promise<void>;
 }
@@ -141,6 +143,11 @@ class Port {
     );
     this.#servers.push(server.on("error", ({ message }) => this.#logRefusal(undefined, message)));
     return bound;
+  }
+
+  /** HTTP/1.1 has no GOAWAY, and closing an idle connection could fail a request that is on its way. */
+  drainConnections(): void {
+    for (const connection of this.#connections.keys()) if (connection instanceof Connection) connection.drain();
   }
 
   close(graceMs: number): Promise<void> {
@@ -355,5 +362,9 @@ export async function openEtcdPort(
   time: Time = { clock: nodeClock, scheduler: nodeScheduler },
 ): Promise<EtcdPort> {
   const port = new Port(options, time);
-  return { address: await port.listen(options), close: (graceMs) => port.close(graceMs) };
+  return {
+    address: await port.listen(options),
+    drainConnections: () => port.drainConnections(),
+    close: (graceMs) => port.close(graceMs),
+  };
 }

@@ -16,6 +16,8 @@ export interface Method {
   readonly needsLeader: boolean;
   /** An overloaded keyspace may reject it. Never set for renewals, revocations, watches or compactions. */
   readonly isSheddable?: true;
+  /** A read that is not about this member, so a slow store forwards it to the leader. */
+  readonly avoidsSlowStore?: true;
   /** It may be retried on another replica when the outcome is unknown. */
   readonly isIdempotent: boolean;
   /** Once a replica has accepted it, only the client's deadline applies, not the server's request timeout. */
@@ -30,6 +32,7 @@ const reads = (service: Service | undefined): Method => ({
   hasNoServerTimeout: true,
   service,
 });
+const readsAnywhere = (service: Service | undefined): Method => ({ ...reads(service), avoidsSlowStore: true });
 const writes = (service: Service): Method => ({
   needsLeader: true,
   isIdempotent: false,
@@ -48,17 +51,17 @@ export const PROBE = {
 } as const;
 
 const ETCD_METHODS = {
-  "KV/Range": sheddable(reads(kv.range)),
+  "KV/Range": sheddable(readsAnywhere(kv.range)),
   "KV/Put": sheddable(writes(kv.put)),
   "KV/DeleteRange": sheddable(writes(kv.deleteRange)),
   "KV/Txn": sheddable(writes(kv.txn)),
   "KV/Compact": { ...writes(kv.compact), hasNoServerTimeout: true },
-  "Watch/Watch": reads(undefined),
+  "Watch/Watch": readsAnywhere(undefined),
   "Lease/LeaseGrant": sheddable(writes(kv.grantLease)),
   "Lease/LeaseRevoke": writes(kv.revokeLease),
   "Lease/LeaseKeepAlive": idempotentOnLeader(kv.renewLease),
   "Lease/LeaseTimeToLive": idempotentOnLeader(kv.timeToLive),
-  "Lease/LeaseLeases": reads(kv.listLeases),
+  "Lease/LeaseLeases": readsAnywhere(kv.listLeases),
   "Cluster/MemberList": reads(maintenance.listMembers),
   "Maintenance/Status": reads(maintenance.status),
   "Maintenance/Alarm": idempotentOnLeader(maintenance.alarm),
@@ -70,7 +73,7 @@ const ETCD_METHODS = {
   "Auth/AuthEnable": writes(auth.enable),
   "Auth/AuthDisable": changesAuth("disableAuth"),
   "Auth/AuthStatus": reads(auth.status),
-  "Auth/Authenticate": reads(auth.authenticate),
+  "Auth/Authenticate": readsAnywhere(auth.authenticate),
   "Auth/UserAdd": writes(auth.addUser),
   "Auth/UserGet": reads(auth.getUser),
   "Auth/UserList": reads(auth.list("users")),

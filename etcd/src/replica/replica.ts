@@ -135,6 +135,12 @@ export class Replica implements WatchedReplica {
     return [...this.calls].some(({ isPinnedToReplica }) => isPinnedToReplica);
   }
 
+  /** Whether this store is slow and the leader would serve a read sooner. Forwarding does not avoid a slow network. */
+  prefersLeader(isRelayed = false): boolean {
+    const cause = this.host.slowCause?.() ?? "";
+    return cause !== "" && (cause !== "network" || isRelayed) && !this.group.isLeader && this.leaderStoreId !== 0;
+  }
+
   lacksLeaderFor({ requiresLeader }: Pick<ReplicaCall, "requiresLeader">): boolean {
     return requiresLeader && this.isServing && this.health.isLeaderless && !this.health.isIsolated;
   }
@@ -301,6 +307,7 @@ export class Replica implements WatchedReplica {
       const shouldFailOver = isRelayed && !requiresLeader && isIdle;
       if (isLeaderless && (nowMs >= health.failoverAtMs || shouldFailOver)) stream.onShutdown(ERRORS.replicaGone);
       else if (isLeaderless && requiresLeader && !health.isIsolated) stream.outbox.fail(ERRORS.noLeader);
+      else if (isIdle && this.prefersLeader(isRelayed)) stream.onShutdown(ERRORS.replicaGone);
       else stream.tick(nowMs);
     }
   }

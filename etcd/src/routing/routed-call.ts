@@ -243,7 +243,9 @@ export class RoutedCall implements CallListener {
     const { locator, host } = this.#routing;
     const { keyspace } = this.origin;
     const replica = this.#attempts++ % 2 === 0 ? this.#routing.replicaOf(keyspace) : undefined;
-    const isLocal = replica?.isServing === true && (!this.method.needsLeader || replica.group.isLeader);
+    // Only the first attempt avoids a slow replica, which may be the last one available.
+    const isAvoided = this.#attempts === 1 && this.method.avoidsSlowStore === true && replica?.prefersLeader() === true;
+    const isLocal = replica?.isServing === true && !isAvoided && (!this.method.needsLeader || replica.group.isLeader);
     const storeId = isLocal ? host.storeId : (replica?.leaderStoreId ?? 0) || locator.hint(keyspace);
     if (replica?.lacksLeaderFor(this.call) === true)
       void replica.health.checkIsolation().then((hasLeader) => (hasLeader ? this.#try() : this.end(ERRORS.noLeader)));

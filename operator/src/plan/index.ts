@@ -26,3 +26,4 @@ export { EXIT_DISK_LOST } from "./member-state.js";
 export { describeBlocked } from "./conditions.js";
 export { hasLeft } from "./store-health.js";
 export { FRESH_POLL_MS } from "./member-state.js";
+export { describeSlowStores } from "./slow-stores.js";

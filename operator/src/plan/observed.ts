@@ -138,6 +138,8 @@ export interface PdStore {
   readonly usedBytes: number;
   /** One of its volumes has less free space than `disk.reserveBytes`. */
   readonly isLowOnSpace?: true;
+  /** What makes it slower than the other stores, such as "slow disk". */
+  readonly slowness?: string;
   /** Absent if the store has not reported yet, or it or PD runs an earlier version. */
   readonly pressure?: PdPressure;
   /** Remaining time of its leader eviction lease; 0 if there is none. */

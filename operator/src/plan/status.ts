@@ -9,6 +9,7 @@ import { isMember, type Context, type ClassifiedStore } from "./store-health.js"
 import { pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { earlierOomKill, outdatedOf } from "./member-state.js";
 import { spareLearners } from "./region-quorum.js";
+import { describeSlowStores } from "./slow-stores.js";
 
 /**
  * The part of a RheaCluster's status that the planner computes. It is stable while the cluster is. The platform adds timestamps, ids, endpoints and
@@ -130,6 +131,7 @@ function conditionInput(
     blocked: part.blocked,
     counts: [
       `${live} of ${wanted} stores serving${leaving > 0 ? `, ${leaving} leaving` : ""}`,
+      ...describeSlowStores(view?.stores ?? []),
       ...(areAllUnready ? ["no store pod is ready"] : []),
       ...(wantedPds <= 1 && pds.length <= 1 ? [] : [`${livePds} of ${desired.pdReplicas} PD members serving`]),
       ...(outdated === 0 ? [] : [`${outdated} pending a restart for changed settings`]),
@@ -162,15 +164,18 @@ function pdStatus({ record, member, health }: ClassifiedPd): PdMemberStatus {
   };
 }
 
+function degradationOf(pd: ClassifiedStore["pd"]): string | undefined {
+  if (pd?.isLowOnSpace) return "it is low on disk space";
+  return pd?.slowness === undefined ? undefined : `it has a ${pd.slowness}`;
+}
+
 function storeStatus({ record, pd, health }: ClassifiedStore): StoreStatus {
   const message =
     "why" in health
       ? health.why
       : health.kind === "draining"
         ? (pd?.drainBlocked ?? "")
-        : pd?.isLowOnSpace
-          ? "it is low on disk space"
-          : (earlierOomKill(record) ?? "");
+        : (degradationOf(pd) ?? earlierOomKill(record) ?? "");
   return {
     name: record.name,
     state: stateOf(health.kind),

@@ -59,3 +59,4 @@ export {
   storeToRecord,
 } from "./store.js";
 export type { StoreIdentity, DesiredStoreState, StoreView } from "./store.js";
+export { currentLatency, nextSlowStates, reportedSlowCause, type SlowState } from "./slow-stores.js";

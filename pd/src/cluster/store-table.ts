@@ -1,5 +1,5 @@
 /** All stores by id. Pure structure; the service decides what may change. */
-import type { StoreStats } from "@rhea/proto";
+import type { StoreLatency, StoreStats } from "@rhea/proto";
 import {
   plainFields,
   type PersistedStore,
@@ -46,6 +46,8 @@ export class StoreTable implements StoresView {
       departuresAtStats: 0,
       faults: new Map(),
       evictLeadersUntilMs: 0,
+      probes: undefined,
+      isAvoided: false,
     });
   }
 
@@ -54,7 +56,7 @@ export class StoreTable implements StoresView {
     const known = this.#stores.get(identity.storeId);
     if (known?.uuid !== identity.uuid) {
       const fresh = { drainTotal: 0, drainOrigin: "", diskLost: false, diskLostReason: "", setLabels: {} };
-      this.restore({ ...identity, lifecycle: "up", logFrame: 0, ...fresh }, nowMs);
+      this.restore({ ...identity, lifecycle: "up", logFrame: 0, slowCause: "", ...fresh }, nowMs);
       return true;
     }
     const before = pickIdentity({ ...known, labels: known.ownLabels });
@@ -82,6 +84,15 @@ export class StoreTable implements StoresView {
     store.faults = new Map(
       stats.faults.map(({ regionId, peerId, code, message }) => [regionId, { peerId, code, message }]),
     );
+  }
+
+  recordLatency(storeId: number, latency: StoreLatency, atMs: number): void {
+    const store = this.#stores.get(storeId);
+    if (store !== undefined) store.probes = { latency, atMs };
+  }
+
+  setSlow(storeId: number, mark: Pick<StoreView, "slowCause" | "isAvoided">): void {
+    Object.assign(this.#stores.get(storeId) ?? {}, mark);
   }
 
   /** Accepts a shorter log at the store's next start. Only for a forced recovery. */

@@ -5,6 +5,7 @@ import {
   type PdStoreRecordInit,
   type Store,
   type StoreInit,
+  type StoreLatency,
   type StoreStats,
 } from "@rhea/proto";
 import type { ClusterSettings } from "./settings.js";
@@ -56,6 +57,12 @@ export interface StoreView extends StoreIdentity {
   readonly faults: ReadonlyMap<number, { readonly peerId: number; readonly code: string; readonly message: string }>;
   /** Monotonic ms at which the lease under which leaders leave this store ends; 0: none. */
   readonly evictLeadersUntilMs: number;
+  /** Its last probe results, and when they arrived (monotonic ms). */
+  readonly probes: { readonly latency: StoreLatency; readonly atMs: number } | undefined;
+  /** Why it is marked as slow: disk, cpu or network. Empty if it is not. */
+  readonly slowCause: string;
+  /** It is marked as slow, and eviction is on. */
+  readonly isAvoided: boolean;
 }
 
 /** The desired state of a store and what is known of its disk: the part of its record that PD changes. */
@@ -86,9 +93,9 @@ export function isStalled({ stats }: StoreView): boolean {
   return stats?.isBusy === true && stats.busyReasons.join() !== "engine_behind";
 }
 
-/** Whether the store is busy for any reason. It is then no target for balancing, and the last choice for repairs. */
+/** Whether the store is busy for any reason, or slow. It is then no target for balancing, and the last choice for repairs. */
 export function isBusyStore(store: StoreView | undefined): boolean {
-  return store?.stats?.isBusy === true;
+  return store?.stats?.isBusy === true || store?.isAvoided === true;
 }
 
 /** Whether leaders should leave this store. */
@@ -165,13 +172,22 @@ export function storeToRecord(store: StoreView): PdStoreRecordInit {
     diskLostReason: store.diskLostReason,
     setLabels: store.setLabels,
     logFrame: store.logFrame,
+    slowCause: store.slowCause,
   };
 }
 
 /** What a persisted record holds, ready for {@link StoreTable.restore}; its labels are the store's own. */
 export type PersistedStore = Omit<
   StoreView,
-  "isConnected" | "lastHeartbeatMs" | "stats" | "departuresAtStats" | "faults" | "evictLeadersUntilMs" | "ownLabels"
+  | "isConnected"
+  | "lastHeartbeatMs"
+  | "stats"
+  | "departuresAtStats"
+  | "faults"
+  | "evictLeadersUntilMs"
+  | "ownLabels"
+  | "probes"
+  | "isAvoided"
 >;
 
 /** Reads a persisted store. */
@@ -188,5 +204,6 @@ export function storeFromRecord(record: PdStoreRecord): PersistedStore | undefin
     diskLostReason: record.diskLostReason,
     setLabels: { ...record.setLabels },
     logFrame: record.logFrame,
+    slowCause: record.slowCause,
   };
 }

@@ -23,6 +23,12 @@ describe("PD's metrics of heartbeats", () => {
     for (const line of wanted) assert.ok((await linesAt(NOW)).includes(`rhea_pd_${line}`), line);
   });
 
+  it("name a slow store and the cause", async () => {
+    cluster.stores.setSlow(2, { slowCause: "cpu", isAvoided: true });
+    const raised = (await linesAt(NOW)).filter((line) => /^rhea_pd_store_slow.* 1$/.test(line));
+    assert.deepEqual(raised, ['rhea_pd_store_slow{store_id="2",store="s2",cause="cpu"} 1']);
+  });
+
   it("give only the silence of a store that is away", async () => {
     const lines = (await linesAt(NOW + 90_000)).filter((line) => line.includes(STORE));
     assert.deepEqual(lines, [`rhea_pd_store_silent_seconds${STORE} 90`]);

@@ -1,6 +1,13 @@
 /** The statistics that stores and regions report in their heartbeats, as metrics of PD's leader. A series for each store, none for a region. */
 import type { StoreStats } from "@rhea/proto";
-import { isLiveStore, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
+import {
+  currentLatency,
+  isLiveStore,
+  reportedSlowCause,
+  type ClusterView,
+  type RegionView,
+  type StoreView,
+} from "../cluster/index.js";
 import { gauge, type Metric } from "./metric-definition.js";
 
 type StoreGauge = readonly [name: string, help: string, read: (stats: StoreStats) => number];
@@ -32,6 +39,7 @@ const STORE_GAUGES: readonly StoreGauge[] = [
 /** Store names are limited to printable ASCII. */
 const labelsOf = ({ storeId, name }: StoreView) => [String(storeId), name.replace(/[^ -~]/g, "?")];
 const STORE_LABELS = ["store_id", "store"];
+const SLOW_CAUSES = ["disk", "disk_stalled", "cpu", "network"];
 
 /** A disconnected store exports only its heartbeat age, because its last statistics are stale. */
 export function heartbeatsOf(view: ClusterView, nowMs: number) {
@@ -55,6 +63,15 @@ export const HEARTBEAT_METRICS: readonly Metric<Heartbeats>[] = [
     "Time since a store's last heartbeat.",
     ({ stores, nowMs }) => stores.map((store) => [labelsOf(store), Math.max(0, nowMs - store.lastHeartbeatMs) / 1_000]),
     STORE_LABELS,
+  ),
+  gauge(
+    "rhea_pd_store_slow",
+    "1 while a store is slow, by cause: disk, disk_stalled, cpu or network.",
+    ({ stores, nowMs }) =>
+      stores.flatMap((store) =>
+        SLOW_CAUSES.map((cause) => [[...labelsOf(store), cause], Number(reportedSlowCause(store, nowMs) === cause)]),
+      ),
+    [...STORE_LABELS, "cause"],
   ),
   ...STORE_GAUGES.map(([name, help, read]) =>
     gauge<Heartbeats>(

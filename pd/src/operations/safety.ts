@@ -82,11 +82,12 @@ export function leaderRefusal(
   return isEvictingLeaders(store, nowMs) ? `leaders are being evicted from store ${store.storeId}` : undefined;
 }
 
-/** The voters that may take the leadership now, without the present leader; those with the fewest leaders first, those on busy stores last. */
+/** The voters that may take the leadership now, without the present leader; those with the fewest leaders first, those on busy and then slow stores last. */
 export function leaderCandidates(region: RegionView, view: ClusterView, nowMs: number): readonly RegionPeer[] {
   const leaders = (peer: RegionPeer) => view.regions.usage(peer.storeId).leaderRegionIds.size;
   const busy = (peer: RegionPeer) => Number(isBusyStore(view.stores.get(peer.storeId)));
+  const slow = (peer: RegionPeer) => Number(view.stores.get(peer.storeId)?.isAvoided);
   return votersOf(region)
     .filter((peer) => peer.peerId !== region.leaderPeerId && leaderRefusal(region, peer, view, nowMs) === undefined)
-    .sort((a, b) => busy(a) - busy(b) || leaders(a) - leaders(b) || a.storeId - b.storeId);
+    .sort((a, b) => slow(a) - slow(b) || busy(a) - busy(b) || leaders(a) - leaders(b) || a.storeId - b.storeId);
 }

@@ -11,6 +11,8 @@ const STORE_RATE_PER_S = 8;
 /** How many operations of a kind may run at once. */
 export function limitOf(kind: OperationKind, settings: ClusterSettings): number {
   if (kind === "merge") return Math.min(settings.mergeLimit, settings.operationLimit);
+  // Each transfer waits for the slow store, so a few at a time would take minutes.
+  if (kind === "evict-slow-store") return settings.slowStoreEvictLimit;
   const own =
     kind === "better-place"
       ? settings.regionBalanceLimit

@@ -20,6 +20,7 @@ import { Planner } from "./planner.js";
 import { MetadataLoss } from "./metadata-loss.js";
 import { RestoreGate } from "./restore-gate.js";
 import { SessionTable } from "./sessions.js";
+import { SlowStoreTracker } from "./slow-store-tracker.js";
 import { StoreManager } from "./store-manager.js";
 
 const TICK_MS = 500;
@@ -64,6 +65,7 @@ export class Coordinator {
   isBootstrapped: boolean;
   readonly #options: CoordinatorOptions;
   readonly #level: FeatureLevel;
+  readonly #slowStores = new SlowStoreTracker(this);
   #timer: TimerHandle | undefined;
   #isPlanningScheduled = false;
   #isClosed = false;
@@ -181,6 +183,7 @@ export class Coordinator {
 
   #restore({ stores, regions, pins, operations, bootstrap }: PersistedState, nowMs: number): void {
     for (const store of stores) this.cluster.stores.restore(store, nowMs);
+    this.#slowStores.tick(nowMs, 0);
     const known = regions.length === 0 && bootstrap?.firstRegion ? [regionFromProto(bootstrap.firstRegion)] : regions;
     for (const region of [...known].sort((a, b) => a.version - b.version)) this.cluster.regions.put(region);
     // The record of a merged region is deleted after the merge target's is written: an earlier leader may have ended in between.
@@ -237,6 +240,7 @@ export class Coordinator {
     this.operations.tick(nowMs);
     for (const regionId of this.operations.due(nowMs)) this.dispatch(regionId);
     this.storeManager.tick(nowMs);
+    this.#slowStores.tick(nowMs, TICK_MS);
     this.planner.tick(nowMs);
     void this.#level.maybeRaise(this.#supportedLevels());
   }

@@ -107,6 +107,7 @@ export class HeartbeatProcessor {
       this.#pd.cluster.regions.peerRemovals(storeId),
     );
     if (store.lifecycle === "tombstone") return;
+    if (message.latency !== null) this.#pd.cluster.stores.recordLatency(storeId, message.latency, nowMs);
     for (const result of message.stepResults) this.#pd.operations.delayRetry(result, nowMs);
     for (const stats of message.regions) this.onRegionReport(storeId, stats, nowMs);
     for (const result of message.stepResults) this.#pd.operations.onStepResult(result, nowMs);

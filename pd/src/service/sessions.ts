@@ -52,6 +52,8 @@ export class SessionTable {
   readonly #scheduler: Scheduler;
   readonly #featureLevel: () => number;
   readonly #learnersOf: (storeId: number) => StoreLearnersInit;
+  /** By store. */
+  readonly #slowCauses = new Map<number, string>();
   #timestampsEndMs = 0;
   #isRestoring = false;
   #isScheduled = false;
@@ -108,6 +110,13 @@ export class SessionTable {
     if (outbox !== undefined) outbox.members = members;
   }
 
+  /** Tells a store why reads should avoid it, or "" if they need not; every message carries it. */
+  sendSlowCause(storeId: number, cause: string): void {
+    if (cause === (this.#slowCauses.get(storeId) ?? "")) return;
+    this.#slowCauses.set(storeId, cause);
+    this.#outbox(storeId);
+  }
+
   /** Tells every store where PD's members are. */
   broadcastMembers(members: readonly PdMemberInit[]): void {
     for (const storeId of this.#sessions.keys()) this.sendMembers(storeId, members);
@@ -146,7 +155,8 @@ export class SessionTable {
       const { outbox } = session;
       session.outbox = undefined;
       const learners = outbox?.config === undefined ? null : this.#learnersOf(session.storeId);
-      const always = { featureLevel: this.#featureLevel(), timestampsEndMs: this.#timestampsEndMs };
+      const slowCause = this.#slowCauses.get(session.storeId) ?? "";
+      const always = { featureLevel: this.#featureLevel(), timestampsEndMs: this.#timestampsEndMs, slowCause };
       if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always, isRestoring: this.#isRestoring });
     }
     this.#dirty.clear();

@@ -11,7 +11,13 @@ import {
   type StoreRequest,
   type StoreResponseInit,
 } from "@rhea/proto";
-import { isLiveStore, storeToPublicProto, type StoreView } from "../cluster/index.js";
+import {
+  isLiveStore,
+  currentLatency,
+  reportedSlowCause,
+  storeToPublicProto,
+  type StoreView,
+} from "../cluster/index.js";
 import { drainStatus, heapShortage } from "../schedule/index.js";
 import type { Coordinator } from "./coordinator.js";
 
@@ -46,6 +52,8 @@ function storeInfo(store: StoreView, coordinator: Coordinator): StoreInfoInit {
     diskLost: store.diskLost,
     evictLeadersMsLeft: Math.max(0, Math.round(store.evictLeadersUntilMs - nowMs)),
     connected: store.isConnected,
+    slowCause: store.lifecycle === "tombstone" ? "" : reportedSlowCause(store, nowMs),
+    latency: currentLatency(store, nowMs) ?? null,
   };
 }
 

@@ -23,6 +23,7 @@ interface Engine {
   readonly hotRanges: HotRanges;
   readonly pins: RegionContext["pins"];
   readonly keyspaces: HostedKeyspaces;
+  readonly slowCause: string;
 }
 
 type Listeners = Pick<
@@ -63,6 +64,7 @@ export function createRegionContext(
     },
     isShortOfSpace: (regionId) =>
       options.writesIntoReserve !== true && (tasks.space.space !== "enough" || engine.host.isShortOfSpace(regionId)),
+    slowCause: () => engine.slowCause,
     get featureLevel() {
       return parts.level.level;
     },

@@ -60,6 +60,8 @@ export class StoreEngineCore implements StoreEngine {
   readonly #context: RegionContext;
   /** The first log frame of this incarnation. PD uses it to detect a stale disk. */
   readonly logEnd: number;
+  /** Why PD wants reads to avoid this store; empty if it does not. */
+  slowCause = "";
   #host: RaftHost | undefined;
   #isClosing = false;
 
@@ -96,6 +98,7 @@ export class StoreEngineCore implements StoreEngine {
       diskTimes: parts.counters,
       isRestoring: () => this.restoreGate.isClosed,
       featureLevel: () => this.featureLevel,
+      slowCause: () => this.slowCause,
     });
     this.#context = createRegionContext(parts, this.#table, this.#tasks, this);
     this.lifecycle = new PeerLifecycle(parts, this.#table, this.#tasks, this.#context, isClosing);

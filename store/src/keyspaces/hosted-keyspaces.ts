@@ -29,7 +29,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
     options: StoreEngineOptions,
     ranges: RangeIndex<Region>,
     admission: AdmissionController,
-    cluster: Pick<Host, "isRestoring" | "featureLevel" | "diskTimes">,
+    cluster: Pick<Host, "isRestoring" | "featureLevel" | "diskTimes" | "slowCause">,
   ) {
     const onCallEnded = this.calls.count.bind(this.calls);
     this.all = new Keyspaces({ ...hostOf(options, ranges), ...cluster, onCallEnded }, admission);

@@ -17,6 +17,7 @@ import {
   type RegionStatsInit,
   type StepResultInit,
   type StoreInit,
+  type StoreLatency,
   type StoreStatsInit,
   type StoreToPdInit,
 } from "@rhea/proto";
@@ -46,6 +47,8 @@ export interface PdClientOptions {
   readonly measure: () => Promise<StoreStatsInit>;
   /** Called with the cluster's settings, at each connection and when they change. */
   readonly onConfig?: (config: ClusterConfig) => void;
+  /** Called when PD begins or ceases to avoid this store as slow; then with "". */
+  readonly onSlowCause?: (cause: string) => void;
   /** PD refuses this store permanently: the process must stop. */
   readonly onRefused: (error: RheaError) => void;
 }
@@ -118,6 +121,10 @@ export class PdClient {
       this.#changeTimer = undefined;
       this.#sendChanges();
     });
+  }
+
+  reportLatency(latency: StoreLatency): void {
+    if (!this.#isClosed) this.#send({ latency });
   }
 
   /** Tells PD that this store is transferring its leaders away. */
@@ -229,6 +236,10 @@ export class PdClient {
     if (message.learners !== null) this.#options.learners.update(message.learners);
     this.#options.timestamps.update(message.timestampsEndMs);
     if (pdHasMetadata) engine.restoreGate.set(message.isRestoring);
+    if (message.slowCause !== engine.slowCause) {
+      engine.slowCause = message.slowCause;
+      this.#options.onSlowCause?.(message.slowCause);
+    }
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;

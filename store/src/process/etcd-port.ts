@@ -1,5 +1,5 @@
 /** Opens a store's ports for etcd clients at startup, and drains them at shutdown. */
-import { RheaError, type Scheduler } from "@rhea/common";
+import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import { parseKeyspaceRoutes, type Authenticator, type KeyspaceRoutes, type Keyspaces } from "@rhea/etcd";
 import type { StoreConfig } from "./config.js";
 
@@ -8,11 +8,13 @@ export type OpenEtcdPort = (
   address: string,
   authenticator: Authenticator,
   routes: KeyspaceRoutes,
-) => Promise<{ readonly address: string; close(graceMs: number): Promise<void> }>;
+) => Promise<{ readonly address: string; drainConnections?(): void; close(graceMs: number): Promise<void> }>;
 
 export interface ServedEtcd {
   /** Empty without a port. */
   readonly url: string;
+  /** Asks clients to reconnect while this store is slow for a cause that forwarding their calls does not avoid. */
+  readonly onSlowCause: (cause: string) => void;
   /** `isOrderly` lets calls finish, including those that other stores have forwarded. */
   close(isOrderly: boolean): Promise<void>;
 }
@@ -25,6 +27,8 @@ interface Dependencies {
 
 /** The request timeout: a write to a throttled keyspace can take seconds. */
 const GRACE_MS = 7_000;
+/** A load balancer may send a client here again. The interval grows for the sake of those with no other endpoint. */
+const REDIRECT = { firstMs: 1_000, factor: 1.5, maxMs: 600_000 } as const;
 
 /** `advertised` is the store's address for native clients. Its host also goes into the etcd URLs. */
 export async function serveEtcd(
@@ -38,6 +42,15 @@ export async function serveEtcd(
     throw new RheaError("INVALID_CONFIG", "etcd.address is served by rhea-store alone");
   const routes = routesOf(config);
   const port = wanted === undefined ? undefined : await open?.(wanted, keyspaces, routes);
+  let redirectTimer: TimerHandle | undefined;
+  const redirect = (delayMs: number): void => {
+    port?.drainConnections?.();
+    redirectTimer = scheduler.setTimer(delayMs, () => redirect(Math.min(REDIRECT.factor * delayMs, REDIRECT.maxMs)));
+  };
+  const onSlowCause = (cause: string): void => {
+    redirectTimer?.cancel();
+    if (cause === "cpu" || cause === "network") redirect(REDIRECT.firstMs);
+  };
   const close = async (isOrderly: boolean): Promise<void> => {
     // First the port: a client whose stream ends must not open the next one here.
     const closed = port?.close(isOrderly ? GRACE_MS : 0);
@@ -49,12 +62,13 @@ export async function serveEtcd(
       });
     }
     await closed;
+    redirectTimer?.cancel();
   };
-  if (port === undefined) return { url: "", close };
+  if (port === undefined) return { url: "", onSlowCause, close };
   const scheme = config["tls.certFile"] === undefined ? "http" : "https";
   const origin = `${scheme}://${advertised.replace(/:\d+$/, "")}`;
   for (const [keyspace, number] of routes.ports) keyspaces.portUrls.set(keyspace, `${origin}:${number}`);
-  return { url: `${origin}:${port.address.replace(/^.*:/, "")}`, close };
+  return { url: `${origin}:${port.address.replace(/^.*:/, "")}`, onSlowCause, close };
 }
 
 function routesOf(config: StoreConfig): KeyspaceRoutes {

@@ -19,6 +19,7 @@ import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { REGION_RANGE } from "../format/keys.js";
 import type { KvEngine } from "../kv/engine.js";
+import { LatencyMonitor } from "../latency/latency-monitor.js";
 import { AddressCache } from "../pd-client/address-cache.js";
 import { LearnerCache } from "../pd-client/learner-cache.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
@@ -34,7 +35,7 @@ import { RecoveryService } from "../recovery/recovery-service.js";
 import type { StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
 import { deleteStaleDataLater, finishSettingAside, removeProgressFile } from "./stale-data.js";
-import { serveEtcd, type OpenEtcdPort } from "./etcd-port.js";
+import { serveEtcd, type OpenEtcdPort, type ServedEtcd } from "./etcd-port.js";
 import type { FakePd } from "./fake-pd.js";
 import { startFeatureLevelPoll } from "./feature-level-poll.js";
 
@@ -135,10 +136,11 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
     const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, users: caches.users };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
-    const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts);
+    const latency = closers.keep(new LatencyMonitor(env, storeId, caches.addresses, volumesOf(config, directories)));
+    const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts, latency);
     caches.addresses.update([fullStore(store)]);
     onPhase?.("registering with PD");
-    client = pd && createPdClient(dependencies, caches, { pd, engine, clusterId, store, ...files });
+    client = pd && createPdClient(dependencies, caches, { pd, engine, clusterId, store, ...files }, latency, etcd);
     closers.add(() => client?.close());
     const joined = client?.start();
     if (claimed.isNew) await joined;
@@ -306,6 +308,7 @@ async function openPorts(
   { env, fakePd, statusAddress, openEtcdPort }: StoreDependencies,
   claimed: Claimed,
   { engine, recovery }: Pick<RunningStore, "engine" | "recovery">,
+  latency: LatencyMonitor,
 ) {
   const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
   const ports = await openMemberPorts(
@@ -319,6 +322,7 @@ async function openPorts(
       addTo: (server) => {
         engine.addServices(server);
         recovery.addTo(server);
+        latency.addService(server);
       },
     },
   );
@@ -370,13 +374,23 @@ function createPdClient(
   { addresses, users, learners, timestamps }: Caches,
   options: Pick<PdClientOptions, "pd" | "engine" | "clusterId" | "store"> &
     Pick<RunningStore, "dataDirectory" | "usedSize">,
+  latency: LatencyMonitor,
+  { onSlowCause }: ServedEtcd,
 ): PdClient {
   const measure = createStoreMeasure({ ...env, ...options, activeMs });
   const onConfig = (clusterConfig: ClusterConfig): void => {
     onLogLevel?.(clusterConfig.logLevel ?? "");
     if (clusterConfig.users !== null) users.update(clusterConfig.users.list);
   };
-  return new PdClient({ ...options, env, addresses, learners, timestamps, measure, onConfig, onRefused: onFatal });
+  const listeners = { onConfig, onSlowCause, onRefused: onFatal };
+  const client = new PdClient({ ...options, ...listeners, env, addresses, learners, timestamps, measure });
+  latency.start((measured) => client.reportLatency(measured));
+  return client;
+}
+
+/** One directory on each volume that the store may have. */
+function volumesOf({ logDir }: StoreConfig, { dataDirectory, logDirectory }: IdentityDirectories): string[] {
+  return logDir === undefined ? [logDirectory] : [logDirectory, dataDirectory];
 }
 
 async function prepareDirectory(disk: Disk, directory: string): Promise<void> {

@@ -46,6 +46,10 @@ export class ReadQueue implements BatchTask {
   runBatch(): void {
     const all = this.#pending;
     if (all.length === 0) return;
+    if (isStalledFollower(this.#region)) {
+      this.failAll(notLeaderError(this.#region));
+      return;
+    }
     this.#pending = [];
     const batch = this.#region.context.readBatcher.beginRound(all.length);
     const startMs = this.#freshness.beginRound();
@@ -74,6 +78,11 @@ export class ReadQueue implements BatchTask {
     this.#pending = [];
     for (const { id, sink } of all) sink.error(id, error);
   }
+}
+
+/** Its reads would wait for entries that it cannot store, so they are redirected to the leader at once. */
+function isStalledFollower(region: RegionView): boolean {
+  return region.context.slowCause() === "disk_stalled" && !region.isLeader;
 }
 
 function serve(region: RegionView, pending: PendingRead): void {
@@ -141,6 +150,8 @@ function withRoutingHints(region: RegionView, { read, epoch }: PendingRead, resu
   const membersChanged = epoch !== undefined && epoch.confVer < region.descriptor.epoch.confVer;
   // A replica that has not asked its leader may name one that is long gone.
   const usedReadIndex = !region.isLeader && !read.stale && read.maxStalenessMs === 0;
+  const slowCause = region.context.slowCause();
+  if (slowCause !== "") Object.assign(result, { slowCause });
   if (!usedReadIndex && !membersChanged) return result;
   // In place: a spread copy, and encoding one, would cost as much as all the rest of a get.
   return Object.assign(result, { membersChanged, leaderStoreId: usedReadIndex ? (region.leader?.storeId ?? 0) : 0 });

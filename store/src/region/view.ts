@@ -40,6 +40,8 @@ export interface StoreView {
   readonly pins: { add(region: RegionView, range: KeyRange, user: number): number };
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
   isShortOfSpace(regionId: number): boolean;
+  /** Why PD wants reads to avoid this store; empty if it does not. */
+  slowCause(): string;
   /** The cluster's feature level in effect: formats and commands of a higher one must not be written. */
   readonly featureLevel: number;
   /** Address of a store for leader hints. */

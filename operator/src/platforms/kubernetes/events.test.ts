@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import type { PdOperation } from "../../plan/index.js";
-import { operation } from "../../plan/testing/plan-fixture.js";
-import { recordRepairEvents } from "./events.js";
+import { operation, pdStore } from "../../plan/testing/plan-fixture.js";
+import { recordRepairEvents, recordSlowStoreEvents } from "./events.js";
 import { ReconcilerState } from "./reconciler-state.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
@@ -35,5 +35,19 @@ describe("events of broken replicas", () => {
       "ReplicaBroken region 5 has peer 1 broken: quarantined",
       "ReplicaBroken region 5 has peer 4 broken: quarantined",
     ]);
+  });
+});
+
+describe("events of slow stores", () => {
+  it("name store and cause once, also the second time", () => {
+    const notes: string[] = [];
+    const context = {
+      deps: { events: { record: ({ note }: { note: string }) => void notes.push(note) }, logger: silentLogger },
+      objects: makeFixture().objects(),
+      reconcilerState: new ReconcilerState("uid"),
+    };
+    const [healthy, slow] = [pdStore(0), pdStore(0, { name: "s", slowness: "slow disk" })];
+    for (const store of [healthy, slow, slow, healthy, slow]) recordSlowStoreEvents(context, [store]);
+    assert.deepEqual(notes, ["s has a slow disk", "no store is slow any more", "s has a slow disk"]);
   });
 });

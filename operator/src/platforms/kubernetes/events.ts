@@ -1,7 +1,14 @@
-/** Records Kubernetes Events on a RheaCluster for executed actions, blocked work and replica repairs. */
+/** Records Kubernetes Events on a RheaCluster for executed actions, blocked work, slow stores and replica repairs. */
 import { API_VERSION, KIND } from "../../api/index.js";
 import { defined } from "../../defined.js";
-import { describeStep, type Action, type Blocked, type PdOperation } from "../../plan/index.js";
+import {
+  describeSlowStores,
+  describeStep,
+  type Action,
+  type Blocked,
+  type PdOperation,
+  type PdStore,
+} from "../../plan/index.js";
 import type { EventInput } from "../../runtime/index.js";
 import type { PlatformDeps } from "./deps.js";
 import type { ReconcileContext } from "./reconcile-context.js";
@@ -68,6 +75,17 @@ export function recordRepairEvents(context: EventContext, operations: readonly P
     });
   }
   reconcilerState.repairs = new Set(repairs.map(({ operationId }) => operationId));
+}
+
+/** Records when a store turns slow or its cause changes, and when no store is slow any more. */
+export function recordSlowStoreEvents(context: EventContext, stores: readonly PdStore[]): void {
+  const { reconcilerState } = context;
+  const [before, now] = [reconcilerState.slowStores, describeSlowStores(stores)];
+  for (const note of now)
+    if (!before.includes(note)) record(context, { type: "Warning", reason: "StoreSlow", action: "Observe", note });
+  if (before.length > 0 && now.length === 0)
+    record(context, { type: "Normal", reason: "NoStoreSlow", action: "Observe", note: "no store is slow any more" });
+  reconcilerState.slowStores = now;
 }
 
 export function recordVolumesLost(context: EventContext, note: string): void {

@@ -10,7 +10,7 @@ import { syncBackup, type BackupOutcome } from "./backups/sync-backup.js";
 import { syncCertificates, type CertificatesState } from "./certificates.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
-import { recordActionEvents, recordBlockedEvents, recordRepairEvents } from "./events.js";
+import { recordActionEvents, recordBlockedEvents, recordRepairEvents, recordSlowStoreEvents } from "./events.js";
 import { execute, needsPersistedState, type ExecuteContext } from "./execute.js";
 import { withGatewayConditions, type GatewayOutcome } from "./gateway/status.js";
 import { syncGateway } from "./gateway/sync-gateway.js";
@@ -312,6 +312,7 @@ async function writeStatus(
   });
   recordBlockedEvents(context, blocked, times.nowMs);
   recordRepairEvents(context, observed.view?.operations ?? []);
+  if (observed.view !== undefined) recordSlowStoreEvents(context, observed.view.stores);
   deps.metrics?.record(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);
   deps.metrics?.recordColocation(objects.identity, planned.colocation);
   if (!needsWrite(reconcilerState, "cluster", status, objects.object.status, times.nowMs)) return;

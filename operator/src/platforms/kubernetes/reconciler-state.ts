@@ -50,6 +50,8 @@ export class ReconcilerState {
   blockedSince = new Map<string, { readonly sinceMs: number; readonly isRecorded: boolean }>();
   /** Ids of the PD repair operations that have had their event. */
   repairs = new Set<number>();
+  /** The notes of the StoreSlow events that still hold. */
+  slowStores: readonly string[] = [];
   /** The cached certificate plan, valid until its input changes or its next deadline. */
   certificates: { readonly cacheKey: string; readonly plan: CertificatePlan } | undefined;
   /** The user-provided CA, as last read. */

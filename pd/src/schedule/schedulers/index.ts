@@ -4,11 +4,13 @@ import { keyspaceLeadersScheduler, keyspacePeersScheduler } from "./balance-keys
 import { balanceLeadersScheduler } from "./balance-leaders.js";
 import { balanceRegionsScheduler } from "./balance-regions.js";
 import { evictLeadersScheduler } from "./evict-leaders.js";
+import { evictSlowStoresScheduler } from "./evict-slow-stores.js";
 import { hotReadScheduler, hotWriteScheduler } from "./hot-regions.js";
 import { scatterScheduler } from "./scatter.js";
 
 export const SCHEDULERS: readonly ClusterScheduler[] = [
   evictLeadersScheduler,
+  evictSlowStoresScheduler,
   hotWriteScheduler,
   hotReadScheduler,
   scatterScheduler,

@@ -1,0 +1,7 @@
+/** Reports the stores that PD finds slow. They do not affect Ready, because the cluster serves without them. */
+import type { PdStore } from "./observed.js";
+
+/** One phrase for each slow store, such as "demo-store-1 has a slow disk". */
+export function describeSlowStores(stores: readonly PdStore[]): string[] {
+  return stores.flatMap(({ name, slowness }) => (slowness === undefined ? [] : `${name} has a ${slowness}`));
+}

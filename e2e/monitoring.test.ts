@@ -70,8 +70,21 @@ describe("monitoring a cluster", function () {
     return page(address);
   }
 
+  async function gatewayPage(): Promise<string> {
+    const gateway = launch(inClone("gateway/dist/bin/rhea-gateway.js"), [
+      "--pd",
+      pd.address,
+      "--address",
+      "127.0.0.1:0",
+    ]);
+    const [, address = ""] = await gateway.says(/status (\S+)\n/, 60_000);
+    return page(address);
+  }
+
   it("every metric that an alert or a panel names is served, with the label values that it asks for", async () => {
-    const text = [await page(store.status), await page(pd.status), await operatorPage()].join("\n");
+    const text = [await page(store.status), await page(pd.status), await operatorPage(), await gatewayPage()].join(
+      "\n",
+    );
     const selectors = queries().flatMap(selectorsOf);
     assert.ok(selectors.length > 60 && selectors.some(({ labels }) => labels.length > 0), `${selectors.length} found`);
     const has = (pattern: string): boolean => new RegExp(pattern, "m").test(text);

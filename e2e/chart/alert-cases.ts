@@ -116,6 +116,7 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   RheaAuditLinesDropped: {
     firing: [
       { [store("rhea_store_audit_dropped_lines_total")]: "0+1" },
+      { 'rhea_gateway_audit_dropped_lines_total{namespace="kv",pod="demo-gateway-0"}': "0+1" },
       { [pd("rhea_pd_audit_dropped_lines_total", 'pod="demo-pd-0"')]: "0+1" },
     ],
     quiet: [{ [store("rhea_store_audit_dropped_lines_total")]: 7 }],

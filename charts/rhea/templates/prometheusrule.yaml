@@ -190,7 +190,7 @@ spec:
           annotations:
             summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has sent no heartbeat for {{ $value | humanizeDuration }}." | quote }}
         - alert: RheaAuditLinesDropped
-          expr: increase(rhea_store_audit_dropped_lines_total[10m]) > 0 or increase(rhea_pd_audit_dropped_lines_total[10m]) > 0
+          expr: increase(rhea_store_audit_dropped_lines_total[10m]) > 0 or increase(rhea_pd_audit_dropped_lines_total[10m]) > 0 or increase(rhea_gateway_audit_dropped_lines_total[10m]) > 0
           for: 1m
           labels: { severity: warning }
           annotations:

@@ -49,6 +49,7 @@ export function openAuditLog(config: AuditConfig, { server, logger, reserve }: O
   const winston = createRequire(import.meta.url)("winston") as typeof Winston;
   const lines = winston.createLogger({
     format: winston.format.printf(({ event }) => auditLine(event as AuditEvent, server, Date.now())),
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- winston declares its transports twice
     transports: [new winston.transports.Stream({ stream, eol: "\n" })],
   });
   return {

@@ -61,12 +61,14 @@ export class Users {
     throw new Problem(
       "PERMISSION_DENIED",
       `the ServiceAccount ${account} belongs to ${whose}: list it in the serviceAccounts of one user`,
+      { caller: { serviceAccount: account } },
     );
   }
 
   /** Rejects with PERMISSION_DENIED for an unknown user. */
   async login(user: string): Promise<Login> {
-    if (!this.#names.includes(user)) throw new Problem("PERMISSION_DENIED", `the gateway has no user ${user}`);
+    if (!this.#names.includes(user))
+      throw new Problem("PERMISSION_DENIED", `the gateway has no user ${user}`, { caller: { user } });
     const known = this.#logins.get(user);
     if (known !== undefined) return known;
     const opening = this.#open(user);

@@ -81,7 +81,9 @@ export const INVALID: Described = { operation: "invalid" };
 function byKind<Name extends string, Row>(kinds: Record<Name, number>, rows: Record<Name, Row>) {
   const operationOf = (name: Name): string => name.replace(/^[A-Z]+_/, "").toLowerCase();
   const names = Object.keys(rows) as Name[];
-  return new Map(names.map((name) => [Number(kinds[name]), { operation: operationOf(name), row: rows[name] }]));
+  return new Map<number, { operation: string; row: Row }>(
+    names.map((name) => [kinds[name], { operation: operationOf(name), row: rows[name] }]),
+  );
 }
 const COMMAND_ROWS = byKind(CommandKind, COMMANDS);
 const READ_ROWS = byKind(ReadKind, READS);

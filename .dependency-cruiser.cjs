@@ -18,8 +18,9 @@ const ARROWS = {
   history: ["common"],
   dashboard: ["client", "common"],
   gateway: ["client", "rpc", "common", "proto", "embedded"], // embedded: the store of its tests
-  operator: ["dashboard", "client", "rpc", "common", "proto"],
-  cli: ["backup", "dashboard", "client", "operator", "history", "etcd", "rpc", "common", "proto"],
+  resources: ["client", "rpc", "common", "proto"],
+  operator: ["resources", "dashboard", "client", "rpc", "common", "proto"],
+  cli: ["backup", "dashboard", "client", "resources", "operator", "history", "etcd", "rpc", "common", "proto"],
   sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "history", "operator"],
 };
 const PACKAGES = Object.keys(ARROWS);
@@ -103,6 +104,13 @@ module.exports = {
         dependencyTypes: ["local"],
         dependencyTypesNot: ["aliased"],
       },
+    },
+    {
+      name: "rheactl-without-operator",
+      comment: "Of cli, only the kubectl plugin imports the operator, for its Kubernetes client.",
+      severity: "error",
+      from: { path: "^cli/src/", pathNot: "^cli/src/(?:kubernetes/|bin/kubectl-rhea)" },
+      to: { path: "^operator/" },
     },
     {
       name: "no-cycles",

@@ -10,7 +10,7 @@ import { ROOT } from "./setup.mjs";
  */
 const GENERATORS = [
   { script: "proto/generate.mjs", output: "proto/gen" },
-  { script: "operator/generate-api.mjs", output: "operator/src/api/gen" },
+  { script: "resources/generate-api.mjs", output: "resources/src/api/gen" },
   { script: "charts/copy-crds.mjs", output: "charts/rhea/files/crds" },
   { script: "scripts/reference.mjs", output: "docs/reference" },
 ];

@@ -21,5 +21,5 @@ export {
   nativeStore,
   previewData,
   syncData,
-} from "./data/index.js";
-export type { Change, DataPlan, DataStore, DesiredData, Refusal } from "./data/index.js";
+} from "@rhea/resources/data";
+export type { Change, DataPlan, DataStore, DesiredData, Refusal } from "@rhea/resources/data";

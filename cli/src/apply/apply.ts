@@ -2,21 +2,19 @@
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
+import { dataDocuments, readManifests, type DataDocument } from "@rhea/resources";
 import {
   CLI_MANAGER,
-  dataDocuments,
   declarationOf,
   describePlan,
   previewData,
-  readManifests,
   syncData,
   type Change,
-  type DataDocument,
   type DataPlan,
   type DataStore,
   type DesiredData,
   type Refusal,
-} from "@rhea/operator";
+} from "@rhea/resources/data";
 import { ExitStatus } from "../command-line.js";
 import { printText, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";

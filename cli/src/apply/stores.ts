@@ -3,8 +3,9 @@ import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { readTextFile } from "@rhea/common/env-node";
-import { nativeStore, type DataDocument, type DataStore } from "@rhea/operator";
-import { connectKeyspaceStore } from "@rhea/operator/env-node";
+import type { DataDocument } from "@rhea/resources";
+import { nativeStore, type DataStore } from "@rhea/resources/data";
+import { connectKeyspaceStore } from "@rhea/resources/env-node";
 import type { CommandContext } from "../commands/context.js";
 
 export interface StoreOptions {

@@ -6,7 +6,7 @@ import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
 // Compiling the command on demand would count against the first test's timeout.
-await Promise.all([import("./restore.js"), import("@rhea/operator")]);
+await Promise.all([import("./restore.js"), import("@rhea/resources/data")]);
 
 const FIXTURE = new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url).href;
 

@@ -94,7 +94,7 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
 /** A RheaData's ownership records lie outside its prefix, so only a restore of all keys takes them back too. */
 async function managedKeysWarnings({ client }: RestoreDependencies, scope: RestoreScope): Promise<string[]> {
   if (scope.kind !== "prefix" || scope.from + scope.to === "") return [];
-  const { dataObjectsAt } = await import("@rhea/operator");
+  const { dataObjectsAt } = await import("@rhea/resources/data");
   return (await dataObjectsAt(client, fromLatin1(scope.to).toString())).map(
     (name) =>
       `RheaData ${name} manages keys in this prefix: it may overwrite restored values, and keys that it has pruned come back without an owner; to roll its keys back, revert its document instead`,

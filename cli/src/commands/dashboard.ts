@@ -1,7 +1,7 @@
 /** `rheactl dashboard`, which `kubectl rhea dashboard` also runs. */
 import { once } from "node:events";
 import { startDashboard } from "@rhea/dashboard";
-import { dataOwners } from "@rhea/operator";
+import { dataOwners } from "@rhea/resources/data";
 import type { Target } from "../environment.js";
 import { renderRecord, write } from "../output.js";
 import { interruptible, type CommandContext } from "./context.js";

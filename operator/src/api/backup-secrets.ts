@@ -1,4 +1,4 @@
-import type { BackupLocation } from "./gen/rhea-cluster.js";
+import type { BackupLocation } from "@rhea/resources";
 
 /** Decoded entries by the name of their Secret. */
 export type SecretTexts = ReadonlyMap<string, Readonly<Record<string, string>>>;

@@ -1,14 +1,31 @@
 /** Reads a cluster file: one RheaCluster and the objects that belong to it. */
 import { fileError, type YamlIssue } from "@rhea/common";
+import {
+  BACKUP_KIND,
+  CEL_RULES,
+  KEYSPACE_CEL_RULES,
+  KEYSPACE_KIND,
+  KIND,
+  clusterNamespaceOf,
+  dataDocuments,
+  isData,
+  isMap,
+  issueAt,
+  keyspaceNameOf,
+  labelOf,
+  namespaceProblem,
+  readManifests,
+  reservedNameProblem,
+  ruleIssues,
+  textAt,
+  valueAt,
+  type DataDocument,
+  type RheaBackup,
+  type RheaCluster,
+  type RheaData,
+  type RheaKeyspace,
+} from "@rhea/resources";
 import { secretsOf, type SecretTexts } from "./backup-secrets.js";
-import { dataDocuments, isData, type DataDocument } from "./data-documents.js";
-import { BACKUP_KIND, type RheaBackup } from "./gen/rhea-backup.js";
-import { CEL_RULES, KIND, type RheaCluster } from "./gen/rhea-cluster.js";
-import type { RheaData } from "./gen/rhea-data.js";
-import { KEYSPACE_CEL_RULES, KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
-import { clusterNamespaceOf, keyspaceNameOf, namespaceProblem, reservedNameProblem } from "./keyspace-name.js";
-import { isMap, issueAt, labelOf, readManifests, ruleIssues, textAt } from "./manifests.js";
-import { valueAt } from "./rules.js";
 
 /** The objects of a cluster file, without their status and the metadata that Kubernetes maintains. */
 export interface ClusterManifests {

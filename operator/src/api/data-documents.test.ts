@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { RheaError } from "@rhea/common";
 import { createRandom } from "@rhea/testkit";
+import { dataDocuments, readManifests } from "@rhea/resources";
 import { parseManifests } from "./cluster-file.js";
-import { dataDocuments } from "./data-documents.js";
-import { readManifests } from "./manifests.js";
 
 const head = (kind: string) => `---\napiVersion: rheakv.io/v1alpha1\nkind: ${kind}\nmetadata: { name: app }\nspec:\n`;
 const data = (field: string) => `${head("RheaData")}  clusterName: demo\n  prefix: app/\n  ${field}\n`;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { parse, parseAllDocuments } from "yaml";
+import { RHEA_CLUSTER_SCHEMA } from "@rhea/resources";
 import { parseClusterFile, parseManifests } from "./cluster-file.js";
-import { RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);
 const read = (name: string) => readFileSync(new URL(name, EXAMPLES), "utf8");

@@ -3,9 +3,8 @@ import { readFileSync, readdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { Environment } from "@marcbachmann/cel-js";
 import { parse, parseAllDocuments } from "yaml";
+import { RHEA_CLUSTER_SCHEMA, RHEA_STORE_SCHEMA } from "@rhea/resources";
 import { parseClusterFile } from "./cluster-file.js";
-import { RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
-import { RHEA_STORE_SCHEMA } from "./gen/rhea-store.js";
 
 const GITOPS = new URL("../../../examples/gitops/", import.meta.url);
 const read = (name: string) => readFileSync(new URL(name, GITOPS), "utf8");

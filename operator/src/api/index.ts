@@ -1,6 +1,6 @@
 /**
- * api: the custom resources. Types, schemas and CEL rules are generated from `crds/*.yaml`. This folder adds defaulting, and for local clusters, which
- * have no API server, the parsing and validation of manifests. It knows nothing of a running cluster.
+ * api: adds defaults, process settings and local cluster files to the custom resources of `@rhea/resources`, whose
+ * types it passes on. It knows nothing of a running cluster.
  */
 /** @public Released. */
 export { parseClusterFile } from "./cluster-file.js";
@@ -20,38 +20,47 @@ export {
 export type { ProcessSettings } from "./process-settings.js";
 export { podOf, resolveCluster } from "./resolve.js";
 export type { DesiredCluster, DesiredEtcd, DesiredGateway, DesiredPod, DesiredStorage } from "./resolve.js";
-export { API_VERSION, KIND } from "./gen/rhea-cluster.js";
-export { STORE_KIND } from "./gen/rhea-store.js";
-export type {
-  BackupLocation,
-  BackupSpec,
-  ClusterBackupStatus,
-  BlockedStatus,
-  Condition,
-  MetadataSpec,
-  PdMemberStatus,
-  PlannedAction,
-  PodTemplate,
-  RheaCluster,
-  RheaClusterSpec,
-  RheaClusterStatus,
-  StoreStatus,
-} from "./gen/rhea-cluster.js";
-export { KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
-export type { RheaKeyspace, RheaKeyspaceSpec, RheaKeyspaceStatus } from "./gen/rhea-keyspace.js";
-export { quantityBytes } from "./quantity.js";
-export type { RheaStore, RheaStoreSpec, RheaStoreStatus } from "./gen/rhea-store.js";
+export { secretsOf, type SecretTexts } from "./backup-secrets.js";
+export { routeDnsNames, routeSettings } from "./keyspace-routes.js";
 export {
+  API_VERSION,
+  BACKUP_KIND,
+  KEYSPACE_KIND,
+  KIND,
+  STORE_KIND,
   clusterNamespaceOf,
+  dataDocuments,
   isCrossNamespace,
   keyspaceNameOf,
   namespaceProblem,
+  quantityBytes,
+  readManifests,
   reservedNameProblem,
-} from "./keyspace-name.js";
-export { BACKUP_KIND } from "./gen/rhea-backup.js";
-export type { RheaBackupSpec, RheaBackupStatus } from "./gen/rhea-backup.js";
-export { secretsOf, type SecretTexts } from "./backup-secrets.js";
-export { routeDnsNames, routeSettings } from "./keyspace-routes.js";
-export { dataDocuments, sourceRefOf, type DataDocument, type SourceObject, type SourceRef } from "./data-documents.js";
-export type { RheaDataSpec, RheaDataStatus } from "./gen/rhea-data.js";
-export { readManifests } from "./manifests.js";
+  sourceRefOf,
+  type BackupLocation,
+  type BackupSpec,
+  type BlockedStatus,
+  type ClusterBackupStatus,
+  type Condition,
+  type DataDocument,
+  type MetadataSpec,
+  type PdMemberStatus,
+  type PlannedAction,
+  type PodTemplate,
+  type RheaBackupSpec,
+  type RheaBackupStatus,
+  type RheaCluster,
+  type RheaClusterSpec,
+  type RheaClusterStatus,
+  type RheaDataSpec,
+  type RheaDataStatus,
+  type RheaKeyspace,
+  type RheaKeyspaceSpec,
+  type RheaKeyspaceStatus,
+  type RheaStore,
+  type RheaStoreSpec,
+  type RheaStoreStatus,
+  type SourceObject,
+  type SourceRef,
+  type StoreStatus,
+} from "@rhea/resources";

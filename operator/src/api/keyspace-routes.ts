@@ -1,5 +1,5 @@
 /** Turns the ports and TLS server names that select keyspaces into store settings and certificate names. */
-import type { EtcdSpec } from "./gen/rhea-cluster.js";
+import type { EtcdSpec } from "@rhea/resources";
 
 type Routes = Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain">;
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
+import { RHEA_CLUSTER_SCHEMA, valueAt } from "@rhea/resources";
 import { KUBERNETES_FIELDS, fieldsWithoutLocalEffect, resolveLocalCluster } from "./local-fields.js";
-import { valueAt } from "./rules.js";
 
 describe("fields without local effect", () => {
   it("are named as far as the file sets them", () => {

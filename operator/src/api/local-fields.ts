@@ -1,6 +1,5 @@
-import type { RheaCluster } from "./gen/rhea-cluster.js";
+import { valueAt, type RheaCluster } from "@rhea/resources";
 import { resolveCluster, type DesiredCluster } from "./resolve.js";
-import { valueAt } from "./rules.js";
 
 /** Fields that only Kubernetes gives a meaning to, as paths below `spec`. */
 export const KUBERNETES_FIELDS: readonly string[] = [

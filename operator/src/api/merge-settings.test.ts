@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { MergeSpec } from "./gen/rhea-cluster.js";
+import type { MergeSpec } from "@rhea/resources";
 import { asFlags, clusterSettings, pdSettings } from "./process-settings.js";
 import { resolveCluster } from "./resolve.js";
 

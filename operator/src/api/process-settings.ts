@@ -2,7 +2,7 @@
 import { Document } from "yaml";
 import { flagName } from "@rhea/common";
 import { CLUSTER_SETTINGS, type ClusterSettingName } from "@rhea/proto";
-import type { AuditSpec, ChangelogSpec, ProceduresSpec, RaftSpec } from "./gen/rhea-cluster.js";
+import type { AuditSpec, ChangelogSpec, ProceduresSpec, RaftSpec } from "@rhea/resources";
 import { DEFAULT_CHANGELOG, type DesiredCluster } from "./resolve.js";
 
 /** Values by their dotted keys in a program's configuration. What is undefined or an empty list is left out. */

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { Document, parse } from "yaml";
-import { RHEA_CLUSTER_SCHEMA, type RheaClusterSpec } from "./gen/rhea-cluster.js";
+import { RHEA_CLUSTER_SCHEMA, valueAt, type RheaClusterSpec } from "@rhea/resources";
 import { resolveCluster } from "./resolve.js";
-import { valueAt } from "./rules.js";
 
 type Spec = Omit<Partial<RheaClusterSpec>, "stores"> & { readonly stores?: Partial<RheaClusterSpec["stores"]> };
 const resolved = ({ stores, ...spec }: Spec, defaultImage = "registry.example:5000/team/rhea:1.0.0@sha256:ab") =>

@@ -1,25 +1,25 @@
 /** Applies the defaults to a RheaCluster, which gives the desired state for the planner and the object builders. */
+import {
+  quantityBytes,
+  type AutoscaleSpec,
+  type EtcdServiceSpec,
+  type EtcdSpec,
+  type GatewaySpec,
+  type MergeSpec,
+  type MetadataSpec,
+  type PauseSpec,
+  type PdSpec,
+  type PluginsSpec,
+  type PodTemplate,
+  type ProceduresSpec,
+  type ResourceLimits,
+  type RheaCluster,
+  type StorageSpec,
+  type StoresSpec,
+  type Toleration,
+  type UserSpec,
+} from "@rhea/resources";
 import { defined } from "../defined.js";
-import type {
-  AutoscaleSpec,
-  EtcdServiceSpec,
-  EtcdSpec,
-  GatewaySpec,
-  MergeSpec,
-  MetadataSpec,
-  PauseSpec,
-  PdSpec,
-  PluginsSpec,
-  PodTemplate,
-  ProceduresSpec,
-  ResourceLimits,
-  RheaCluster,
-  StorageSpec,
-  StoresSpec,
-  Toleration,
-  UserSpec,
-} from "./gen/rhea-cluster.js";
-import { quantityBytes } from "./quantity.js";
 
 /** The volume that each store, or each PD member, gets. */
 export interface DesiredStorage {

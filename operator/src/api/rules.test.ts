@@ -1,12 +1,21 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { CEL_RULES, type CelRule } from "./gen/rhea-cluster.js";
-import { DATA_CEL_RULES, DATA_KIND } from "./gen/rhea-data.js";
-import { KEYSPACE_CEL_RULES, KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
-import { STORE_CEL_RULES, STORE_KIND } from "./gen/rhea-store.js";
+import {
+  CEL_RULES,
+  DATA_CEL_RULES,
+  DATA_KIND,
+  KEYSPACE_CEL_RULES,
+  KEYSPACE_KIND,
+  STORE_CEL_RULES,
+  STORE_KIND,
+  brokenRules,
+  dataSchemaIssues,
+  keyspaceSchemaIssues,
+  schemaIssues,
+  storeSchemaIssues,
+  type CelRule,
+} from "@rhea/resources";
 import { RULE_CASES, type RuleCase } from "../testing/rule-cases.js";
-import { brokenRules } from "./rules.js";
-import { dataSchemaIssues, keyspaceSchemaIssues, schemaIssues, storeSchemaIssues } from "./schema-check.js";
 
 const named = ({ path, rule }: { path: string; rule: string }) => `${path || "."}: ${rule}`;
 

@@ -7,7 +7,7 @@ import { connectAdmin } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
-import { nativeStore, type DataStore } from "../data/index.js";
+import { nativeStore, type DataStore } from "@rhea/resources/data";
 import type { PdTarget } from "../platforms/kubernetes/index.js";
 
 const TIMEOUT_MS = 3_000;

@@ -1,6 +1,6 @@
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { startDashboard, type Dashboard } from "@rhea/dashboard";
-import { dataOwners } from "../data/index.js";
+import { dataOwners } from "@rhea/resources/data";
 import type { LocalCluster } from "../platforms/process/index.js";
 
 /** Serves the dashboard of `npm start` and `rhea` on a free port. `rheactl` is how the user invokes that command. */

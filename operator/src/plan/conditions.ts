@@ -1,4 +1,4 @@
-import type { Condition } from "../api/gen/rhea-cluster.js";
+import type { Condition } from "@rhea/resources";
 import { describeStep, type Action, type Blocked } from "./action.js";
 
 /** A condition without `lastTransitionTime`, which the platform adds. */

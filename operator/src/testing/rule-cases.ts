@@ -1,7 +1,16 @@
-import { API_VERSION, KIND, type RheaCluster, type RheaClusterSpec } from "../api/gen/rhea-cluster.js";
-import { DATA_KIND, type RheaData } from "../api/gen/rhea-data.js";
-import { KEYSPACE_KIND, type RheaKeyspace } from "../api/gen/rhea-keyspace.js";
-import { STORE_KIND, type RheaStore, type RheaStoreSpec } from "../api/gen/rhea-store.js";
+import {
+  API_VERSION,
+  DATA_KIND,
+  KEYSPACE_KIND,
+  KIND,
+  STORE_KIND,
+  type RheaCluster,
+  type RheaClusterSpec,
+  type RheaData,
+  type RheaKeyspace,
+  type RheaStore,
+  type RheaStoreSpec,
+} from "@rhea/resources";
 
 /**
  * A test case for CRD validation: a create or an update, with its expected result. Unit tests evaluate it with the CEL library, and end-to-end tests

@@ -1,6 +1,6 @@
 /** The sizes of bound claims: how they follow the spec, and how far the spec may be lowered. */
+import { quantityBytes } from "@rhea/resources";
 import type { RheaClusterStatus } from "../../api/index.js";
-import { quantityBytes } from "../../api/quantity.js";
 import type { PersistentVolumeClaim, StorageClass } from "../../kube/index.js";
 import { REQUESTED_SIZE_ANNOTATION, claimName, type Component } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";

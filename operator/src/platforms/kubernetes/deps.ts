@@ -1,8 +1,8 @@
 /** The Kubernetes platform's injected dependencies. Nothing in this folder reads a clock, a file or a socket directly. */
 import type { Admin } from "@rhea/client";
 import type { Environment } from "@rhea/common";
+import type { DataStore, KeyspaceTarget } from "@rhea/resources/data";
 import type { RheaClusterSpec, RheaClusterStatus, RheaStoreSpec, RheaStoreStatus } from "../../api/index.js";
-import type { DataStore, KeyspaceTarget } from "../../data/index.js";
 import { RESOURCES, type InformerView, type KubeClient, type KubeObject, type Resource } from "../../kube/index.js";
 import type { EventRecorder, Expectations } from "../../runtime/index.js";
 import type { ReconcilerState } from "./reconciler-state.js";

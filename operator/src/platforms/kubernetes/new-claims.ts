@@ -1,7 +1,7 @@
 /** Claims of members that have not served yet. A mistyped size or class must neither block a replacement nor outlast its correction. */
 import { RheaError } from "@rhea/common";
+import { quantityBytes } from "@rhea/resources";
 import type { DesiredStorage } from "../../api/index.js";
-import { quantityBytes } from "../../api/quantity.js";
 import { defined } from "../../defined.js";
 import { RESOURCES, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";

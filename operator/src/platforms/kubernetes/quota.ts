@@ -1,4 +1,4 @@
-import { quantityValue } from "../../api/quantity.js";
+import { quantityValue } from "@rhea/resources";
 import type { Pod } from "../../kube/index.js";
 
 /** Whether an error is a ResourceQuota's refusal of a pod that will fit once `old` is deleted. A dry run counts both pods. */

@@ -1,6 +1,5 @@
 import { RheaError, silentLogger } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
-import type { DataDocument } from "../../api/index.js";
 import {
   DataConnections,
   declarationOf,
@@ -9,8 +8,9 @@ import {
   type DataPlan,
   type Refusal,
   type StoreAddress,
-} from "../../data/index.js";
-import { connectKeyspaceStore } from "../../env-node/keyspace-store.js";
+} from "@rhea/resources/data";
+import { connectKeyspaceStore } from "@rhea/resources/env-node";
+import type { DataDocument } from "../../api/index.js";
 import { connectNativeStore } from "../../env-node/pd-connector.js";
 import { createController, type Controller } from "../../runtime/controller.js";
 import { WorkQueue } from "../../runtime/work-queue.js";

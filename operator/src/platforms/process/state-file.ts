@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
+import type { DataRef } from "@rhea/resources/data";
 import type { RheaBackupStatus, RheaCluster } from "../../api/index.js";
-import type { DataRef } from "../../data/index.js";
 import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { ProcessIdentity } from "./process-identity.js";

@@ -1,5 +1,5 @@
 /** The informer and the workers of RheaData objects. */
-import { DataConnections } from "../../../data/index.js";
+import { DataConnections } from "@rhea/resources/data";
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";

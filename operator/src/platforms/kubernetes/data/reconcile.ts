@@ -1,7 +1,6 @@
 /** Reconciles one RheaData: finds its store, applies or releases its keys, and reports the result. */
 import { isDeepStrictEqual } from "node:util";
 import { RheaError } from "@rhea/common";
-import { clusterNamespaceOf, sourceRefOf } from "../../../api/index.js";
 import {
   declarationOf,
   describePlan,
@@ -10,7 +9,8 @@ import {
   type DataStore,
   type DesiredData,
   type Refusal,
-} from "../../../data/index.js";
+} from "@rhea/resources/data";
+import { clusterNamespaceOf, sourceRefOf } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
 import type { PlatformDeps } from "../deps.js";

@@ -1,7 +1,7 @@
 /** Computes the status of a RheaData. Pure. */
 import { isDeepStrictEqual } from "node:util";
+import { describePlan, type DataPlan } from "@rhea/resources/data";
 import type { RheaDataSpec, RheaDataStatus } from "../../../api/index.js";
-import { describePlan, type DataPlan } from "../../../data/index.js";
 import { RESOURCES, type KubeObject, type Resource } from "../../../kube/index.js";
 import { healthStatus } from "../kstatus.js";
 import { withoutNumbers } from "../without-numbers.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
+import { DataConnections, type DataStore } from "@rhea/resources/data";
 import type { RheaDataSpec } from "../../../api/index.js";
-import { DataConnections, type DataStore } from "../../../data/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { KEYSPACES } from "../keyspaces/observed.js";
 import { KeyspaceFixture } from "../keyspaces/testing/keyspace-fixture.js";

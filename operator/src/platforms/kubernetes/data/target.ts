@@ -1,6 +1,6 @@
 /** Decides which store a RheaData refers to, and whether its namespace may write there. */
+import type { DataConnections, StoreAddress } from "@rhea/resources/data";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, namespaceProblem } from "../../../api/index.js";
-import type { DataConnections, StoreAddress } from "../../../data/index.js";
 import { keyOf, objectKey } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";

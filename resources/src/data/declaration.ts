@@ -1,6 +1,6 @@
 /** Merges a RheaData's inline data and its sources into one set of keys. */
 import { LIMITS } from "@rhea/proto";
-import { sourceRefOf, type RheaDataSpec, type SourceObject, type SourceRef } from "../api/index.js";
+import { sourceRefOf, type RheaDataSpec, type SourceObject, type SourceRef } from "../index.js";
 import { RECORD_PREFIX } from "./records.js";
 import { refusal, type Refusal } from "./refusal.js";
 

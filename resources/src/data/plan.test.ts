@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
-import type { RheaDataSpec } from "../api/index.js";
+import type { RheaDataSpec } from "../index.js";
 import { declarationOf } from "./declaration.js";
 import { describePlan, planData, type Applier, type DesiredData } from "./plan.js";
 import { RECORD_PREFIX } from "./records.js";

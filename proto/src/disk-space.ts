@@ -1,4 +1,4 @@
 /** Whether a store's statistics say that one of its volumes has less free space than `disk.reserveBytes`. */
-export function isLowOnSpace(stats: { readonly busyReasons: readonly string[] } | null | undefined): boolean {
-  return stats?.busyReasons.includes("disk_space") === true;
+export function isLowOnSpace(stats: { readonly busyReasons?: readonly string[] } | null | undefined): boolean {
+  return stats?.busyReasons?.includes("disk_space") === true;
 }

@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import type { RegionHealth } from "@rhea/client";
+import { healthText } from "../../cluster/regions.js";
+import type { Monitor } from "../monitor.js";
+import { region } from "../testing/region.js";
+import { statusView } from "./status.js";
+
+function healthWith(diskFull: boolean) {
+  const health = healthText(
+    { hasQuorum: true, fullyReplicated: true, wantedLearners: 0, diskFull } as RegionHealth,
+    null,
+  );
+  const snapshot = () => ({
+    info: { members: [] },
+    stores: [],
+    regions: [region({}), { ...region({}), health }],
+    operator: {},
+  });
+  const fresh = { isFresh: true };
+  const monitor = { role: "admin", info: fresh, stores: fresh, regions: fresh, snapshot } as unknown as Monitor;
+  return statusView(monitor, "demo", () => assert.fail("no command is suggested")).health;
+}
+
+describe("the cluster's health", () => {
+  it("is Disk full while a region accepts only deletes", () => {
+    const { level, problems } = healthWith(true);
+    assert.deepEqual([level, problems.length], ["Disk full", 1]);
+    assert.match(problems[0]!.message, /only reads and deletes: 1 of 2. Expand the volumes/);
+    assert.equal(healthWith(false).level, "Healthy");
+  });
+});

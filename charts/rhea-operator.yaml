@@ -4240,4 +4240,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: a0397fc8bc38cd0295593b421cc2077f4aea30938db71c03ba4f17caec7c6400
+# checksum: 5f357391c36a2a4232d722ebae80f81801a77ecc1a8f37f1d527991c2d683397

@@ -60,7 +60,5 @@ export {
   type RheaStore,
   type RheaStoreSpec,
   type RheaStoreStatus,
-  type SourceObject,
-  type SourceRef,
   type StoreStatus,
 } from "@rhea/resources";

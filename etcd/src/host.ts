@@ -25,6 +25,8 @@ export interface Rows {
 
 /** Waits for a command on the leader's store. Only the first notification counts. */
 export interface Proposer {
+  /** A lease renewal, which a store accepts even while its engine is behind. */
+  readonly isRenewal?: boolean;
   /** It is not applied here with this proposer. `isUnsure`: it may be applied all the same. */
   onDropped(isUnsure: boolean): void;
 }

@@ -29,6 +29,7 @@ import { Locator } from "./routing/locator.js";
 import { Management } from "./routing/management.js";
 import { KeepAliveStream } from "./routing/internal-calls.js";
 import { RelayService } from "./routing/relay-service.js";
+import { RenewalDelays } from "./routing/renewal-delays.js";
 import { RoutedCall, type RoutingContext, type Origin } from "./routing/routed-call.js";
 import { TlsAccess } from "./routing/tls-access.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "./replica-call.js";
@@ -74,7 +75,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
   readonly #calls = new TransientSet<RoutedCall>();
   readonly #streams = new Map<KeepAliveStream | WatchCall | ServiceCall, Tenant>();
   readonly #relays = new Set<RelayService>();
-  /** Runs only while there is a replica or a call. */
+  /** Runs only while there is a replica, a call or a stream. */
   #timer: TimerHandle | undefined;
   /** Set when draining starts, and resolved when no forwarded calls remain. */
   #drained: Deferred | undefined;
@@ -137,7 +138,12 @@ export class Keyspaces implements Authenticator, RoutingContext {
       const onClose = (): void => {
         if (this.#relays.delete(relay) && this.#relays.size === 0) this.#drained?.resolve();
       };
-      const relay = new RelayService(stream, { host: this.host, serve: (call) => this.#serveRelayed(call), onClose });
+      const relay = new RelayService(stream, {
+        host: this.host,
+        serve: (call) => this.#serveRelayed(call),
+        onRenewalsDelayed: (keyspace) => this.#replicas.get(keyspace)?.onRenewalsDelayed(),
+        onClose,
+      });
       if (this.#drained === undefined) {
         this.#relays.add(relay);
         stream.listen(relay);
@@ -201,8 +207,12 @@ export class Keyspaces implements Authenticator, RoutingContext {
   onMeasured(live: LiveMemory): void {
     for (const tenant of this.#pressure.relieve(live, () => this.#countCalls())) {
       this.#heap.actions.shed_calls++;
-      for (const call of this.#calls) if (call.origin.tenant === tenant) call.end(ERRORS.shed);
-      for (const [stream, owner] of this.#streams) if (owner === tenant) stream.end(ERRORS.shed);
+      const keepsRenewals = !this.#pressure.refuses(tenant, KEEP_ALIVE_PATH);
+      for (const routed of this.#calls)
+        if (routed.origin.tenant === tenant && !(keepsRenewals && routed.call.path === KEEP_ALIVE_PATH))
+          routed.end(ERRORS.shed);
+      for (const [stream, owner] of this.#streams)
+        if (owner === tenant && !(keepsRenewals && stream instanceof KeepAliveStream)) stream.end(ERRORS.shed);
       this.#replicas.get(tenant.name)?.endCalls(ERRORS.shed);
     }
   }
@@ -280,7 +290,7 @@ export class Keyspaces implements Authenticator, RoutingContext {
       const { path, token } = call;
       const method = METHODS.get(path) ?? SERVICE_METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
-      const refusal = this.#refusal(tenant, path === WATCH_PATH);
+      const refusal = this.#refusal(tenant, path);
       if (method === undefined || refusal !== undefined) {
         const status = method === undefined || refusal === undefined ? unknownMethod(path) : refusal;
         onRefused(path, status);
@@ -321,17 +331,17 @@ export class Keyspaces implements Authenticator, RoutingContext {
     return { ...route, dialedUrl: dialedUrlOf(host, ownUrl ?? "") };
   }
 
-  #refusal(tenant: Tenant, isWatch: boolean): Status | undefined {
-    if (isWatch && (this.#drained !== undefined || this.#isClosed)) return ERRORS.stopped;
+  #refusal(tenant: Tenant, path: string): Status | undefined {
+    if (path === WATCH_PATH && (this.#drained !== undefined || this.#isClosed)) return ERRORS.stopped;
     if (this.#isRestoring) return ERRORS.restoring;
-    return this.#pressure.isSuspended(tenant) ? ERRORS.shed : undefined;
+    return this.#pressure.refuses(tenant, path) ? ERRORS.shed : undefined;
   }
 
   #openStream(call: Call, origin: Required<Origin>, method: Method): CallListener {
     const { keyspace, tenant } = origin;
     const route = (one: Call) => new RoutedCall(this, one, origin, method);
     const onFinished = (): void => void this.#streams.delete(stream);
-    const acceptsWatches = () => this.#refusal(tenant, true) === undefined;
+    const acceptsWatches = () => this.#refusal(tenant, WATCH_PATH) === undefined;
     const hasLeader = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
     const stream =
       call.path === WATCH_PATH
@@ -399,16 +409,30 @@ export class Keyspaces implements Authenticator, RoutingContext {
     if (delays.length > 0) for (const relay of this.#relays) relay.reportDelays(delays);
   }
 
+  #reportRenewalDelays(nowMs: number, stallMs: number): void {
+    const delays = new RenewalDelays(stallMs);
+    const check = (tenant: Tenant): void => delays.checkTenant(tenant, this.#pressure.isSuspended(tenant));
+    for (const routed of this.#calls)
+      if (routed.call.path === KEEP_ALIVE_PATH) delays.checkRenewal(routed.origin.keyspace, routed.ageMs(nowMs));
+    for (const { tenant, state } of this.#replicas.values()) if (state.leases.size > 0) check(tenant);
+    for (const [stream, tenant] of this.#streams) if (stream instanceof KeepAliveStream) check(tenant);
+    delays.report(this);
+  }
+
   #tickSoon(): void {
-    this.#timer ??= this.host.scheduler.setTimer(TICK_MS, () => {
+    if (this.#timer !== undefined) return;
+    const dueMs = this.host.clock.monotonicMs() + TICK_MS;
+    this.#timer = this.host.scheduler.setTimer(TICK_MS, () => {
       const nowMs = this.host.clock.monotonicMs();
       this.#timer = undefined;
       if (this.#isRestoring) for (const stream of this.#streams.keys()) stream.end(ERRORS.restoring);
+      // Before the replicas expire leases: after a stall, timers fire before sockets are read.
+      this.#reportRenewalDelays(nowMs, nowMs - dueMs);
       for (const call of this.#calls) call.tick(nowMs);
       for (const replica of this.#replicas.values()) replica.tick(nowMs);
       this.#reportQueueDelays();
       this.#heap.tick(nowMs, this.#replicas.values());
-      if (this.#calls.size + this.#replicas.size > 0) this.#tickSoon();
+      if (this.#calls.size + this.#streams.size + this.#replicas.size > 0) this.#tickSoon();
     });
   }
 }

@@ -1,6 +1,6 @@
 /** The last defence against running out of memory. Budgets rely on estimates, so a store also acts on the usage that it measures. */
 import type { Tenant } from "@rhea/common/admission";
-import { CALL_BYTES, type PortMemory } from "./call.js";
+import { CALL_BYTES, KEEP_ALIVE_PATH, type PortMemory } from "./call.js";
 import type { Host } from "./host.js";
 
 /** The heap usage at which the largest tenant is chosen, and at which all large ones are. Few collections are left by then. */
@@ -35,6 +35,12 @@ export class MemoryPressure {
 
   isSuspended(tenant: Tenant): boolean {
     return this.#suspended.has(tenant);
+  }
+
+  /** Whether a call is refused. A suspended keyspace may still renew its leases, unless the renewals use much memory. */
+  refuses(tenant: Tenant, path: string): boolean {
+    if (!this.isSuspended(tenant)) return false;
+    return path !== KEEP_ALIVE_PATH || tenant.budgets.leases.usedBytes >= SMALL_RATIO * this.#host.heapLimitBytes;
   }
 
   /** Suspends keyspaces if memory is short, and returns them: the caller must end their calls. `countCalls` lists every tenant, native users included. */

@@ -84,6 +84,16 @@ describe("an overloaded keyspace", () => {
     assert.ok(tenant.jobCount > 500, `${tenant.jobCount} calls still wait`);
   });
 
+  for (const storeId of [1, 2])
+    it(`renews a hundred leases at store ${storeId} while the leader's memory budget is used up`, async () => {
+      Object.assign(rig.store(1).host, { heapLimitBytes: 64 << 20 });
+      rig.peer(1).replica.tenant.budgets.responses.reserve(32 << 20);
+      const renewals = rig.at(storeId).open("LeaseKeepAlive");
+      for (let id = 1n; id <= 100n; id++) renewals.send({ id });
+      await rig.time.advance(500);
+      assert.deepEqual([renewals.responses.length, renewals.status], [100, undefined]);
+    });
+
   it("proposes small batches only beside an active neighbour", async () => {
     const batch = async () => {
       rig.log.isHeld = true;

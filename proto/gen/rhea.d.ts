@@ -468,6 +468,7 @@ export interface RelayFrames {
   isLeaving: boolean;
   isMark: boolean;
   queueDelays: QueueDelay[];
+  delayedRenewals: string[];
 }
 export interface RelayFramesInit {
   readonly clusterId?: number | undefined;
@@ -475,6 +476,7 @@ export interface RelayFramesInit {
   readonly isLeaving?: boolean | undefined;
   readonly isMark?: boolean | undefined;
   readonly queueDelays?: readonly QueueDelayInit[] | undefined;
+  readonly delayedRenewals?: readonly string[] | undefined;
 }
 export declare const RelayFrames: MessageCodec<RelayFrames, RelayFramesInit>;
 export interface QueueDelay {

@@ -855,6 +855,7 @@ function readRelayFrames(r) {
   let $isLeaving = false;
   let $isMark = false;
   let $queueDelays = [];
+  let $delayedRenewals = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -863,17 +864,19 @@ function readRelayFrames(r) {
       case 24: $isLeaving = r.bool(); break;
       case 32: $isMark = r.bool(); break;
       case 42: { const end = r.enter(); $queueDelays.push(readQueueDelay(r)); r.leave(end); break; }
+      case 50: $delayedRenewals.push(r.stringVerify()); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark, queueDelays: $queueDelays };
+  return { clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark, queueDelays: $queueDelays, delayedRenewals: $delayedRenewals };
 }
-function writeRelayFrames({ clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark, queueDelays: $queueDelays }, w = new Writer()) {
+function writeRelayFrames({ clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark, queueDelays: $queueDelays, delayedRenewals: $delayedRenewals }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($frames != null) for (let i = 0; i < $frames.length; i++) writeRelayFrame($frames[i], w.uint32(18).fork()).ldelim();
   if ($isLeaving != null && $isLeaving !== false) w.uint32(24).bool($isLeaving);
   if ($isMark != null && $isMark !== false) w.uint32(32).bool($isMark);
   if ($queueDelays != null) for (let i = 0; i < $queueDelays.length; i++) writeQueueDelay($queueDelays[i], w.uint32(42).fork()).ldelim();
+  if ($delayedRenewals != null) for (let i = 0; i < $delayedRenewals.length; i++) w.uint32(50).string($delayedRenewals[i]);
   return w;
 }
 export const RelayFrames = { encode: writeRelayFrames, decode: (bytes) => readRelayFrames(readerOf(bytes)) };

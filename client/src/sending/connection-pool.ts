@@ -1,4 +1,4 @@
-/** The client's connections, one per store. The sender gets them here; each is created on first use. */
+/** The client's connections to stores. The sender gets them here; each is created on first use. */
 import { RheaError } from "@rhea/common";
 import type { ClientEnvironment } from "../environment.js";
 import type { ClientOptions } from "../options.js";
@@ -19,6 +19,8 @@ interface Dependencies extends Pick<ConnectionOptions, "onResult" | "onLost"> {
 export class ConnectionPool {
   readonly #deps: Dependencies;
   readonly #connections = new Map<number, StoreConnection>();
+  /** Second connections, for lock renewals. */
+  readonly #urgent = new Map<number, StoreConnection>();
   readonly #batcher: SendBatcher;
   /** Totals of the connections that were replaced. */
   readonly #past: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
@@ -30,12 +32,26 @@ export class ConnectionPool {
 
   /** Undefined if the store's address is unknown. A new address replaces the connection, unless the store still responds at the old one. */
   get(storeId: number): StoreConnection | undefined {
-    const known = this.#connections.get(storeId);
+    return this.#getFrom(this.#connections, storeId);
+  }
+
+  /** The connection for a lock renewal. Nothing can overtake the bytes in a socket, so a backlog needs a second one. */
+  forUrgent(usual: StoreConnection, now: number): StoreConnection {
+    const second = usual.isBacklogged(now) ? this.#getFrom(this.#urgent, usual.storeId) : undefined;
+    return second !== undefined && now >= second.suspectUntilMs ? second : usual;
+  }
+
+  get #all(): StoreConnection[] {
+    return [...this.#connections.values(), ...this.#urgent.values()];
+  }
+
+  #getFrom(connections: Map<number, StoreConnection>, storeId: number): StoreConnection | undefined {
+    const known = connections.get(storeId);
     const address = this.#deps.router.addressOf(storeId);
     if (known !== undefined && (address === undefined || known.address === address || known.isHealthy)) return known;
     if (address === undefined) return undefined;
     if (known !== undefined) {
-      this.#connections.delete(storeId);
+      connections.delete(storeId);
       addStats(this.#past, known.stats);
       known.close(new RheaError("UNAVAILABLE", `store ${storeId} moved from ${known.address} to ${address}`));
     }
@@ -56,19 +72,20 @@ export class ConnectionPool {
       onResult: this.#deps.onResult,
       onLost: this.#deps.onLost,
     });
-    this.#connections.set(storeId, connection);
+    connections.set(storeId, connection);
     return connection;
   }
 
   stats(): ConnectionStats {
     const sum = { ...this.#past };
-    for (const connection of this.#connections.values()) addStats(sum, connection.stats);
+    for (const connection of this.#all) addStats(sum, connection.stats);
     return sum;
   }
 
   close(error: RheaError): void {
-    for (const connection of this.#connections.values()) connection.close(error);
+    for (const connection of this.#all) connection.close(error);
     this.#connections.clear();
+    this.#urgent.clear();
     this.#batcher.close();
   }
 }

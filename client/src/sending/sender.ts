@@ -295,7 +295,7 @@ export class Sender {
       return;
     }
     if (operation.attempts++ > 0) this.#retries++;
-    connection.enqueue(operation, now);
+    (operation.priority === "urgent" ? this.#pool.forUrgent(connection, now) : connection).enqueue(operation, now);
   }
 
   /** Rejects a new operation if its store is overloaded, and otherwise counts it there. */

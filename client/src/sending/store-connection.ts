@@ -34,6 +34,11 @@ const MAX_PAUSE_MS = 200;
 /** How long an unresponsive store is avoided: longer than the election that replaces it as leader. */
 const UNRESPONSIVE_PAUSE_MS = 2_000;
 
+/** A connection is backlogged with this many operations outstanding, or with one that is this old. */
+const BACKLOG = { operations: 32, ageMs: 100 } as const;
+/** A store lets a message overtake its queues if it has only renewals, and at most twice this size. */
+const URGENT_MESSAGE_BYTES = 2 << 10;
+
 /** The lowest bandwidth assumed for a link to a store. */
 const SLOW_BYTES_PER_MS = 1_000;
 
@@ -144,6 +149,14 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
 
   get hasPendingPing(): boolean {
     return this.#pingedMs !== undefined && this.#stream !== undefined;
+  }
+
+  /** Whether a new operation might wait behind others, here or in the network. */
+  isBacklogged(now: number): boolean {
+    if (this.#isFull || this.queuedCount + this.inflightCount >= BACKLOG.operations) return true;
+    return [...this.#inflight.values()].some(
+      ({ isLongPoll, sentAtMs }) => !isLongPoll && now - sentAtMs >= BACKLOG.ageMs,
+    );
   }
 
   /** Keeps {@link StoreConnection.roundTrip} up to date, and connects for that if need be. */
@@ -290,14 +303,18 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     let bytes = 0;
     let count = 0;
     let next = 0;
+    let wasUrgent = false;
     for (; next < queue.length; next++) {
       const operation = queue[next];
       const route = operation?.route;
       if (operation === undefined || route === undefined) continue;
       if (operation.connection !== this || operation.requestId !== ids[next]) continue;
-      if (this.inflightCount >= maxInflight && operation.priority !== "urgent") break;
+      const isUrgent = operation.priority === "urgent";
+      if (this.inflightCount >= maxInflight && !isUrgent) break;
       const size = operation.bytes;
-      if (bytes > 0 && bytes + size > maxMessageBytes) {
+      const endsUrgent = wasUrgent && (!isUrgent || bytes + size > URGENT_MESSAGE_BYTES);
+      wasUrgent = isUrgent;
+      if (endsUrgent || (bytes > 0 && bytes + size > maxMessageBytes)) {
         const isWritable = this.#send(stream, groups, count);
         groups = [];
         byRoute = new Map();

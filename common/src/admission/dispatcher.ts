@@ -1,5 +1,5 @@
 /**
- * Runs tenants' jobs at three priority levels. It never idles while a job waits. It limits their time per
+ * Runs tenants' jobs at four priority levels. It never idles while a job waits. It limits their time per
  * event-loop iteration, so that raft and the network keep running.
  */
 import type { Environment } from "../env.js";
@@ -9,6 +9,7 @@ type Dependencies = Pick<Environment, "clock" | "scheduler">;
 
 /** Time per iteration for all tenants and for one. Both grow by `stretch` times what the rest of the last iteration took, so that long iterations cannot starve a level. */
 const LEVELS = {
+  leases: { iterationMs: 24, tenantMs: 8, stretch: 0.25 },
   network: { iterationMs: 64, tenantMs: 8, stretch: 0.5 },
   high: { iterationMs: 48, tenantMs: 8, stretch: 0.5 },
   normal: { iterationMs: 8, tenantMs: 6, stretch: 0.1 },
@@ -17,6 +18,7 @@ const MAX_STRETCHED_ITERATION_MS = 50;
 const SHARED_FOR_MS = 1_000;
 
 export class Dispatcher {
+  readonly leases: FairQueue;
   readonly network: FairQueue;
   readonly high: FairQueue;
   readonly normal: FairQueue;
@@ -31,6 +33,7 @@ export class Dispatcher {
 
   constructor(env: Dependencies) {
     this.#env = env;
+    this.leases = new FairQueue(env.clock);
     this.network = new FairQueue(env.clock);
     this.high = new FairQueue(env.clock);
     this.normal = new FairQueue(env.clock, this.high);
@@ -48,16 +51,20 @@ export class Dispatcher {
   }
 
   #dispatch(beganMs: number): void {
-    const { network, high, normal } = this;
+    const { leases, network, high, normal } = this;
     let nowMs = beganMs;
     this.#isRunning = true;
-    for (let endMs; (endMs = network.runNext(nowMs) ?? high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;)
+    for (
+      let endMs;
+      (endMs = leases.runNext(nowMs) ?? network.runNext(nowMs) ?? high.runNext(nowMs) ?? normal.runNext(nowMs)) !==
+      undefined;
+    )
       nowMs = endMs;
     this.#isRunning = false;
     // A lightly loaded store spreads one iteration's time over many, which saves it a callback in each.
     if (
       this.#scheduledAtMs !== undefined ||
-      !(network.needsNewIteration || high.needsNewIteration || normal.needsNewIteration)
+      !(leases.needsNewIteration || network.needsNewIteration || high.needsNewIteration || normal.needsNewIteration)
     )
       return;
     this.#scheduledAtMs = nowMs;
@@ -73,7 +80,7 @@ export class Dispatcher {
   #beginIteration(nowMs: number): void {
     const elapsedMs = Math.min(MAX_STRETCHED_ITERATION_MS, nowMs - (this.#scheduledAtMs ?? nowMs));
     this.#scheduledAtMs = undefined;
-    for (const level of ["network", "high", "normal"] as const) {
+    for (const level of ["leases", "network", "high", "normal"] as const) {
       const { iterationMs, tenantMs, stretch } = LEVELS[level];
       this[level].beginIteration(iterationMs + stretch * elapsedMs, tenantMs + stretch * elapsedMs);
     }

@@ -50,6 +50,13 @@ export class JobQueue {
     this.flow.level.backlogged.push(this.flow);
   }
 
+  /** Removes the waiting jobs, and returns their steps. */
+  takeAll(): Step[] {
+    const steps = this.jobs.takeAll().map(({ step }) => step);
+    if (steps.length > 0) this.flow.level.endJobs(this.flow, steps.length);
+    return steps;
+  }
+
   /** How long the oldest job has waited. */
   delayMs(nowMs: number): number {
     return nowMs - (this.jobs.first?.queuedAtMs ?? nowMs);
@@ -110,6 +117,11 @@ export class FairQueue {
     return this.backlogged.length > 0 || this.#iterationMs >= this.#limits.flowMs / 4;
   }
 
+  /** Whether no job waits, and the flow has time left in this iteration. */
+  isFreeFor(flow: Flow): boolean {
+    return this.backlogged.length === 0 && !this.#isSpent && this.#leftMs(flow) > 0;
+  }
+
   /** Until the next call, all flows together may use `iterationMs`, and each `flowMs` times its weight. */
   beginIteration(iterationMs: number, flowMs: number): void {
     this.#limits = { iterationMs, flowMs };
@@ -152,11 +164,14 @@ export class FairQueue {
     // Capped, or one slow step would hold its queue back for hundreds of its siblings' jobs.
     queue.virtualMs += Math.min(costMs, BATCH_MS) / queue.weight;
     if (hasMore) queue.overflow.push(step, nowMs);
-    if (--flow.jobCount === 0) {
-      this.backlogged.splice(this.backlogged.indexOf(flow), 1);
-      this.#current = undefined;
-    }
+    this.endJobs(flow, 1);
     return nowMs;
+  }
+
+  endJobs(flow: Flow, count: number): void {
+    if ((flow.jobCount -= count) > 0) return;
+    this.backlogged.splice(this.backlogged.indexOf(flow), 1);
+    this.#current = undefined;
   }
 
   get #isSpent(): boolean {

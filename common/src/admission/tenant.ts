@@ -5,12 +5,13 @@ import { Flow, JobQueue, type Step } from "./fair-queue.js";
 import type { LoadShedder } from "./load-shedder.js";
 import type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 
-function createQueues(network: Flow, high: Flow, normal: Flow) {
+function createQueues(leases: Flow, network: Flow, high: Flow, normal: Flow) {
   const long = new JobQueue(normal);
   return {
     /** Proposing, applying, and loading an index. */
     apply: new JobQueue(high),
-    leases: new JobQueue(high),
+    /** Renewals of leases and locks. Each takes several jobs, so it has the top level, where no overload queues up. */
+    leases: new JobQueue(leases),
     /** Reading and writing connections, and forwarding calls. It has its own level, so that rejections do not wait behind accepted calls. */
     network: new JobQueue(network),
     /** The next short step of a call that has started. */
@@ -38,6 +39,7 @@ export class Tenant {
   readonly shedder: LoadShedder;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
+  readonly #leases: Flow;
   readonly #network: Flow;
   readonly #high: Flow;
   readonly #normal: Flow;
@@ -51,10 +53,11 @@ export class Tenant {
     ({ kind: this.kind, name: this.name, memory: this.memory, budgets: this.budgets, shedder: this.shedder } = id);
     this.#clock = clock;
     this.#dispatcher = dispatcher;
+    this.#leases = new Flow(dispatcher.leases);
     this.#network = new Flow(dispatcher.network);
     this.#high = new Flow(dispatcher.high);
     this.#normal = new Flow(dispatcher.normal, this.#high);
-    this.#queues = createQueues(this.#network, this.#high, this.#normal);
+    this.#queues = createQueues(this.#leases, this.#network, this.#high, this.#normal);
   }
 
   /** Busy tenants get time in proportion to their weights. The default is 1. */
@@ -63,7 +66,7 @@ export class Tenant {
   }
 
   set weight(weight: number) {
-    this.#network.weight = this.#high.weight = this.#normal.weight = weight;
+    this.#leases.weight = this.#network.weight = this.#high.weight = this.#normal.weight = weight;
   }
 
   /** Whether another tenant has been active on this store within the last second. */
@@ -71,13 +74,18 @@ export class Tenant {
     return this.#dispatcher.isShared;
   }
 
+  /** Whether a new call would start without queueing. */
+  get canStartCall(): boolean {
+    return this.#dispatcher.normal.isFreeFor(this.#normal);
+  }
+
   get jobCount(): number {
-    return this.#network.jobCount + this.#high.jobCount + this.#normal.jobCount;
+    return this.#leases.jobCount + this.#network.jobCount + this.#high.jobCount + this.#normal.jobCount;
   }
 
   /** For metrics: the time used, including estimates, and the calls that the load shedder has rejected. */
   get stats(): { readonly busyMs: number; readonly rejected: number } {
-    const busyMs = this.#network.totalMs + this.#high.totalMs + this.#normal.totalMs;
+    const busyMs = this.#leases.totalMs + this.#network.totalMs + this.#high.totalMs + this.#normal.totalMs;
     return { busyMs, rejected: this.shedder.rejected };
   }
 
@@ -86,6 +94,16 @@ export class Tenant {
     const nowMs = this.#clock.monotonicMs();
     const { calls, large, started, long } = this.#queues;
     return Math.max(calls.delayMs(nowMs), large.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs));
+  }
+
+  /** How long its connections have waited to be read or written. */
+  networkDelayMs(): number {
+    return this.#queues.network.delayMs(this.#clock.monotonicMs());
+  }
+
+  /** Moves the waiting jobs of one queue to another, for priority inheritance. */
+  moveJobs(from: QueueName, to: QueueName): void {
+    for (const step of this.#queues[from].takeAll()) this.run(step, to);
   }
 
   /** Calls `step` until it returns false, starting now or in a later iteration. A step should take under 0.2 ms, and must not throw. */

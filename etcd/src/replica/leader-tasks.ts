@@ -28,7 +28,7 @@ interface Dependencies {
 
 export class LeaderTasks {
   readonly #deps: Dependencies;
-  readonly #leases: LeaseExpiry;
+  readonly leases: LeaseExpiry;
   /** Samples of the revision over time, oldest first. Every replica records them, because it may become leader. */
   #samples: { readonly atMs: number; readonly revision: number }[] = [];
   /** The ID of the sampled keyspace, which may be deleted and recreated between two ticks. */
@@ -36,14 +36,14 @@ export class LeaderTasks {
   #isSweeping = false;
 
   constructor(deps: Dependencies, nowMs: number) {
-    this.#leases = new LeaseExpiry(deps, (action, request) => this.#propose(action, request), nowMs);
+    this.leases = new LeaseExpiry(deps, (action, request) => this.#propose(action, request), nowMs);
     this.#deps = deps;
   }
 
   tick(nowMs: number): void {
     const { state } = this.#deps;
     this.sweep();
-    this.#leases.tick(nowMs);
+    this.leases.tick(nowMs);
     if (state.record.state !== Phase.KEYSPACE_SERVING) return;
     if (this.#sampledId !== state.record.id) [this.#samples, this.#sampledId] = [[], state.record.id];
     this.#autoCompact(nowMs);

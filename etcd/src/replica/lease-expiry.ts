@@ -16,6 +16,10 @@ const GRACE_MS = 3_000;
 const OUTAGE_MS = 2_000;
 /** After this long, a follower assumes that the leader has renewed the leases, or that the outage was only its own. */
 const FOLLOWER_WAIT_MS = 5_000;
+/** Expiry waits this long after the last report of delayed renewals. Go's client takes 500 ms to reopen a stream. */
+const POSTPONE_MS = 1_500;
+/** A lease that is overdue by this much expires even in an overload, so that a dead holder is replaced. */
+const MAX_OVERDUE_MS = 5_000;
 const MAX_IN_FLIGHT = 256;
 
 interface Dependencies {
@@ -34,12 +38,18 @@ export class LeaseExpiry {
   #sawLeaderAtMs: number;
   /** Set until the leases are renewed. */
   #outageEndedAtMs: number | undefined;
+  #postponedUntilMs = -Infinity;
   #isRunning = false;
 
   constructor(deps: Dependencies, propose: Propose, nowMs: number) {
     this.#deps = deps;
     this.#propose = propose;
     this.#sawLeaderAtMs = deps.group.leaderStoreId === 0 ? -Infinity : nowMs;
+  }
+
+  /** Spares overdue leases for a while, because their renewals may be waiting in a store (see renewal-delays.ts). */
+  postpone(nowMs: number): void {
+    this.#postponedUntilMs = nowMs + POSTPONE_MS;
   }
 
   tick(nowMs: number): void {
@@ -53,9 +63,10 @@ export class LeaseExpiry {
     }
     if (this.#leading.term !== group.term) this.#leading = { term: group.term, sinceMs: nowMs };
     if (this.#isRunning || state.record.state !== Phase.KEYSPACE_SERVING) return;
+    const cutoff = group.now() - (nowMs < this.#postponedUntilMs ? MAX_OVERDUE_MS : 0);
     if (this.#outageEndedAtMs !== undefined) this.#run(this.#renewAll());
-    else if (group.now() >= state.earliestLeaseEnd && nowMs - this.#leading.sinceMs >= GRACE_MS)
-      this.#run(this.#expire());
+    else if (cutoff >= state.earliestLeaseEnd && nowMs - this.#leading.sinceMs >= GRACE_MS)
+      this.#run(this.#expire(cutoff));
   }
 
   /** After a failure, the next tick retries. */
@@ -73,14 +84,14 @@ export class LeaseExpiry {
     this.#isRunning = false;
   }
 
-  *#expire(): Work<void> {
-    const { state, group } = this.#deps;
-    const now = group.now();
+  /** Expires the leases that ended by `cutoff`, in the group's time. */
+  *#expire(cutoff: number): Work<void> {
+    const { state } = this.#deps;
     // Leases that are granted meanwhile lower it by themselves.
     state.earliestLeaseEnd = Infinity;
     yield* this.#proposeEach("expireLease", ({ endsAt }) => {
       state.earliestLeaseEnd = Math.min(state.earliestLeaseEnd, endsAt);
-      return endsAt <= now;
+      return endsAt <= cutoff;
     });
     this.#isRunning = false;
   }

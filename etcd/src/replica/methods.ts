@@ -124,7 +124,7 @@ export function serveLocally(replica: Replica | undefined, call: ReplicaCall, pr
     (method.needsLeader && !replica.group.isLeader)
   )
     call.end(outcomeOf(ERRORS.misdirected, replica?.leaderStoreId));
-  else if (call.caller !== null && (pressure.isSuspended(replica.tenant) || !hasMemoryFor(call, replica)))
+  else if (call.caller !== null && (pressure.refuses(replica.tenant, call.path) || !hasMemoryFor(call, replica)))
     call.end(outcomeOf(ERRORS.tooManyRequests, replica.leaderStoreId));
   else
     return method.service === undefined

@@ -4,6 +4,7 @@ import { Queue, type Tenant, type WriteWindow } from "@rhea/common/admission";
 import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto";
 import type { Group, Proposer } from "../host.js";
 import type { Reply } from "../replies/reply.js";
+import { numberOf } from "../state/commands.js";
 import { ERRORS, type EtcdError } from "../status.js";
 
 const MAX_IN_FLIGHT = { commands: 1_024, bytes: 2 << 20 } as const;
@@ -15,6 +16,7 @@ const MAX_WAITING_COMMANDS = 16_384;
 export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
 /** An estimate of the unapplied writes that a previous leader left in the log. */
 const INHERITED_UNITS = 1 << 14;
+const RENEW_LEASE = numberOf("renewLease");
 
 /** A write's estimated apply cost (write-cost.ts). */
 export interface Cost {
@@ -37,6 +39,7 @@ export class Proposal implements Proposer {
   /** Its size plus its apply cost. */
   readonly bytes: number;
   readonly requester: Requester | undefined;
+  isRenewal = false;
   proposedAtMs = 0;
   #settle: ((answer: Reply | EtcdError) => void) | undefined;
 
@@ -75,6 +78,8 @@ export class Proposals {
   readonly #window: WriteWindow | undefined;
   readonly #clock: Clock;
   readonly #waiting = new Queue<{ readonly proposal: Proposal; readonly queuedAtMs: number }>();
+  /** The renewals in flight, oldest first. */
+  readonly #renewals = new Set<Proposal>();
   #inFlight = 0;
   #inFlightBytes = 0;
   #isFeeding = false;
@@ -97,6 +102,12 @@ export class Proposals {
   get queueDelayMs(): number {
     const { first } = this.#waiting;
     return first === undefined ? 0 : this.#clock.monotonicMs() - first.queuedAtMs;
+  }
+
+  /** How long ago the oldest unapplied renewal was proposed. */
+  get renewalDelayMs(): number {
+    const [oldest] = this.#renewals;
+    return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.proposedAtMs;
   }
 
   /** The used fraction of the in-flight limit, from 0 to 1. */
@@ -132,6 +143,7 @@ export class Proposals {
     return new Promise((resolve, reject) => {
       const settle = (answer: Reply | EtcdError): void => {
         this.#inFlight--;
+        if (proposal.isRenewal) this.#renewals.delete(proposal);
         this.#inFlightBytes -= bytes;
         this.#settledUnits += units;
         this.longBytes -= longBytes;
@@ -146,6 +158,7 @@ export class Proposals {
         this.#feed();
       };
       const proposal = new Proposal(command, bytes, requester, settle);
+      proposal.isRenewal = init.action === RENEW_LEASE;
       this.#waiting.push({
         proposal,
         queuedAtMs: this.#clock.monotonicMs(),
@@ -157,7 +170,8 @@ export class Proposals {
   #feed(): void {
     if (this.#isFeeding || this.#waiting.length === 0 || !this.#mayPropose) return;
     this.#isFeeding = true;
-    this.#tenant.run(this.#step, "apply");
+    // Only the urgent queue, which carries the renewals, has no window.
+    this.#tenant.run(this.#step, this.#window === undefined ? "leases" : "apply");
   }
 
   readonly #step = (): boolean => {
@@ -171,6 +185,7 @@ export class Proposals {
       else {
         this.#tenant.charge(COST_MS.command + length * COST_MS.byte);
         proposal.proposedAtMs = this.#clock.monotonicMs();
+        if (proposal.isRenewal) this.#renewals.add(proposal);
         this.#group.propose(proposal.command, proposal);
       }
     }

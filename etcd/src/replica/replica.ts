@@ -36,6 +36,8 @@ const SCAN_COST_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
 /** A replica that loads more batches than this avoids leadership meanwhile. */
 const LONG_LOAD_SLICES = 16;
+/** Once a renewal has waited this long in the log, the entries up to it inherit its priority. */
+const INHERIT_PRIORITY_MS = 250;
 
 interface Dependencies extends Pick<Replica, "host" | "tenant" | "passwords" | "heap" | "portUrlAt"> {
   readonly hasRemoteLeader: () => Promise<boolean>;
@@ -131,6 +133,10 @@ export class Replica implements WatchedReplica {
     return this.group.members.some(({ storeId, isLearner }) => storeId === this.host.storeId && isLearner);
   }
 
+  get #isRenewalLate(): boolean {
+    return this.urgent.renewalDelayMs > INHERIT_PRIORITY_MS;
+  }
+
   get hasPinnedCalls(): boolean {
     return [...this.calls].some(({ isPinnedToReplica }) => isPinnedToReplica);
   }
@@ -171,7 +177,8 @@ export class Replica implements WatchedReplica {
       outcome.waited?.reject(outcome.failure);
       this.close();
     };
-    perform(this.tenant, this.#applyEntry(commands, timestamp, publish, finish), fail, { queue: "apply" });
+    const queue = this.#isRenewalLate ? "leases" : "apply";
+    perform(this.tenant, this.#applyEntry(commands, timestamp, publish, finish), fail, { queue });
     if (outcome.failure !== undefined) throw outcome.failure;
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
@@ -255,6 +262,7 @@ export class Replica implements WatchedReplica {
       this.#redirectCalls();
       return;
     }
+    if (this.#isRenewalLate) this.tenant.moveJobs("apply", "leases");
     this.stats.tick();
     this.#tickStreams(nowMs);
     this.#bookmarks.tick(nowMs);
@@ -265,6 +273,11 @@ export class Replica implements WatchedReplica {
     this.followerCapacity.tick(nowMs, this.state.heapBytes);
     if (this.calls.size + this.state.leases.size === 0 && this.health.tryIdle(nowMs, IDLE_TICK_MS))
       this.#idleUntilMs = nowMs + IDLE_TICK_MS;
+  }
+
+  /** A store may be holding up renewals of this keyspace's leases. */
+  onRenewalsDelayed(): void {
+    this.#leaderTasks.leases.postpone(this.host.clock.monotonicMs());
   }
 
   endCalls(status: Status): void {

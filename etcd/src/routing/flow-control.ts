@@ -10,6 +10,7 @@ const WINDOW_BYTES = 128 << 10;
 const FRAME_BYTES = 64;
 const MESSAGE_BYTES = 1 << 20;
 
+type Reports = Pick<RelayFramesInit, "queueDelays" | "delayedRenewals">;
 type Frame = { -readonly [Field in keyof RelayFrame]?: RelayFrame[Field] };
 
 /** An upper bound for a call's opening frame. A token can be a thousand times as long as its request. */
@@ -21,6 +22,7 @@ export class FrameSender {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #scheduler: Scheduler;
   #frames: Frame[] = [];
+  #reports: Reports | undefined;
   #bytes = 0;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, scheduler: Scheduler) {
@@ -45,10 +47,16 @@ export class FrameSender {
     this.#bytes += bytesToOpen(open);
   }
 
+  /** Adds to the next message. gRPC writes one message at a time, so a separate one would delay the frames. */
+  report(reports: Reports): void {
+    this.#reports = reports;
+    if (this.#frames.length === 0) this.#scheduler.nextTurn(this.flush);
+  }
+
   readonly flush = (): void => {
-    const frames = this.#frames;
-    [this.#frames, this.#bytes] = [[], 0];
-    if (frames.length > 0) this.#stream.send({ frames });
+    const [frames, reports] = [this.#frames, this.#reports];
+    [this.#frames, this.#reports, this.#bytes] = [[], undefined, 0];
+    if (frames.length > 0 || reports !== undefined) this.#stream.send({ frames, ...reports });
   };
 }
 

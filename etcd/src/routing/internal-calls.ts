@@ -134,6 +134,8 @@ export class KeepAliveStream implements CallListener {
     else if (this.#isLeaving && this.#hasResponded) this.end(ERRORS.stopped);
     for (const [request, renewal] of this.#waiting) {
       if (this.#isBlocked || this.#inFlight.size >= LIMITS.inFlight) break;
+      // Where memory is short, renew fewer at a time. The replica needs as much again, possibly from the same budget.
+      if (this.#inFlight.size > 0 && !this.#reservation.canReserve(2 * CALL_BYTES * (this.#inFlight.size + 1))) break;
       if (!this.#inFlight.has(request)) this.#renew(request, renewal);
     }
     if (this.#state !== "over") this.#call.hold(this.#queue.length >= LIMITS.unanswered);

@@ -77,6 +77,10 @@ class Link {
     return { onMessage, onEnd: NOOP_LISTENER.onEnd, onDrain: () => flow.pause(false), onCancel };
   }
 
+  reportDelayedRenewals(keyspaces: string[]): void {
+    if (this.state === "open") this.#sender.report({ delayedRenewals: keyspaces });
+  }
+
   drain(): void {
     this.#sender.flush();
     this.#stream.send({ isLeaving: true });

@@ -11,6 +11,7 @@ import { InFlightLimiter } from "./in-flight-limiter.js";
 interface Dependencies {
   readonly host: Host;
   readonly serve: (call: ReplicaCall) => CallListener;
+  readonly onRenewalsDelayed: (keyspace: string) => void;
   readonly onClose: () => void;
 }
 
@@ -33,7 +34,8 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#sender = new FrameSender(stream, deps.host.scheduler);
   }
 
-  onMessage({ clusterId, frames, isMark, isLeaving }: RelayFrames): void {
+  onMessage({ clusterId, frames, isMark, isLeaving, delayedRenewals }: RelayFrames): void {
+    if (this.#hasHandshake) for (const keyspace of delayedRenewals) this.#deps.onRenewalsDelayed(keyspace);
     if (isLeaving) for (const { listener } of this.#calls.values()) listener?.onShutdown?.(ERRORS.stopped);
     if (isMark) this.#inFlightLimiter.onPingAck();
     if (this.#hasHandshake) for (const frame of frames) this.#onFrame(frame);
@@ -51,7 +53,7 @@ export class RelayService implements StreamListener<RelayFrames> {
   }
 
   reportDelays(queueDelays: QueueDelay[]): void {
-    if (this.#calls.size > 0) this.#stream.send({ queueDelays });
+    if (this.#calls.size > 0) this.#sender.report({ queueDelays });
   }
 
   /** Asks the other store to send no new calls, and to close the stream after its last. */

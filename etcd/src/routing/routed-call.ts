@@ -159,8 +159,12 @@ export class RoutedCall implements CallListener {
     this.call.end(resumable(this.call.path, status));
   }
 
+  ageMs(nowMs: number): number {
+    return nowMs - (this.#beganMs ?? nowMs);
+  }
+
   tick(nowMs: number): void {
-    const ageMs = nowMs - (this.#beganMs ?? nowMs);
+    const ageMs = this.ageMs(nowMs);
     if (ageMs >= LEADER_CHECK_MS && ageMs < REQUEST_TIMEOUT_MS && this.#request !== undefined)
       void this.#followLeader(nowMs);
     if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
@@ -190,8 +194,12 @@ export class RoutedCall implements CallListener {
         locator.setHint(keyspace, leaderStoreId === storeId ? 0 : leaderStoreId);
       if (this.method.needsLeader || code === 0) this.#routing.replicaOf(keyspace)?.health.onServedElsewhere();
     }
+    // Failing one renewal would end the stream that all of its client's leases share.
+    const isRefusedRenewal = this.call.path === KEEP_ALIVE_PATH && message === ERRORS.tooManyRequests.message;
     const mayRetry =
-      isMisdirected || (code === CODE.unavailable && this.method.isIdempotent && !SAME_ON_ALL_REPLICAS.has(message));
+      isRefusedRenewal ||
+      isMisdirected ||
+      (code === CODE.unavailable && this.method.isIdempotent && !SAME_ON_ALL_REPLICAS.has(message));
     if (this.#request === undefined || !(mayRetry || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();

@@ -57,6 +57,15 @@ describe("a client of an overloaded store", () => {
     assert.equal((await offer(1_000, 4)).errors.size, 0);
   });
 
+  it("renews a lock over a second connection while the first is full", async () => {
+    const { client, time, sockets } = await makeSimulation();
+    const lock = client.lock("lock", { leaseMs: 1_000, watchdog: true });
+    await time.finish(lock.lock());
+    for (const stream of sockets.streams) stream.isFull = true;
+    await time.advance(3_000);
+    assert.ok(lock.isHeld);
+  });
+
   it("renews a lock ahead of its queue and beyond maxOutstanding @slow", async () => {
     const { client, time, offer } = await slowSimulation(1_000);
     const lock = client.lock("lock", { leaseMs: 1_000, watchdog: true });

@@ -91,7 +91,13 @@ export class RegionGroup implements Group, Rows {
 
   propose(value: Uint8Array, proposer: Proposer): void {
     const bytes = toBytes(Command, { kind: CommandKind.CMD_KEYSPACE, value });
-    const pending = { id: 0, sink: new ProposerSink(proposer), command: Command.decode(bytes), bytes };
+    const pending = {
+      id: 0,
+      sink: new ProposerSink(proposer),
+      command: Command.decode(bytes),
+      bytes,
+      isLeaseRenewal: proposer.isRenewal,
+    };
     this.#region.proposals.submit(pending, undefined);
   }
 

@@ -256,7 +256,8 @@ export class ProposalQueue implements BatchTask {
     if (outOfRangeKey !== undefined) return keyError(region, toLatin1(outOfRangeKey));
     const procedureError = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
     if (procedureError) return procedureError;
-    if (region.context.overlay.isFull) return busy(region, "the key-value engine is behind", BUSY_RETRY_MS);
+    if (region.context.overlay.isFull && !isRenewal(pending))
+      return busy(region, "the key-value engine is behind", BUSY_RETRY_MS);
     if (needsSpace(command) && region.context.isShortOfSpace(region.regionId)) {
       return new RheaError(
         "DISK_FULL",
@@ -282,6 +283,11 @@ export class ProposalQueue implements BatchTask {
     if (!region.context.rewrites.isUsedUp(user) || !region.sessions.wouldExceedCredit(command)) return undefined;
     return busy(region, "this client leaves too many results unacknowledged", BUSY_RETRY_MS);
   }
+}
+
+/** Renewals only rewrite a small row, and the lease runs out while they are refused. */
+function isRenewal({ command, isLeaseRenewal }: PendingCommand): boolean {
+  return command.kind === CommandKind.CMD_KEEP_LEASE || isLeaseRenewal === true;
 }
 
 function busy({ regionId, context }: RegionView, why: string, retryAfterMs: number): RheaError {

@@ -80,6 +80,8 @@ export interface PendingCommand {
   readonly bytes: Uint8Array;
   /** Who sent it; 0: an administrator, absent: the store itself. */
   readonly user?: number;
+  /** Set for a keyspace command that renews an etcd lease. */
+  readonly isLeaseRenewal?: boolean | undefined;
 }
 
 /** In-memory context of a locally proposed entry, so that the leader decodes nothing twice. */

@@ -19,6 +19,7 @@ import { RequestTimes } from "./request-times.js";
 import type { ServedEngine } from "./served-engine.js";
 import { isForStore, serveSnapshotStep, timedKindOf } from "./snapshot-steps.js";
 import { StreamWindow } from "./stream-window.js";
+import { urgentKindOf } from "./urgent-message.js";
 import type { User, Users } from "./users.js";
 
 /** A longer message waits for its user's semaphore. */
@@ -154,6 +155,7 @@ export class ClientStream {
 
   onMessage(bytes: Uint8Array): void {
     if (this.#state === "closed") return;
+    if (this.#mustWait && this.#overtake(bytes)) return;
     this.#messages.push({ bytes, arrivedMs: this.#store.options.env.clock.monotonicMs() });
     this.#queued.reserve(OPERATION_BYTES + bytes.length);
     this.#wake();
@@ -169,6 +171,35 @@ export class ClientStream {
   onClose(): void {
     this.#end();
     this.#store.engine.counters.clientStreams--;
+  }
+
+  /** Whether a new message may have to wait. Otherwise it is not worth decoding twice to find renewals. */
+  get #mustWait(): boolean {
+    const isBusy = this.#current !== undefined || this.#messages.length > 0 || this.#served < this.#reads.length;
+    return isBusy || this.#window.isFull || !this.#user.tenant.canStartCall;
+  }
+
+  /** Takes lock renewals, and the hellos that open and probe their stream, ahead of other work. False for the rest. */
+  #overtake(bytes: Uint8Array): boolean {
+    const kind = urgentKindOf(bytes);
+    if (kind === undefined || !this.#responses.hasCapacity || this.#open >= STREAM_OPEN) return false;
+    const isNew = this.#state === "new";
+    const hasBacklog = this.#current !== undefined || this.#messages.length > 0;
+    if (kind === "hello" ? hasBacklog : isNew) return false;
+    const { tenant } = this.#user;
+    if (!tenant.budgets.leases.canReserve(bytes.length)) return false;
+    const arrivedMs = this.#store.options.env.clock.monotonicMs();
+    const message = this.#openMessage(bytes, arrivedMs, tenant.budgets.leases.child());
+    const step = (): boolean => {
+      const part = this.#state === "closed" ? undefined : message.parts.next().value;
+      if (part === undefined) message.sink.count(-1);
+      else this.#take(part, message);
+      return part !== undefined;
+    };
+    // Every later message depends on the first hello, so it cannot wait in another queue.
+    if (isNew) step();
+    tenant.run(step, "leases");
+    return true;
   }
 
   #step(): boolean {
@@ -230,7 +261,11 @@ export class ClientStream {
     if (length > LARGE_BYTES && !this.#user.largeMessages.tryAcquire(length, this.#wake)) return undefined;
     this.#messages.shift();
     this.#queued.release(OPERATION_BYTES + length);
-    const memory = this.#user.open.child();
+    return this.#openMessage(bytes, arrivedMs, this.#user.open.child());
+  }
+
+  #openMessage(bytes: Uint8Array, arrivedMs: number, memory: MemoryBudget): Message {
+    const { length } = bytes;
     memory.reserve(length);
     const onDone = length > LARGE_BYTES ? this.#releaserOfLarge(length) : undefined;
     let open = 0;

@@ -1,0 +1,23 @@
+/** Recognizes the messages that may overtake a client stream's queue. */
+import { CommandKind, decodeCommand, requestParts } from "@rhea/proto";
+
+/** Bounds the decoding that is done outside the fair queue. Clients split their renewals to fit. */
+const MAX_BYTES = 4 << 10;
+
+/** Says whether a message is only a hello, or only lock renewals. */
+export function urgentKindOf(bytes: Uint8Array): "hello" | "renewals" | undefined {
+  if (bytes.length > MAX_BYTES) return undefined;
+  let kind: "hello" | "renewals" | undefined;
+  try {
+    for (const part of requestParts(bytes)) {
+      if (part.kind === "hello") kind = "hello";
+      else if (part.kind !== "operation" || part.operation.read !== null) return undefined;
+      else if (decodeCommand(part.operation.command).kind === CommandKind.CMD_KEEP_LEASE) kind = "renewals";
+      else return undefined;
+    }
+  } catch {
+    // The stream reports a malformed message when its turn comes.
+    return undefined;
+  }
+  return kind;
+}

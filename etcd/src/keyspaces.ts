@@ -417,6 +417,8 @@ export class Keyspaces implements Authenticator, RoutingContext {
     for (const { tenant, state } of this.#replicas.values()) if (state.leases.size > 0) check(tenant);
     for (const [stream, tenant] of this.#streams) if (stream instanceof KeepAliveStream) check(tenant);
     delays.report(this);
+    // Even at the top priority, a forwarded renewal takes about ten iterations.
+    if (!delays.isEmpty) this.#admission.shortenIterations();
   }
 
   #tickSoon(): void {

@@ -46,6 +46,19 @@ describe("the admission controller", () => {
     return jobs.map(({ ms }) => Math.round((10 * ms) / (nowMs - beganMs)));
   }
 
+  it("shortens iterations for a second on request", () => {
+    for (let i = 0; i < 20; i++) busy(`k${i}`, "apply");
+    admission.shortenIterations();
+    const lengths = [0, 1_000].map((waitMs) => {
+      nowMs += waitMs;
+      turn();
+      const beganMs = nowMs;
+      turn();
+      return Math.round((nowMs - beganMs) / 12);
+    });
+    assert.deepEqual(lengths, [1, 4]);
+  });
+
   it("gives a busy tenant all the time that a quiet one leaves", () => {
     tenant("quiet").run(() => false, "calls");
     assert.deepEqual(shares([busy("a")]), [10]);
@@ -82,7 +95,7 @@ describe("the admission controller", () => {
 
   for (const queue of ["apply", "leases"] as const)
     it(`puts ${queue} first without starving calls`, () => {
-      assert.deepEqual(shares([busy("a", queue), busy("a")]), [9, 1]);
+      assert.deepEqual(shares([busy("a", queue), busy("a")]), queue === "leases" ? [6, 4] : [9, 1]);
     });
 
   it("serves the neighbours of a tenant with a long apply", () => {

@@ -37,6 +37,11 @@ export class AdmissionController {
     return this.tenants().reduce((most, tenant) => Math.max(most, tenant.queueDelayMs()), 0);
   }
 
+  /** For a second, does less work per event-loop iteration. Batches get smaller, and raft rounds faster. */
+  shortenIterations(): void {
+    this.#dispatcher.shortenIterations();
+  }
+
   tenants(): Tenant[] {
     return [...this.#tenants.values()].flatMap((tenant) => tenant.deref() ?? []);
   }

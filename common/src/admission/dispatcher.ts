@@ -15,6 +15,8 @@ const LEVELS = {
   normal: { iterationMs: 8, tenantMs: 6, stretch: 0.1 },
 } as const;
 const MAX_STRETCHED_ITERATION_MS = 50;
+/** While iterations are shortened, the high and normal levels get this fraction of their time. */
+const SHORTENED = { ratio: 1 / 4, forMs: 1_000 } as const;
 const SHARED_FOR_MS = 1_000;
 
 export class Dispatcher {
@@ -27,6 +29,7 @@ export class Dispatcher {
   readonly #env: Dependencies;
   #lastTenant: object | undefined;
   #sharedUntilMs = -Infinity;
+  #shortenedUntilMs = -Infinity;
   #isRunning = false;
   /** When the next iteration was scheduled. Undefined if none is. */
   #scheduledAtMs: number | undefined;
@@ -48,6 +51,10 @@ export class Dispatcher {
     this.isShared = nowMs < this.#sharedUntilMs;
     queue.push(step, nowMs);
     if (!this.#isRunning) this.#dispatch(nowMs);
+  }
+
+  shortenIterations(): void {
+    this.#shortenedUntilMs = this.#env.clock.monotonicMs() + SHORTENED.forMs;
   }
 
   #dispatch(beganMs: number): void {
@@ -82,7 +89,8 @@ export class Dispatcher {
     this.#scheduledAtMs = undefined;
     for (const level of ["leases", "network", "high", "normal"] as const) {
       const { iterationMs, tenantMs, stretch } = LEVELS[level];
-      this[level].beginIteration(iterationMs + stretch * elapsedMs, tenantMs + stretch * elapsedMs);
+      const ratio = nowMs < this.#shortenedUntilMs && (level === "high" || level === "normal") ? SHORTENED.ratio : 1;
+      this[level].beginIteration(ratio * (iterationMs + stretch * elapsedMs), tenantMs + stretch * elapsedMs);
     }
   }
 }

@@ -18,6 +18,10 @@ export class RenewalDelays {
     this.#stallMs = stallMs;
   }
 
+  get isEmpty(): boolean {
+    return this.#keyspaces.size === 0;
+  }
+
   /** For a renewal that has no response yet, wherever it waits. */
   checkRenewal(keyspace: string, ageMs: number): void {
     if (ageMs >= DELAYED_MS) this.#keyspaces.add(keyspace);

@@ -88,7 +88,7 @@ export interface RaftObserver {
 }
 
 /** Settings of the stale-disk check: a restarted process proves that its disk was not rolled back before its peers vote, acknowledge or lead. */
-export interface StaleDiskCheckSettings {
+export interface AdmissionSettings {
   /**
    * Who confirms the disk if the stores of a group's other voters do not all respond. "pd": the placement driver, through {@link RaftHost.admit}.
    * "members": a majority of the voters, after 3 s.
@@ -107,8 +107,8 @@ export interface StaleDiskCheckSettings {
   readonly durableFrame?: () => number | undefined;
 }
 
-/** The former name of {@link StaleDiskCheckSettings}. */
-export type AdmissionSettings = StaleDiskCheckSettings;
+/** The preferred name of {@link AdmissionSettings}. */
+export type StaleDiskCheckSettings = AdmissionSettings;
 
 /** What a host needs. */
 export interface RaftHostOptions {

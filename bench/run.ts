@@ -21,6 +21,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),
   etcd: () => import("./etcd.js"),
+  gateway: () => import("./gateway.js"),
   tenants: () => import("./tenants.js"),
   dashboard: () => import("./dashboard.js"),
   backup: () => import("./backup.js"),

@@ -7,6 +7,7 @@ import { folderPerTest } from "@rhea/testkit";
 import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
 import { checkDashboard } from "./harness/dashboard.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
+import { launch } from "./harness/process.js";
 import { inClone } from "./harness/page.js";
 import { prebuiltRelease } from "./harness/release.js";
 
@@ -42,7 +43,7 @@ describe("the package rhea serves a put when it is installed from", function () 
     mkdirSync(folder, { recursive: true });
     writeFileSync(`${folder}/package.json`, "{}");
     exec(folder, "npm", "install", ...location, "--prefer-offline", "--no-audit", "--no-fund", source);
-    for (const name of ["rhea", "rheactl", "kubectl-rhea", "rhea-store", "rhea-pd"])
+    for (const name of ["rhea", "rheactl", "kubectl-rhea", "rhea-store", "rhea-pd", "rhea-gateway"])
       assert.equal(command(name, "--version"), `${version}\n`, name);
     assert.match(readFileSync(`${folder}/node_modules/rhea/dist/THIRD_PARTY_NOTICES`, "utf8"), /^@grpc\/grpc-js /m);
     writeFileSync(`${folder}/main.ts`, commonJsProgram("rhea", "rhea"));
@@ -55,6 +56,9 @@ describe("the package rhea serves a put when it is installed from", function () 
       command("rheactl", "put", "a", "1");
       assert.equal(command("rheactl", "get", "a").trim(), "1");
       assert.equal(exec(folder, process.execPath, "main.js", pd, "30000"), "1\n");
+      const gateway = launch(`${bin}/rhea-gateway`, ["--pd", pd, "--address", "127.0.0.1:0"]);
+      const served = gateway.says(/url (\S+),/).then(async ([, url = ""]) => (await fetch(`${url}/v1/kv/a`)).text());
+      assert.equal(await served.finally(() => gateway.stop("SIGTERM")), "1");
       await checkDashboard(`${bin}/rheactl`, ["--pd", pd, "dashboard"], {
         "api/keys": /"key":"a"/,
       });

@@ -66,7 +66,13 @@ for (const { title, registry, path } of RELEASES)
       assert.deepEqual(RepoTags, [image]);
       // The first layer is Node, which the build itself has started.
       for (const layer of Layers.slice(1)) run("tar", "-xf", join(scratch, layer), "-C", scratch);
-      const programs = { store: "rhea-store", pd: "rhea-pd", operator: "rhea-operator", cli: "rheactl" };
+      const programs = {
+        store: "rhea-store",
+        pd: "rhea-pd",
+        gateway: "rhea-gateway",
+        operator: "rhea-operator",
+        cli: "rheactl",
+      };
       for (const [workspace, program] of Object.entries(programs)) {
         const main = join(scratch, "opt/rhea", workspace, "dist/bin", `${program}.js`);
         assert.match(run(process.execPath, main, "--help"), /^ {2}--[a-z]/m);

@@ -25,7 +25,7 @@ export async function launch(main) {
 }
 
 /**
- * Runs a store or a PD member. Its thread pool and allocator must be configured before Node starts, so unless the caller has done that,
+ * Runs a store, PD member or gateway. Its thread pool and allocator must be configured before Node starts, so unless the caller has done that,
  * the command runs again as a child process. The child stops when this process ends, even by SIGKILL.
  *
  * @param {string} main path from the root

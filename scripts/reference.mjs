@@ -5,10 +5,18 @@ import { ROOT } from "./setup.mjs";
 import { commandsPage } from "./surface/commands.mjs";
 import { crdsPage } from "./surface/crds.mjs";
 import { errorsPage } from "./surface/errors.mjs";
+import { httpPage } from "./surface/http.mjs";
 import { metricsPage } from "./surface/metrics.mjs";
 import { settingsPage } from "./surface/settings.mjs";
 
-const PAGES = { cli: commandsPage, crds: crdsPage, errors: errorsPage, metrics: metricsPage, settings: settingsPage };
+const PAGES = {
+  cli: commandsPage,
+  crds: crdsPage,
+  errors: errorsPage,
+  http: httpPage,
+  metrics: metricsPage,
+  settings: settingsPage,
+};
 
 const folder = process.argv[2] ?? join(ROOT, "docs/reference");
 mkdirSync(folder, { recursive: true });

@@ -5,6 +5,7 @@ import { ROOT } from "./setup.mjs";
 import { commandItems } from "./surface/commands.mjs";
 import { crdItems } from "./surface/crds.mjs";
 import { errorItems } from "./surface/errors.mjs";
+import { httpItems } from "./surface/http.mjs";
 import { entryPoints, exportItems, libraryReport } from "./surface/libraries.mjs";
 import { metricItems } from "./surface/metrics.mjs";
 import { compareReports, declarationReport, listReport, protoReport } from "./surface/reports.mjs";
@@ -24,6 +25,7 @@ const reports = {
   "settings.txt": listReport(settingItems()),
   "metrics.txt": listReport(metricItems()),
   "errors.txt": listReport(errorItems()),
+  "http.txt": listReport(httpItems()),
   "crds.txt": listReport(crdItems()),
   "rhea.binpb": protoReport(join(ROOT, "proto/rhea")),
   "etcd.binpb": protoReport(join(ROOT, "proto/etcd")),

@@ -1,4 +1,4 @@
 #!/usr/bin/env node
-import { launch } from "../../scripts/launch.mjs";
+import { launchServer } from "../../scripts/launch.mjs";
 
-await launch("gateway/dist/bin/rhea-gateway.js");
+await launchServer("gateway/dist/bin/rhea-gateway.js");

@@ -1,4 +1,5 @@
 // Metrics, as a reference page and as a list.
+import { createMetrics } from "@rhea/gateway";
 import { createPlatformMetrics } from "../../operator/src/platforms/kubernetes/metrics.ts";
 import { createRuntimeMetrics } from "../../operator/src/runtime/metrics.ts";
 import { HEARTBEAT_METRICS } from "../../pd/src/env-node/heartbeat-metrics.ts";
@@ -12,6 +13,11 @@ import { code, page, sentence, table } from "./markdown.mjs";
 function operatorMetrics() {
   const { registry } = createRuntimeMetrics();
   createPlatformMetrics(registry);
+  return metricsIn(registry);
+}
+
+/** @returns {Metric[]} */
+function metricsIn(/** @type {import("prom-client").Registry} */ registry) {
   return registry.getMetricsAsArray().map((metric) => ({
     ...metric,
     type: String(metric.type),
@@ -27,6 +33,7 @@ const GROUPS = [
     "Only the leader serves the rest. The series of a cluster that shares this PD also have the label `guest`, its cluster id.",
     [...LEADER_METRICS, ...CLUSTER_METRICS, ...HEARTBEAT_METRICS],
   ],
+  ["## Gateway", metricsIn(createMetrics({ waiting: new Set(), bufferedBytes: 0 }).registry)],
   ["## Operator\n\nNames without `rhea_` are those of controller-runtime and client-go.", operatorMetrics()],
 ];
 
@@ -46,8 +53,8 @@ function metricsTable(metrics) {
 }
 
 export function metricsPage() {
-  return page("Metrics", "the metric definitions in store, pd and operator", [
-    "Each process serves Prometheus metrics at `/metrics`: stores and PD on their `statusAddress`, the operator on its `--health-address`.",
+  return page("Metrics", "the metric definitions in store, pd, gateway and operator", [
+    "Each process serves Prometheus metrics at `/metrics`: stores, PD and gateways on their `statusAddress`, the operator on its `--health-address`.",
     ...GROUPS.flatMap(([introduction, metrics]) => [introduction, metricsTable(metrics)]),
   ]);
 }

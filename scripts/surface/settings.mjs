@@ -1,5 +1,6 @@
 // The settings of the servers, as a reference page and as a list.
 import { MEMBER_CONFIG } from "@rhea/common";
+import { GATEWAY_CONFIG } from "@rhea/gateway";
 import { CLUSTER_SETTINGS } from "@rhea/proto";
 import { PD_CONFIG } from "../../pd/src/env-node/config-schema.ts";
 import { STORE_CONFIG } from "../../store/src/process/config.ts";
@@ -11,7 +12,12 @@ const TYPE_NAMES = { integer: "integer", string: "string", boolean: "boolean", s
 
 export function settingItems() {
   /** @type {Record<string, ConfigSchema>} */
-  const schemas = { "rhea-store": STORE_CONFIG, "rhea-pd": PD_CONFIG, cluster: CLUSTER_SETTINGS };
+  const schemas = {
+    "rhea-store": STORE_CONFIG,
+    "rhea-pd": PD_CONFIG,
+    "rhea-gateway": GATEWAY_CONFIG,
+    cluster: CLUSTER_SETTINGS,
+  };
   return Object.entries(schemas).flatMap(([owner, schema]) =>
     Object.entries(schema).flatMap(([name, { type, values }]) =>
       (values ?? [type]).map((accepted) => `${owner} ${name}: ${accepted}`),
@@ -39,8 +45,8 @@ function settingsTable(/** @type {ConfigSchema} */ schema, /** @type {readonly s
 export function settingsPage() {
   const shared = Object.keys(MEMBER_CONFIG);
   const cluster = Object.entries(CLUSTER_SETTINGS);
-  return page("Settings", "the configuration schemas of store and pd", [
-    "These are the settings of `rhea-store` and `rhea-pd`. Under the operator or `rhea`, edit the [RheaCluster](crds.md#rheacluster) instead.",
+  return page("Settings", "the configuration schemas of store, pd and gateway", [
+    "These are the settings of `rhea-store`, `rhea-pd` and `rhea-gateway`. Under the operator or `rhea`, edit the [RheaCluster](crds.md#rheacluster) instead.",
     "A setting such as `raft.tickMs` has three forms. The first one that is present wins:",
     "1. A flag: `--raft.tick-ms 100`\n2. An environment variable: `RHEA_RAFT_TICK_MS=100`\n" +
       "3. A key in the YAML file named by `--config`: `raft: { tickMs: 100 }`",
@@ -52,6 +58,8 @@ export function settingsPage() {
     settingsTable(STORE_CONFIG, shared),
     "## rhea-pd",
     settingsTable(PD_CONFIG, [...shared, ...cluster.map(([, { key }]) => key)]),
+    "## rhea-gateway",
+    settingsTable(GATEWAY_CONFIG),
     "## Cluster settings",
     "`rhea-pd` starts with these settings, and `rheactl cluster --set NAME=VALUE` changes them while it runs. " +
       "The operator overwrites those that it derives from the RheaCluster.",

@@ -113,9 +113,17 @@ async function nextPage(call: ReadCall, plan: ScanPlan, options: ScanPageOptions
     throw new RheaError("SNAPSHOT_EXPIRED", "option cursor: it is of another cluster: start with the first page");
   void renewPins(ctx, cursor.parts, ctx.options.timeoutMs);
   const whole = { ...plan, start: cursor.start, end: cursor.end, isReverse: cursor.reverse };
-  const page = await readPage(call, plan, cursor, restAfter(whole, whole, fromLatin1(cursor.lastKey)));
+  const page = await readPage(call, plan, cursor, restAfter(whole, whole, fromLatin1(cursor.lastKey))).catch(
+    explainExpiry,
+  );
   if (page.cursor === undefined && cursor.parts.length > 0) releaseSoon(ctx, cursor.parts);
   return page;
+}
+
+function explainExpiry(cause: unknown): never {
+  if (RheaError.from(cause).code !== "SNAPSHOT_EXPIRED") throw cause;
+  const why = "it was unused for a minute, its last page has been read, or a store has stopped";
+  throw new RheaError("SNAPSHOT_EXPIRED", `the cursor has expired: ${why}: start with the first page`, { cause });
 }
 
 function releaseSoon(ctx: CallContext, parts: readonly Part[]): void {

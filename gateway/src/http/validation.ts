@@ -51,8 +51,7 @@ function validator(schema: TSchema, subject: (pointer: string) => string): (valu
     const validate = ajv.compile(schema); // cached
     const error = validate(value) ? undefined : validate.errors?.at(-1);
     if (error === undefined) return;
-    const code = error.keyword === "maxItems" ? "BATCH_TOO_LARGE" : "INVALID_ARGUMENT";
-    throw new Problem(code, `${subject(error.instancePath)} ${describe(error)}`);
+    throw invalid(`${subject(error.instancePath)} ${describe(error)}`);
   };
 }
 

@@ -1,5 +1,5 @@
 /** A transaction of checks, gets, deletes and puts, on keys of any regions. */
-import { TRANSACTION_LIMITS, type Transaction } from "@rhea/client";
+import type { Transaction } from "@rhea/client";
 import { Type, type Static, type TProperties } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
@@ -16,7 +16,7 @@ function operations<Fields extends TProperties>(
 ) {
   const allOf = [KEY_FIELDS, ...choices].map(exactlyOne);
   const item = Type.Object({ ...KEY_FIELDS, ...fields }, { title, additionalProperties: false, allOf });
-  return Type.Optional(Type.Array(item, { description, maxItems: TRANSACTION_LIMITS.operations }));
+  return Type.Optional(Type.Array(item, { description }));
 }
 
 const CONDITIONS = {

@@ -88,6 +88,6 @@ await withHandCluster(async (cluster, addresses) => {
         compare(rhea, { ...ETCD, name: etcd.name, url: `http://${members.endpoints[0] ?? ""}`, pids: members.pids }),
       );
     };
-    await runThenStop(run, async () => void (await gateway.stop("SIGTERM")));
+    await runThenStop(run, () => gateway.stop("SIGTERM").then(() => undefined));
   }
 });

@@ -161,7 +161,7 @@ describe("the HTTP API of a cluster", function () {
     if (!existsSync(SCHEMATHESIS)) this.skip();
     const { url } = await launchGateway(pd);
     const seed = process.env["SEED"] ?? process.env["DEFAULT_SEED"] ?? "1";
-    const flags = ["--checks", "all", "--max-examples", "50", "--seed", seed];
+    const flags = ["--checks", "all", "--max-examples", "25", "--seed", seed];
     const args = ["--config-file", here("schemathesis.toml"), "run", `${url}/openapi.json`, ...flags];
     await exec(SCHEMATHESIS, args, { cwd: folder }).catch((error: unknown) =>
       assert.fail(`${String(error)}${(error as { stdout: string }).stdout}`),

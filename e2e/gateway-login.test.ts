@@ -8,7 +8,7 @@ import { json, text } from "node:stream/consumers";
 import type { TlsFiles } from "@rhea/common";
 import { listenOn, nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
-import { PROGRAMS, launch, run, until } from "./harness/process.js";
+import { PROGRAMS, launch, run, until, type Running } from "./harness/process.js";
 import { CLUSTER_ID, PD, TlsCluster } from "./harness/tls-cluster.js";
 
 const AUDIENCE = "rheakv.io/ns/demo";
@@ -38,6 +38,7 @@ async function fromOtherCa() {
 describe("a gateway under TLS", function () {
   this.timeout(120_000);
   let cluster: TlsCluster;
+  let gateway: Running;
   let apiServer: Server;
   let [url, ca] = ["", ""];
   let own: TlsFiles;
@@ -92,9 +93,10 @@ describe("a gateway under TLS", function () {
         response.end(JSON.stringify({ status: { authenticated: true, audiences, user } }));
       });
     });
-    const gateway = launch(PROGRAMS.gateway, [
+    gateway = launch(PROGRAMS.gateway, [
       ...["--pd", cluster.address(PD), "--cluster-id", String(CLUSTER_ID), "--address", "127.0.0.1:0"],
       "--heartbeat-ms=100",
+      "--audit.enabled",
       ...["--tls.ca-file", own.caFile, "--tls.cert-file", at("tls.crt"), "--tls.key-file", at("tls.key")],
       ...["--tls.extra-cert-file", at("extra.crt"), "--tls.extra-key-file", at("extra.key"), "--users-dir", at()],
       ...["--token-review.audience", AUDIENCE, "--token-review.credentials-dir", at()],
@@ -132,6 +134,14 @@ describe("a gateway under TLS", function () {
       [bearer("root"), /^503 .*must name rhea:..7\/client\/root/],
     ];
     for (const [options, expected] of cases) assert.match(await get(options), expected);
+  });
+
+  it("names the ServiceAccount of a refusal in the audit log, and never its token", async () => {
+    await send("/v1/kv?prefix=bob/", bearer("ada")).then(text);
+    await gateway.says(/"ada","serviceAccount":"team\/ada","address":"127.*"start":"bob\/","end":"bob0".*"denied"/);
+    await get(bearer("stray"));
+    await gateway.says(/"user":"","serviceAccount":"team\/stray".*"keys":\["ada\/1"\],"outcome":"denied"/);
+    assert.doesNotMatch(gateway.said(), /e30\./);
   });
 
   it("answers 503 while it may not review tokens", async () => {

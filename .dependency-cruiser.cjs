@@ -66,7 +66,7 @@ const STORE_FOLDERS = [
   ["kv", "format", "overlay", "base"],
   ["sessions", "procedures", "changelog", "key-tracking", "region"],
   ["retention", "peers", "transactions", "snapshot-reads", "merge", "expiry", "verify", "maintenance"],
-  ["service", "keyspaces", "backup"],
+  ["audit", "service", "keyspaces", "backup"],
   ["engine", "pd-client", "recovery", "process", "status", "inspect", "env-node", "offline", "bin"],
 ].flat();
 

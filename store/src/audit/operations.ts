@@ -3,7 +3,7 @@ import type { AuditTarget } from "@rhea/common";
 import { CommandKind, ReadKind, type Command, type Read } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
-import { decodeCut } from "../service/snapshot-steps.js";
+import { decodeCut } from "../snapshot-reads/decode-cut.js";
 
 /** When a client's command gets a line. Clients are always denied the store's own kinds. */
 export const COMMANDS: Readonly<Record<keyof typeof CommandKind, "always" | "if denied">> = {

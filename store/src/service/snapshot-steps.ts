@@ -1,14 +1,12 @@
 /** Serves the steps of snapshot reads that a client addresses to the store rather than to one of its regions. */
 import { RheaError } from "@rhea/common";
-import { LIMITS, ReadCut, ReadKind, SNAPSHOT_LIMITS, SnapshotStep, hasManyFields } from "@rhea/proto";
-import type { Read, ReadResultInit } from "@rhea/proto";
+import { ReadKind, SNAPSHOT_LIMITS, SnapshotStep } from "@rhea/proto";
+import type { Read, ReadCut, ReadResultInit } from "@rhea/proto";
 import type { ReplySink } from "../region/reply-sink.js";
 import { checkSnapshotRead, rangeOfRead } from "../region/snapshot-reads/stamped-read.js";
 import { readOfPart } from "../snapshot-reads/cut-participant.js";
+import { decodeCut } from "../snapshot-reads/decode-cut.js";
 import type { ServedEngine } from "./served-engine.js";
-
-/** A part has at most eight fields, unless it lists keys. */
-const MAX_CUT_FIELDS = 8 * SNAPSHOT_LIMITS.lockedRegions + LIMITS.readKeys;
 
 interface Request {
   readonly id: number;
@@ -79,13 +77,4 @@ function admitCut(bytes: Uint8Array, { refusalOf }: Request): ReadCut {
   if (new Set(cut.parts.map(({ regionId }) => regionId)).size < cut.parts.length)
     throw new RheaError("INVALID_ARGUMENT", "a cut has several parts in one region");
   return cut;
-}
-
-/** Undefined if it is too long to decode. */
-export function decodeCut(bytes: Uint8Array): ReadCut | undefined {
-  try {
-    return hasManyFields(bytes, { 1: {} }, MAX_CUT_FIELDS) ? undefined : ReadCut.decode(bytes);
-  } catch (cause) {
-    throw new RheaError("INVALID_ARGUMENT", "a cut's bytes are malformed", { cause });
-  }
 }

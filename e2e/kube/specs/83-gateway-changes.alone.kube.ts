@@ -60,7 +60,10 @@ describe("changes to the gateway", () => {
     const statuses: unknown[] = [];
     const stop = new AbortController();
     const read = async () => {
-      for (; !stop.signal.aborted; await sleep(200)) statuses.push(await statusFor(token));
+      while (!stop.signal.aborted) {
+        statuses.push(await statusFor(token));
+        await sleep(200);
+      }
     };
     const changeAll = async () => {
       const other = await tokenOf("default");

@@ -1,9 +1,9 @@
 /** Terminates TLS and identifies client certificates. The handshake accepts a bad one, so that its holder learns why. */
-import type { X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerOptions } from "node:http";
 import { createServer, type Server } from "node:https";
 import type { Socket } from "node:net";
-import { createSecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
+import { createSecureContext, type PeerCertificate, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { callerOf, callerUri, type Logger, type TlsFiles } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, throttleTlsReads } from "@rhea/rpc";
@@ -65,8 +65,8 @@ export class HttpsListener {
     });
     server.prependListener("tlsClientError", (_error, socket) => socket.destroy());
     server.prependListener("secureConnection", (socket) => {
-      const certificate = socket.getPeerX509Certificate();
-      if (certificate !== undefined) this.#peers.set(socket, this.#identify(socket, certificate));
+      const { raw } = (socket.getPeerCertificate() as Partial<PeerCertificate> | null) ?? {};
+      if (raw !== undefined) this.#peers.set(socket, this.#identify(socket, new X509Certificate(raw)));
     });
     return server.on("request", (request, response) => {
       const peer = this.#peers.get(request.socket);
@@ -102,6 +102,7 @@ export class HttpsListener {
       return new Problem(
         "PERMISSION_DENIED",
         `the client certificate names ${named}, but the gateway serves only this cluster's users: ${expected}`,
+        caller?.role ? { caller: { user: named } } : {},
       );
     }
     const { trusted } = this.#source.material;

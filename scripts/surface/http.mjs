@@ -23,7 +23,7 @@ const inputsOf = ({ query, headers, body }) => [
 const outputsOf = ({ responses }) =>
   Object.values(responses).flatMap(({ headers, body }) => [
     ...fieldsOf("header", headers),
-    ...fieldsOf("body", (body?.["contentSchema"] ?? body)?.properties),
+    ...fieldsOf("body", (body?.["properties"]?.data?.contentSchema ?? body)?.properties),
   ]);
 
 export function httpItems() {

@@ -36,7 +36,9 @@ const fieldOf = (schema: TSchema) => ({
   schema,
 });
 
-const contentOf = (schema: TSchema) => ({ [mediaTypeOf(schema)]: { schema } });
+const contentOf = (schema: TSchema) => ({
+  [mediaTypeOf(schema)]: { schema: { ...schema, contentMediaType: undefined } },
+});
 
 const parametersOf = (place: string, schemas: TProperties = {}) =>
   Object.entries(schemas).map(([name, schema]) => ({ name, in: place, ...fieldOf(schema) }));

@@ -33,12 +33,20 @@ const CHANGE = Type.Object(
   { title: "Change" },
 );
 
-const EVENTS = Type.Unsafe({
-  contentMediaType: EVENT_STREAM,
-  description:
-    "The event progress comes first and then as a heartbeat, with the data {}. The event problem comes last, with an error. The data of the event changes is JSON.",
-  contentSchema: Type.Object({ changes: Type.Array(CHANGE, { description: "Oldest first." }) }),
-});
+const DATA = Type.Object({ changes: Type.Optional(Type.Array(CHANGE, { description: "Oldest first." })) });
+
+const EVENT = Type.Object(
+  {
+    event: Type.String({ enum: ["progress", "changes", "problem"] }),
+    data: Type.String({ contentMediaType: "application/json", contentSchema: DATA }),
+    id: text("The position after this event."),
+  },
+  {
+    contentMediaType: EVENT_STREAM,
+    description:
+      "The event progress comes first and then as a heartbeat, with the data {}. The event problem comes last, with an error. The data of the event changes is JSON.",
+  },
+);
 
 function changeToJson({ kind, key, value, version, previous, isPreviousOmitted }: WatchEvent): object {
   return {
@@ -117,7 +125,7 @@ export const WATCH = defineRoute({
   query: QUERY,
   headers: { "Last-Event-ID": text("The id of the last complete event. It takes precedence over from.") },
   responses: {
-    200: { description: "The watch has begun.", body: EVENTS },
+    200: { description: "The watch has begun.", body: EVENT },
     410: { description: "The changes after this position are gone. List the keys again." },
   },
   keys: ({ query }) => [queryBytes(query.key) ?? rangeOf(query)],

@@ -124,9 +124,9 @@ export interface Session {
   serve(call: Call): CallListener;
 }
 
-/** That of a connection with a certificate. */
+/** The session of a connection that presented a client certificate. */
 export interface CertifiedSession extends Session {
-  /** True only if the keyspace is known to trust the certificate's CA no more. */
+  /** True only if the keyspace is known to have stopped trusting the certificate's CA. */
   isLockedOut(): Promise<boolean>;
 }
 

@@ -1,4 +1,7 @@
-/** etcd: keyspaces that are each an etcd to their clients. A store gives them their logs and rows; this package knows nothing of raft or regions. */
+/**
+ * etcd: keyspaces, each of which looks like a whole etcd cluster to its clients. A store provides their logs and row
+ * storage; this package knows nothing of raft or regions.
+ */
 export type { Call, CallListener, Authenticator, Session, Status } from "./call.js";
 export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, RowIterator, Rows } from "./host.js";
 export { Keyspaces } from "./keyspaces.js";

@@ -12,7 +12,7 @@ export interface ReplicaCall extends Pick<Call, "path" | "requiresLeader" | "wri
   readonly caller: KeyspaceCaller | null;
   /** In monotonic time. Infinity: none. */
   readonly deadlineMs: number;
-  /** Another store has its connection. */
+  /** Set if the client is connected to another store, which forwarded the call. */
   readonly isRelayed?: true;
   /** Backpressure of the relay stream, which keyspaces share. If it returns false, wait for `onDrain`. */
   mayWrite?(): boolean;

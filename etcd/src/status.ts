@@ -103,7 +103,9 @@ export const ERRORS = {
     "rhea: access to the keyspace has changed; a write may have been done",
   ),
   foreignCertificate: new EtcdError(UNTRUSTED_CA.code, UNTRUSTED_CA.message),
-  /** Never shown: the store that has the connection tries another replica. Nothing was done. */
+  /**
+   * Internal, never sent to a client. The call had no effect, and the store with the connection tries another replica.
+   */
   misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
   absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),
   restoring: new EtcdError(CODE.unavailable, "rhea: the cluster is being restored; retry"),

@@ -87,7 +87,7 @@ function serveObserved(session: Session, call: Call, observer: Observer): CallLi
   });
   return {
     onMessage: (request) => {
-      // A renewal would be kept for the life of its stream, outside any budget.
+      // Renewals are not recorded: they would stay in memory for the life of the stream, outside any budget.
       if (path !== KEEP_ALIVE_PATH) open?.onRequest(request);
       listener.onMessage(request);
     },

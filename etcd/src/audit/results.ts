@@ -6,7 +6,9 @@ import { CODE, ERRORS } from "../status.js";
 const textsOf = (...errors: Status[]): ReadonlySet<string> => new Set(errors.map(({ message }) => message));
 
 const CONSTANT_TEXTS = textsOf(...Object.values(ERRORS));
-/** Refusals that can have other codes than PERMISSION_DENIED and UNAUTHENTICATED, as the first does from a lock. */
+/**
+ * Errors that count as denials whatever their gRPC code. The Lock service, for example, reports the first as UNKNOWN.
+ */
 const DENIALS = textsOf(
   ERRORS.permissionDenied,
   ERRORS.authFailed,
@@ -16,7 +18,7 @@ const DENIALS = textsOf(
 );
 const INTERRUPTED: readonly number[] = [CODE.cancelled, CODE.deadlineExceeded, CODE.internal, CODE.unavailable];
 const WITHOUT_EFFECT = textsOf(ERRORS.malformed, ERRORS.restoring, ERRORS.replacing);
-/** These calls name no user, so the one that was not found is the caller. */
+/** Matches the calls that take no user name. For them, "user not found" refers to the caller. */
 const NAMES_NO_USER = /^(?!.*\/User(?!List|Add))/;
 const CODE_NAMES = new Map<number, string>(
   Object.entries(CODE).map(([name, code]) => [code, name.replace(/[A-Z]/g, "_$&").toUpperCase()]),

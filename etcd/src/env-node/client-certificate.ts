@@ -27,7 +27,7 @@ function commonNameOf(name: { readonly CN?: string | string[] | undefined } | un
 
 /** Caches verified signatures. A check takes a fifth of a new connection's time, and a kube-apiserver opens a hundred connections with one certificate. */
 export class SignatureCache {
-  /** When the signer is valid, by the digests of both certificates. Oldest first. */
+  /** The signer's validity period, keyed by the digests of both certificates. Oldest entry first. */
   readonly #good = new Map<string, Validity>();
 
   get count(): number {
@@ -44,7 +44,7 @@ export class SignatureCache {
   }
 }
 
-/** Undefined: it has not signed the leaf. */
+/** The CA's validity period, or undefined if the CA did not sign `leaf`. */
 function validityOfSigner(authority: Uint8Array, leaf: Buffer): Validity | undefined {
   try {
     const signer = parseUntrustedCertificate(asBuffer(authority));

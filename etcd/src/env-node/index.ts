@@ -1,3 +1,3 @@
-/** What keyspaces need of the machine: a port that speaks gRPC, and a thread for bcrypt. */
+/** The Node-specific parts of keyspaces: the gRPC port and the bcrypt thread. */
 export { openEtcdPort, type EtcdPort, type EtcdPortOptions } from "./port.js";
 export { bcryptInWorker } from "./bcrypt-thread.js";

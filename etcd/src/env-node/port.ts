@@ -89,7 +89,7 @@ class Port {
   readonly #tls: TlsListener | undefined;
   readonly #servers: Server[] = [];
   readonly #limit = new ConnectionLimit(maxConnections(), UNAUTHENTICATED.connections);
-  /** By their TCP socket, with the timer that ends them. */
+  /** Connections that have not reached a keyspace yet: each TCP socket with the timer that closes it. */
   readonly #unauthenticated = new Map<Socket, TimerHandle>();
   readonly #connections = new Map<Connection | Http1Connection, Authorization | undefined>();
   readonly #keyspaces = new Map<string, KeyspaceUsage>();

@@ -14,7 +14,7 @@ import {
 
 /** A file that does not change while it is read. */
 export interface FileBytes {
-  /** For messages. */
+  /** The file's name in error messages. */
   readonly name: string;
   readonly size: number;
   /** Bytes that the caller may keep; fewer only at the end of the file. */

@@ -14,9 +14,9 @@ import {
 } from "./bolt-format.js";
 
 export const PAGE_BYTES = 4096;
-/** The two meta pages come first, then this one. */
+/** The freelist follows the two meta pages. */
 const FREE_LIST_PAGE = 2;
-/** With etcd's keys, one more than this still fits a page. */
+/** Children per branch node. With etcd's keys, a page has space for one more. */
 const CHILDREN = 116;
 
 interface Child {
@@ -126,7 +126,7 @@ export class BoltWriter {
 
   #addOrphan(height: number, child: Child): void {
     const orphans = (this.#orphans[height] ??= []);
-    // Two stay behind: bbolt panics when it deletes below a branch that has one child.
+    // Leave two children for the next branch, because bbolt panics when it deletes below a branch that has only one.
     if (orphans.push(child) === CHILDREN + 2) this.#endBranch(height, CHILDREN);
   }
 

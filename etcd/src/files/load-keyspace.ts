@@ -19,7 +19,10 @@ export interface LoadSource {
   readonly auth: ImageAuth | undefined;
   readonly leases: readonly ImageLease[];
   keys(): Iterable<KeyValue> | AsyncIterable<KeyValue>;
-  /** Called when all is loaded. Gives the newest revision that the source has had; throws if what was read must not serve. */
+  /**
+   * Called after everything is loaded. Resolves to the source's newest revision, or throws if the loaded data must not
+   * be served.
+   */
   finish(): Promise<number>;
   /** For a source that keeps running, called after `finish`: those of `leases` that have ended since they were read. */
   endedLeases?(): Promise<readonly bigint[]>;
@@ -58,7 +61,7 @@ export interface LoadResult {
   readonly roles: number;
 }
 
-/** What one call stays under. */
+/** The size limit of one load request. */
 const CALL_BYTES = 2 << 20;
 /** Independent of the keyspace's own limit, which may have been lowered after the key was written. */
 const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);

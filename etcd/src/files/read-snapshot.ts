@@ -10,12 +10,14 @@ import { parseRevisionKey } from "./revision-key.js";
 
 export interface Snapshot {
   readonly revision: number;
-  /** Whether it ends with a hash, which then is right. Without one, a damaged value goes unnoticed. */
+  /**
+   * Whether the file ends with a hash, which has then been verified. Without a hash, a damaged value goes unnoticed.
+   */
   readonly hasHash: boolean;
   readonly isAuthEnabled: boolean;
   /** Undefined: the file does not say whether its source had auth on. */
   readonly auth: ImageAuth | undefined;
-  /** With the time that they were granted, which each renewal gives again. */
+  /** Each lease has its full granted TTL, not its remaining time. */
   readonly leases: readonly ImageLease[];
   readonly keyCount: number;
   /** Reads the file again. The newest version of each key that is not deleted, in the order of their revisions. */
@@ -74,7 +76,10 @@ function checkHash(file: FileBytes): boolean {
   return true;
 }
 
-/** Compaction may have taken the newest versions. At least 1. */
+/**
+ * The compacted revision, at least 1. It can exceed every stored revision, because compaction may have removed the
+ * newest versions.
+ */
 function compactedRevision(file: FileBytes, bolt: BoltReader): number {
   let revision = 1;
   for (const { key, value } of bolt.bucket("meta") ?? []) {

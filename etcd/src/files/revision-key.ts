@@ -15,7 +15,7 @@ export function revisionKey({ revision, sub, isDeletion }: RevisionKey): Buffer 
   return key;
 }
 
-/** Undefined if it is none, or its revision is too large for a number. */
+/** Returns undefined if the key is malformed or its revision is too large for a number. */
 export function parseRevisionKey(key: Buffer): Omit<RevisionKey, "sub"> | undefined {
   const isDeletion = key.length === BYTES + 1 && key[BYTES] === DELETION;
   if ((key.length !== BYTES && !isDeletion) || key[8] !== SEPARATOR) return undefined;

@@ -72,7 +72,10 @@ async function inKeyOrder(image: Image, pause?: () => Promise<void>): Promise<So
   return { ids, ttls };
 }
 
-/** Gives the writer etcd's buckets, and stops after each slice and at the end. No storage version is named, so every etcd from 3.4 on takes the file. */
+/**
+ * Writes etcd's buckets, yielding after each slice and at the end. The file names no storage version, so every etcd
+ * from 3.4 on accepts it.
+ */
 async function* build(writer: BoltWriter, image: Image, { ids, ttls }: SortedLeases): AsyncGenerator<void> {
   writer.endBucket("alarm");
   yield* writeAuth(writer, image.auth);
@@ -84,7 +87,8 @@ async function* build(writer: BoltWriter, image: Image, { ids, ttls }: SortedLea
     newest = slice.at(-1)?.revision ?? newest;
     yield;
   }
-  // etcdutl takes the last row for the revision, also to bump it. This one deletes the empty key, which no client can see.
+  // etcdutl reads the revision from the last row, also when it bumps it. So add a tombstone at that revision for the
+  // empty key, which no client can see.
   if (newest < image.revision)
     writer.add({ key: revisionKey({ revision: image.revision, sub: 0, isDeletion: true }), value: EMPTY_BYTES });
   writer.endBucket("key");

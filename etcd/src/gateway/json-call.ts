@@ -27,7 +27,7 @@ export class JsonCall implements CallListener {
   readonly #splitter: JsonSplitter;
   readonly #input = new Queue<Uint8Array>();
   #inputBytes = 0;
-  /** Into the first piece of input. */
+  /** The read position in the first piece of input. */
   #offset = 0;
   #body: "open" | "received" | "delivered" = "open";
   /** For a method with a single request, which is sent when the body has ended. */

@@ -26,7 +26,7 @@ export interface Link {
   readonly isBackedUp: boolean;
   /** Calls `onWritten` when the bytes are taken and the next write may follow. */
   write(bytes: Buffer, onWritten: () => void): void;
-  /** Calls `run` when the present callback and all promises that it has settled are done. */
+  /** Calls `run` after the current callback and the promise callbacks that it has triggered. */
   soon(run: () => void): void;
   setPaused(isPaused: boolean): void;
   /** Closes our side, and continues reading: a reset could make the peer drop what it has received. */
@@ -79,7 +79,7 @@ export class Connection implements StreamHost {
   /** Streams whose listeners have yet to be notified. */
   readonly #cancelled: Stream[] = [];
   readonly #drained = new Set<Stream>();
-  /** Its step is queued or running. */
+  /** Whether the connection's next step is queued or running. */
   #isRunning = false;
   #isWoken = false;
   #isFlushDue = false;

@@ -12,12 +12,12 @@ function frameBytesAt(bytes: Buffer, at: number): number {
   return FRAME_HEADER_BYTES + length;
 }
 
-/** Its fields describe the present frame, and hold until `next` is called. */
+/** A cursor over frames. Its fields describe the current frame until `next` is called. */
 export class FrameReader {
   type = 0;
   flags = 0;
   streamId = 0;
-  /** What is unread of the payload lies in here, from `at` to `end`. */
+  /** The buffer that holds the unread payload, from `at` to `end`. */
   bytes = EMPTY_BYTES;
   at = 0;
   end = 0;

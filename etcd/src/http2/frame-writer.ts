@@ -3,7 +3,9 @@ import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
 import type { Status } from "../call.js";
 import { FLAG, FRAME, FRAME_HEADER_BYTES, GRPC } from "./protocol.js";
 
-/** Even if each takes nine bytes, the trailers stay below the 8 KiB that some clients take. */
+/**
+ * Percent-encoding takes up to nine bytes per character, and the trailers must stay below some clients' limit of 8 KiB.
+ */
 const MAX_STATUS_CHARS = 800;
 /** Sets the table's size to 0. A peer that has lowered its limit requires this update, which any block may repeat. */
 const NO_TABLE = "\x20";

@@ -1,8 +1,8 @@
-/** HPACK's Huffman code (RFC 7541, appendix B). It is canonical, so the lengths of its codes say all. */
+/** HPACK's Huffman code (RFC 7541, appendix B). It is canonical, so the code lengths define it completely. */
 import { ERROR_CODE, ConnectionError } from "./protocol.js";
 
 const END = 256;
-/** In bits, for each byte and for END. */
+/** The code length in bits of each byte value and of END. */
 const LENGTHS = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28,
   28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7, 8, 15, 6, 12, 10,
@@ -24,7 +24,8 @@ export function decodeHuffman(bytes: Buffer, start: number, end: number): string
   const max = 2 * (end - start);
   const text = max <= SHORT_TEXT.length ? SHORT_TEXT : Buffer.allocUnsafe(max);
   let length = 0;
-  // The bits read of the next symbol, their number, the first code that is as long, and how many are shorter.
+  // Decoder state: the bits read of the next symbol, their count, the first code of that length, and the number of
+  // shorter codes.
   let code = 0;
   let bits = 0;
   let first = 0;

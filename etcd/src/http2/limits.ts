@@ -12,7 +12,7 @@ export const PER_CALL = {
   headerBytes: 16 << 10,
   /** Path and token, which are kept for as long as the call. */
   retainedHeaderBytes: 4 << 10,
-  /** From here on `write` returns false. */
+  /** The number of unsent bytes at which `write` starts to return false. */
   unsentBytes: 64 << 10,
 } as const;
 
@@ -22,7 +22,7 @@ export const PER_CONNECTION = {
   windowBytes: 4 << 20,
   /** Requests longer than a stream window, from their first bytes until their response. */
   requestBytes: 8 << 20,
-  /** Frames beyond one write that wait for the socket. With more, nothing is read. */
+  /** Reading pauses while the queued frames exceed one socket write by this many bytes. */
   replyBytes: 64 << 10,
   /** Limits rapid resets: a cancelled call frees its stream at once, though its work may continue. */
   cancelsPerTick: 8_192,
@@ -30,7 +30,7 @@ export const PER_CONNECTION = {
   stalledTicks: 12,
   /** A silent peer is pinged after this many ticks, and disconnected after twice as many. */
   silentTicks: 12,
-  /** For the peer to close its side after ours. */
+  /** How long to wait for the peer to close its side after the server has closed its own. */
   lingerTicks: 2,
   /** An HTTP/1.1 connection without a request is closed after this many ticks. */
   http1IdleTicks: 120,
@@ -45,5 +45,8 @@ export const PER_KEYSPACE = {
   heldBytes: 256 << 20,
 } as const;
 
-/** What all keyspaces may hold together, in parts of the heap's limit. Most of it is not on the heap, but that limit follows the container's memory. */
+/**
+ * The port's memory limit for all keyspaces together, as a fraction of the heap limit. Most of this memory is off the
+ * heap, but the heap limit follows the container's memory.
+ */
 export const PORT_HEAP_RATIO = 1 / 4;

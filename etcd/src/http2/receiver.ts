@@ -36,7 +36,7 @@ interface OpenBlock {
   readonly isLast: boolean;
   readonly bytes: Buffer;
   length: number;
-  /** With the frames' own headers, so that empty ones count. */
+  /** Includes the frame headers, so that empty frames count too. */
   sentBytes: number;
 }
 
@@ -91,7 +91,7 @@ export class Receiver {
     }
   }
 
-  /** Undefined for one that is closed: the peer may not have known that yet. */
+  /** Returns undefined for a closed stream. That is no error, because the peer may not have seen the close yet. */
   #streamOf({ type, streamId }: FrameReader): Stream | undefined {
     if (streamId % 2 === 0 || streamId > this.#highestId)
       throw protocolError(`a frame of type ${type} on stream ${streamId}, which was never opened`);

@@ -24,7 +24,7 @@ export interface RequestReaderHost {
 }
 
 export class RequestReader {
-  /** What the caller may still send. Negative if it has sent more before it knew our settings. */
+  /** The receive window in bytes. Negative if the client sent more before it received our SETTINGS. */
   window: number = WINDOW_BYTES;
   readonly #streamId: number;
   readonly #frames: FrameWriter;

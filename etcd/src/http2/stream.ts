@@ -92,7 +92,7 @@ export class Stream implements HttpExchange {
 
   end(status = SUCCESS): void {
     this.#isServed = false;
-    // Its responses may stay unread for long.
+    // Release the listener now, because the client may leave the responses unread for a long time.
     this.#listener = undefined;
     this.#endWith(status);
   }
@@ -139,7 +139,7 @@ export class Stream implements HttpExchange {
     else this.#listener?.onEnd();
   }
 
-  /** The port ends the call. To the server it is cancelled. */
+  /** Ends the call on the port's behalf. The client gets `status`, and the handler sees a cancellation. */
   fail(status: Status): void {
     if (this.#state !== "open") return;
     this.#host.onCancel(this);
@@ -190,8 +190,9 @@ export class Stream implements HttpExchange {
     else if (!this.#isGrpc && this.sendQueue.hasHead && this.#status.code !== GRPC.ok)
       frames.reset(this.id, ERROR_CODE.internal);
     else if (this.sendQueue.isInMessage && this.#status.code === GRPC.unavailable) {
-      // Go's client takes trailers in the middle of a message for INTERNAL, whatever they say. Only two things are UNAVAILABLE to it: a lost connection,
-      // and a refused stream, which it believes to have had no effect and may send again by itself.
+      // Go's client reports trailers in the middle of a message as INTERNAL, whatever their status. It reports
+      // UNAVAILABLE only for a lost connection or a refused stream. It assumes that a refused stream had no effect, and
+      // may resend it.
       if (IDEMPOTENT.test(this.path)) frames.reset(this.id, ERROR_CODE.refusedStream);
       else this.#host.abort(`a response was cut short: ${this.#status.message.slice(0, 200)}`);
     } else {

@@ -1,4 +1,7 @@
-/** etcd's Auth service, as far as it is more than a command of the log. */
+/**
+ * The handlers of etcd's Auth service. Changes of users and roles are proposed here and applied by
+ * state/auth-commands.ts.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import { KEYSPACE_AUTH_LEVEL, toBytes, type KeyspaceUser } from "@rhea/proto";
 import {
@@ -35,7 +38,7 @@ const TOO_MANY = new EtcdError(
   CODE.resourceExhausted,
   `rhea: the roles of a keyspace may have ${MAX_PERMISSIONS} permissions in all: grant prefixes, or revoke some`,
 );
-/** A name is the key of its row, and the engine keeps keys in memory that nothing counts. */
+/** User and role names are row keys, which the storage engine keeps in memory that is not accounted for. */
 const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
@@ -59,7 +62,7 @@ export function* change(context: CallContext, action: Action, request: Uint8Arra
 export const enable: Service = (context) =>
   change(context, "enableAuth", EMPTY_BYTES, context.replica.host.rng.bytes(32));
 
-/** A command that makes users or roles larger. */
+/** Builds the handler of a command that makes users or roles larger, and so has to reserve heap first. */
 export const growing =
   (action: Action, secret?: Uint8Array): Service =>
   (context, request) =>
@@ -84,7 +87,7 @@ export function* grantPermission(context: CallContext, request: Uint8Array): Wor
   }
 }
 
-/** Nobody but root can make the store hash, unless it is to log in. */
+/** Returns the hash to store for a new password. Hashing is expensive, so this requires root first. */
 function* hashOf(context: CallContext, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
   const { passwords, group } = context.replica;
   const { password, hashedPassword } = given;
@@ -104,7 +107,7 @@ function* hashOf(context: CallContext, given: { password: string; hashedPassword
   return hash;
 }
 
-/** Before it is proposed: the log may have longer ones. */
+/** Checks a name's length before it is proposed. Apply does not check, because the log may hold longer names. */
 function requireShort(name: string): void {
   const bytes = Buffer.byteLength(name);
   if (bytes > MAX_NAME_BYTES)
@@ -132,7 +135,7 @@ export function* changePassword(context: CallContext, request: Uint8Array): Work
   return yield* change(context, "changePassword", toBytes(AuthNameRequest, { name }), hash);
 }
 
-/** Looks at no token: the caller's may be an old one. */
+/** Logs a user in. The call's own token is ignored, because it may be outdated. */
 export function* authenticate(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name, password } = decode(AuthenticateRequest, request);
   const { replica, outbox } = context;
@@ -145,7 +148,7 @@ export function* authenticate(context: CallContext, request: Uint8Array): Work<R
   const isRight = yield* waitFor(replica.passwords.matches(outbox, password, user?.password ?? EMPTY_BYTES));
   if (user === undefined || !isRight) throw ERRORS.authFailed;
   yield* addBcryptHash(context, name, user, password);
-  // For the password that was checked: if it has changed meanwhile, the token is worth nothing.
+  // The token is bound to the password that was checked, so it is invalid if the password has changed meanwhile.
   return context.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });
 }
 

@@ -74,7 +74,7 @@ export class CallContext implements CallListener {
   };
 
   onEnd(): void {
-    // The request came before.
+    // Nothing to do: the call's only request has already arrived.
   }
 
   onDrain(): void {
@@ -131,7 +131,7 @@ export class CallContext implements CallListener {
 
   *#serve(service: Service, request: Uint8Array): Work<void> {
     try {
-      // Twice: as received, and decoded or wrapped in a command.
+      // The request is in memory twice: as received, and decoded or wrapped in a command.
       this.reserveMemory(CALL_BYTES + 2 * request.length);
       yield;
       this.replica.tenant.charge(CALL_COST_MS);

@@ -157,7 +157,7 @@ export function* compact(context: CallContext, request: Uint8Array): Work<Reply>
   const { replica } = context;
   const caller = yield* authorizeCompaction(context, revision);
   const reply = yield* context.write("compact", request, { cost: RECORD_COST, caller });
-  // A replica that has left gets no more entries, and all its rows will go.
+  // Stop waiting if this replica stops serving: it gets no more entries, and all its rows will be deleted anyway.
   while (physical && replica.isServing && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
   return reply;
 }

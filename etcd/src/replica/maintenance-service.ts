@@ -41,7 +41,10 @@ import { RECORD_COST } from "./write-cost.js";
 
 const MOVES_PER_HOUR = 10;
 
-/** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
+/**
+ * The etcd version that is reported. Clients choose features by it: from 3.5.13 on, Kubernetes requests watch progress
+ * and serves lists from its cache.
+ */
 export const VERSION = "3.6.0";
 /** An open snapshot stops the engine from reclaiming any keyspace's space, so their number and duration are limited. */
 const SNAPSHOT = {

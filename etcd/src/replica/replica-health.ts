@@ -26,7 +26,10 @@ interface Dependencies {
 }
 
 export class ReplicaHealth {
-  /** Until then it may lack writes that this store has acknowledged, be no member any more, or hold a keyspace that was deleted. */
+  /**
+   * Until it has caught up, the replica may lack writes that this store has acknowledged, may no longer be a member, or
+   * may hold a deleted keyspace.
+   */
   hasCaughtUp = false;
   /** Another store leads, and this replica cannot catch up with it. It may have been removed without being notified. */
   isIsolated = false;

@@ -119,7 +119,7 @@ export class WatchCall implements CallListener {
     const request = this.#state !== "open" || isWaiting ? undefined : this.#registry.nextRequest(torn);
     if (request === undefined) return false;
     if (!this.#registry.hasUnsent) this.#call.hold(false);
-    // Without a watcher, the other requests mean nothing.
+    // Only a create request opens an upstream. Cancel and progress requests have no effect without a watcher.
     if (request.createRequest !== undefined) this.#upstream ??= this.#openUpstream();
     this.#upstream?.listener.onMessage(toBytes(WatchRequest, request));
     return this.#registry.hasUnsent;

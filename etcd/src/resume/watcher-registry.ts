@@ -66,7 +66,9 @@ export class WatcherRegistry {
   /** The watchers on the current replica. */
   readonly #watchers = new IdMap<Creation>();
   readonly #budgets: TenantBudgets;
-  /** A creation moves to `watchers` when it gets its `next`. */
+  /**
+   * A create request's memory counts against `requests` until the watcher is confirmed, and then against `watchers`.
+   */
   readonly #reservations: { readonly requests: MemoryBudget; readonly watchers: MemoryBudget };
   /** Unanswered progress requests. An upper bound, since a replica coalesces them. */
   #pendingProgress = 0;
@@ -122,7 +124,7 @@ export class WatcherRegistry {
     const { clusterId = 0, revision = 0 } = header ?? {};
     if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
     this.#reportedRevision = Math.max(this.#reportedRevision, revision);
-    // A client may have chosen even that id.
+    // A client may have chosen NO_WATCHER as the ID of a real watcher.
     const isProgress = watchId === NO_WATCHER && !this.#watchers.has(watchId);
     if (created) this.#onCreated(response, revision);
     else if (canceled) this.#remove(watchId);

@@ -10,10 +10,10 @@ import { compareKeys, spanOf, type Span } from "./span.js";
 /** The user and the role that may do everything. */
 export const ROOT = "root";
 
-/** A user's permissions are joined, and a role's are stored, in one step, which takes about 2 us for each. */
+/** Merging a user's permissions or storing a role's cannot yield, and takes about 2 us per permission. */
 export const MAX_PERMISSIONS = 2_048;
 
-/** All of it is in memory, and a user's permissions are joined in one step. */
+/** The size limit of all users and roles. They stay in memory, and merging a user's permissions cannot yield. */
 const MAX_BYTES = 1 << 20;
 const FULL = new EtcdError(
   CODE.resourceExhausted,
@@ -60,12 +60,14 @@ export class AuthStore {
     else this.roles.set(name, KeyspaceRole.decode(own).permissions.map(decodePermission));
   }
 
-  /** Undefined deletes. Throws, and changes nothing, where it would grow beyond the bound. */
+  /**
+   * Stores a user, or deletes it if `user` is undefined. Throws without a change if that would exceed the size limit.
+   */
   saveUser(name: string, user: KeyspaceUser | undefined): void {
     this.#save(nameKey(ROW.user, name), user && toBytes(KeyspaceUser, user));
   }
 
-  /** The same for a role. */
+  /** Like {@link AuthStore.saveUser}, for a role. */
   saveRole(name: string, granted: readonly Permission[] | undefined): void {
     const permissions = granted?.map((permission) => toBytes(Permission, permission));
     this.#save(nameKey(ROW.role, name), permissions && toBytes(KeyspaceRole, { permissions }));

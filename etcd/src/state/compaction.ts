@@ -13,7 +13,7 @@ import type { KeyspaceState } from "./keyspace-state.js";
 import { Authorizer } from "./authorizer.js";
 import { NO_END } from "./span.js";
 
-/** What one sweep does at most. All replicas must have the same numbers, so changing one takes a feature level. */
+/** The limits of one sweep command. All replicas must have the same numbers, so changing one takes a feature level. */
 const SWEEP = { keys: 8_192, rows: 512 } as const;
 
 export function compact({ state, request, caller }: ApplyContext): void {

@@ -1,6 +1,21 @@
 /**
  * The in-memory MVCC index, like etcd's treeIndex: all keys in order, with the metadata of their versions but no values. It is rebuilt from the rows at
  * each start.
+ *
+ * For example, put(a) at revisions 2 and 3, delete(a) at 5 and put(a) at 7 give the key this history:
+ *
+ *     revision  2  3  5  7
+ *     count     1  2  0  1      (etcd's `version`; 0 is a tombstone)
+ *
+ * `liveAt` finds the put of revision 3 for a read at 4, and nothing for a read at 6. After a compaction,
+ * `obsoleteCount` says how many of the oldest versions the sweep may delete:
+ *
+ *     compact(4) leaves  3 5 7  a read at 4 still needs the put of revision 3
+ *     compact(5) leaves    5 7  a watch from 5 still needs the tombstone
+ *     compact(6) leaves      7
+ *
+ * Histories are stored in a sorted array of leaves. Each leaf records its live keys and its newest revision, so
+ * counts and watches can skip whole leaves.
  */
 import { firstWhere } from "@rhea/common";
 import { STEP_KEYS, type Work } from "../work.js";
@@ -21,7 +36,7 @@ export interface Version {
   isSwept: boolean;
 }
 
-/** Invariant: at least one version; by revision, then sub. */
+/** All versions of one key. Invariant: there is at least one, and they are sorted by revision, then sub-revision. */
 export interface History {
   readonly key: string;
   versions: Version[];
@@ -52,7 +67,7 @@ function append(history: History, version: Version): void {
   else history.versions.push(version);
 }
 
-/** What a key was at a revision; undefined: absent. */
+/** The version that a read at `revision` sees, or undefined if the key did not exist then. */
 export function liveAt(history: History | undefined, revision: number): Version | undefined {
   if (history === undefined) return undefined;
   const { versions } = history;

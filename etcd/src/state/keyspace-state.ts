@@ -68,7 +68,7 @@ export class KeyspaceState {
   #record = NO_RECORD;
   #authorities: ReadonlySet<string> = new Set();
   #revision = 1;
-  /** Versions that the command under way has written. */
+  /** The number of versions that the current command has written. */
   #written = 0;
   #changes: Change[] = [];
   #versions = 0;
@@ -116,7 +116,10 @@ export class KeyspaceState {
     return this.#versionBytes + this.authStore.bytes + this.rowCount * ROW_OVERHEAD;
   }
 
-  /** What the index, the leases and the auth store take of the heap, estimated. Each key's deletion counts in advance: it is never refused. */
+  /**
+   * The estimated heap usage of the index, leases and auth store. Each key's tombstone is counted in advance, because a
+   * deletion is never refused.
+   */
   get heapBytes(): number {
     const index = this.#keyHeapBytes + (this.#versions + this.index.liveKeys) * HEAP_BYTES.version;
     return index + this.leases.size * HEAP_BYTES.lease + this.authStore.bytes * HEAP_BYTES.accountsByte;
@@ -182,7 +185,7 @@ export class KeyspaceState {
     this.#cacheRecord(NO_RECORD);
   }
 
-  /** `before`: what the key is now. */
+  /** Writes a key at the next revision. `before` is the key's current version, if it exists. */
   put(key: string, value: Uint8Array, lease: bigint, before: Version | undefined): void {
     const modRevision = this.#revision + 1;
     const [createRevision, version] = [before?.createRevision ?? modRevision, (before?.count ?? 0) + 1];
@@ -199,7 +202,7 @@ export class KeyspaceState {
     this.#written = 0;
   }
 
-  /** Adds a key as another etcd had it. */
+  /** Adds a key from another etcd, with its original revisions. */
   import(kv: KeyValue): void {
     this.#write(toLatin1(kv.key), kv, this.#versions);
     this.#revision = Math.max(this.#revision, kv.modRevision);
@@ -281,7 +284,8 @@ export class KeyspaceState {
   #cacheRecord(record: KeyspaceRecord): void {
     this.#record = record;
     this.#authorities = new Set(record.settings?.clientCas?.certificates.map(digestOf));
-    // An imported keyspace begins above all its versions, and a compaction may have taken the newest one if that was a deletion.
+    // The compacted revision can exceed every stored version: after an import, or if compaction has removed a final
+    // tombstone.
     this.#revision = Math.max(this.#revision, record.compactedRevision);
   }
 }

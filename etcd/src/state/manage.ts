@@ -202,7 +202,7 @@ function* open(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: 
   state.update({ state: Phase.KEYSPACE_SERVING, compactedRevision: request.revision, replaced: null });
 }
 
-/** All of a KeyspaceInfo that the state knows. */
+/** The fields of a KeyspaceInfo that come from the replicated state. */
 export function describe(state: KeyspaceState): KeyspaceInfoInit {
   const { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, replaced } = state.record;
   const stats = {

@@ -76,13 +76,13 @@ export function readTransaction(bytes: Uint8Array, max = MAX_NESTED_OPERATIONS, 
   return { kind: "txn", compares, success: success.map(read), failure: failure.map(read) };
 }
 
-/** Whether it, or anything inside it, is of this kind. */
+/** Whether the operation or any nested operation is of this kind. */
 export function has(operation: Operation, kind: "put" | "delete"): boolean {
   if (operation.kind !== "txn") return operation.kind === kind;
   return operation.success.some((one) => has(one, kind)) || operation.failure.some((one) => has(one, kind));
 }
 
-/** Adds up `measure` of it and of all that is inside it, in both branches. */
+/** Sums `measure` over the operation and its nested operations, in both branches. */
 export function sumOver(operation: Operation, measure: (one: Operation) => number): number {
   let sum = measure(operation);
   if (operation.kind !== "txn") return sum;
@@ -96,7 +96,10 @@ interface Written {
   readonly deletions: Span[];
 }
 
-/** Throws `duplicateKey` where one branch may put a key twice, or put and delete it. Like etcd, it takes "all keys from here" for no range at all. */
+/**
+ * Throws `duplicateKey` where one branch may put a key twice, or put and delete it. Like etcd, it treats an open-ended
+ * range as empty.
+ */
 export function* checkDuplicates({ success, failure }: Transaction): Work<Written> {
   const [one, other] = [yield* writtenBy(success), yield* writtenBy(failure)];
   for (const key of other.puts) one.puts.add(key);

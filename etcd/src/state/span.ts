@@ -8,7 +8,7 @@ export const NO_END = "\uffff";
 export interface Span {
   readonly start: string;
   readonly end: string;
-  /** It is `start` alone. */
+  /** Whether the span holds only the key `start`. */
   readonly isSingle: boolean;
 }
 

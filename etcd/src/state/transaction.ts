@@ -186,7 +186,7 @@ function* executeStep(run: Run, step: Step, reply: Reply | undefined): Work<void
 function put(run: Run, { span, request }: OperationOf<"put">, reply: Reply | undefined): void {
   const { state } = run;
   const before = liveAt(state.index.get(span.start), Infinity);
-  // An earlier operation may have deleted what `check` has seen.
+  // Read at the transaction's starting revision, because an earlier operation may have deleted the key since `check`.
   const kept =
     request.ignoreValue || request.ignoreLease ? liveAt(state.index.get(span.start), run.revision) : undefined;
   const value = request.ignoreValue && kept !== undefined ? state.valueOf(kept) : request.value;

@@ -78,7 +78,7 @@ class DispatchQueue {
   entries: (readonly Change[])[] = [];
   changeCount = 0;
   keyBytes = 0;
-  /** The revisions up to which changes have come, rounds have begun, and rounds have ended. */
+  /** The newest revision that was applied, that a dispatch round has begun with, and that a round has finished. */
   applied: number;
   begun: number;
   ended: number;
@@ -158,7 +158,7 @@ export class WatchHub {
     if (listener.onProgress(this.progress)) this.#queue?.awaitingProgress.add(listener);
   }
 
-  /** Takes the changes of an entry. */
+  /** Queues the changes of an applied entry for dispatch. */
   publish(changes: readonly Change[]): void {
     const { host, state, tenant, onError } = this.#deps;
     const queue = this.#queue;

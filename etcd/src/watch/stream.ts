@@ -42,9 +42,9 @@ export interface WatchedReplica extends Sender {
 
 interface StreamWatcher extends Watcher {
   readonly id: bigint;
-  /** Its id as a field of a response. */
+  /** The watch ID, encoded as a response field. */
   readonly label: Uint8Array;
-  /** As it was asked for; 0: from now on. */
+  /** The start revision that the client requested; 0 means from now on. */
   readonly startRevision: number;
   readonly wantsProgress: boolean;
   hadEvents: boolean;
@@ -224,7 +224,10 @@ export class WatchStream implements CallListener, Listener {
     outbox.pump();
   }
 
-  /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
+  /**
+   * Ends the call if the caller may no longer read some watcher's range. The client then recreates its watchers, and
+   * learns which are denied.
+   */
   *reauthorize(): Work<void> {
     const shouldYield = keyCounter();
     try {
@@ -266,7 +269,7 @@ export class WatchStream implements CallListener, Listener {
     for (let bytes; this.#canRespond && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
       this.#reservation.release(requestMemoryBytes(bytes));
-      // It may wait for the leader, also after the call has ended.
+      // The request has its own reservation, because it may still wait for the leader after the call has ended.
       const reservation = this.#replica.tenant.budgets.requests.child();
       if (!reservation.tryReserve(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
       try {

@@ -14,7 +14,7 @@ import { pinRegion, reportLeader, reportReplicas } from "./cut-report.js";
 import { PinnedCut } from "./pinned-cut.js";
 import { WritePause } from "./write-pause.js";
 
-/** A snapshot keeps overwritten rows on disk, so an agent that is gone or stuck must not keep it for long. */
+/** A snapshot keeps overwritten rows on disk, so an agent that is gone or stuck loses it after this time. */
 const MAX_IDLE_SECONDS = 60;
 const MAX_OPEN_CUTS = 16;
 

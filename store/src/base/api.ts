@@ -13,7 +13,7 @@ import type { StaleDiskCheckSettings, HostLimits, LogStats, RaftHost, RaftObserv
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { KvEngine } from "../kv/engine.js";
 
-/** What the engine takes from outside. */
+/** The engine's injected dependencies. */
 export type StoreEnvironment = Environment & {
   /** For calls to a PD that has other CAs than the stores; default `net`. */
   readonly pdNet?: Environment["net"];
@@ -23,7 +23,10 @@ export type StoreEnvironment = Environment & {
 
 /** Limits of an engine; all optional in {@link StoreEngineOptions}. */
 export interface StoreLimits {
-  /** Bytes applied and not yet durable in the engine over which proposals get SERVER_BUSY; twice that pauses apply. Default 64 MiB. */
+  /**
+   * The limit on applied bytes that are not yet durable in the engine. Above it proposals get SERVER_BUSY, and above
+   * twice as much apply pauses. Default 64 MiB.
+   */
   readonly overlayBytes: number;
   /** How long applied writes gather before they go to the key-value engine; 0: for one event-loop iteration. Default 200. */
   readonly batchMs: number;
@@ -31,11 +34,14 @@ export interface StoreLimits {
   readonly reserveBytes: number;
   /** Minimum retention of a removed peer's data, in ms of store uptime; default 600,000 (10 minutes). */
   readonly keepMs: number;
-  /** For how long after its last write a client is remembered, ms of region time; less while memory is short. Default 10 minutes. */
+  /**
+   * How long a client's session is kept after its last write, in ms of region time; shorter under memory pressure.
+   * Default 10 minutes.
+   */
   readonly sessionMs: number;
   /** For how long the changes of watched regions are kept, ms of the store's running time; default 1 hour. */
   readonly changelogMs: number;
-  /** Bytes of them on this store, over all regions; the largest changelogs are truncated first. Default 256 MiB. */
+  /** The size limit of all changelogs on this store; the largest are truncated first. Default 256 MiB. */
   readonly changelogBytes: number;
   /** A range deletion of up to this many small rows does not wait for the disk; default 512. 0: each one does. */
   readonly rangeRows: number;
@@ -64,9 +70,12 @@ export interface StoreEngineOptions {
   readonly storeId: number;
   /** From the identity file, already advanced for this start. */
   readonly incarnation: number;
-  /** Newest incarnation that the log may have frames of: more means that log and data do not belong together (DISK_LOST). Default: any. */
+  /**
+   * The newest incarnation that may have written to the log. A newer one means that log and data do not belong together
+   * (DISK_LOST). Default: any.
+   */
   readonly newestLogIncarnation?: number;
-  /** Random per start; 16 bytes, and those of `bootNonceAfter`. */
+  /** Identifies this start: 16 random bytes, followed by the marks of earlier boots (see `bootNonceAfter`). */
   readonly bootNonce: Uint8Array;
   /**
    * Enables the stale-disk check: after a restart, regions stay out of raft until PD or all other voters confirm that this disk was not rolled back. Use
@@ -88,16 +97,19 @@ export interface StoreEngineOptions {
   readonly logDirectory: string;
   /** Staging place of snapshots. */
   readonly snapshotDirectory: string;
-  /** For data of former regions whose range was needed again. Default: the snapshot directory's name with `-kept` behind it. */
+  /**
+   * The directory for removed replicas' data whose key range was needed again. Default: the snapshot directory's name
+   * with the suffix `-kept`.
+   */
   readonly retainedDirectory?: string;
   /** Created where this store has never had a region or tombstone of that id; ignored otherwise. */
   readonly initialRegions?: readonly InitialRegion[];
   readonly limits?: Partial<StoreLimits>;
   /** Accept all writes below `reserveBytes`. Leadership still moves to a voter with space. Default false. */
   readonly writesIntoReserve?: boolean;
-  /** What clients may have executed, from `compileProcedures`; default: nothing. */
+  /** The stored procedures that clients may call, from `compileProcedures`. Default: none. */
   readonly procedures?: readonly Procedure[] | undefined;
-  /** Ms in which every region led here is compared with its replicas once; default 0: only when asked. */
+  /** The interval between consistency checks of each region led here. Default 0: only on request. */
   readonly compareIntervalMs?: number;
   readonly raft?: Partial<HostLimits> | undefined;
   /** `host:port` of a store's raft port. Asked at every (re)connect. */

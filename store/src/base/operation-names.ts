@@ -2,7 +2,7 @@
 import { CommandKind, ReadKind } from "@rhea/proto";
 
 const lower = (name: string): string => name.replace(/^[A-Z]+_/, "").toLowerCase();
-/** Kinds from here on are the store's own. */
+/** This command kind and all higher ones are internal to the store. */
 const FIRST_OWN_COMMAND: number = CommandKind.CMD_SPLIT;
 
 function named(kinds: Readonly<Record<string, number>>, end = Infinity): ReadonlyMap<number, string> {

@@ -5,7 +5,10 @@ import type { StoreEngineOptions } from "./api.js";
 /** The version of the client stream protocol. */
 export const PROTOCOL_VERSION = 1;
 
-/** Why a client that names this cluster is refused; undefined for ours, and for 0: who does not know it yet learns it from the response. */
+/**
+ * Returns an error if the client names another cluster. ID 0 is accepted: such a client learns the ID from the
+ * response.
+ */
 export function clusterMismatch(
   named: number,
   { clusterId, storeId }: Pick<StoreEngineOptions, "clusterId" | "storeId">,

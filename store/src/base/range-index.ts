@@ -12,7 +12,10 @@ export interface RangeHolder {
 export class RangeIndex<T extends RangeHolder> {
   readonly #holders = new Set<T>();
   #sorted: T[] | undefined;
-  /** For each place in that order, the furthest end up to there. After a crash, claims overlap until they are released. */
+  /**
+   * For each position in the sorted list, the highest end key up to it. Needed because ranges can overlap after a
+   * crash, until they are released.
+   */
   #maxEnds: string[] = [];
 
   add(holder: T): void {

@@ -1,15 +1,15 @@
 /** Cooperative time slicing: lets long-running work yield to the event loop every few milliseconds. */
 import { yieldBeforeLongStep, sleep, type Clock, type Scheduler } from "@rhea/common";
 
-/** Work may keep the loop this long. */
+/** How long work may block the event loop before it yields. */
 export const SLICE_MS = 4;
 /** Background work sleeps for this multiple of the event-loop lag. */
 const SLEEP_PER_DELAY = 10;
 const MAX_SLEEP_MS = 100;
-/** An idle loop's timers are late by about as much. */
+/** The timer delay that even an idle event loop has. */
 const USUAL_DELAY_MS = 2;
 
-/** About what it takes to scan this many rows with this many bytes. */
+/** The estimated time to scan this many rows and bytes. */
 export function scanCostMs(rows: number, bytes: number): number {
   return rows * 0.002 + (bytes * 3) / 2 ** 20;
 }

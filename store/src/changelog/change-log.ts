@@ -36,7 +36,7 @@ export class ChangeLog implements OverlayParticipant {
   #bytes: number;
   /** The newest chunks, without a gap up to the tail. Invariant: all others are in the engine. */
   readonly #recent: Chunk[] = [];
-  /** Those of them that no batch has taken yet. */
+  /** The recent chunks that are not in an engine batch yet. */
   #unbatched: { readonly chunk: Chunk; readonly bytes: number }[] = [];
   #tail: KeyChange[] = [];
   #tailFrom: LogPosition;
@@ -116,7 +116,10 @@ export class ChangeLog implements OverlayParticipant {
     return [...this.#recent.slice(first).map(({ changes }) => changes), this.#tail];
   }
 
-  /** The chunks between `from` and {@link ChangeLog.memoryStart}, as they are when the first is asked for. */
+  /**
+   * Reads the chunks between `from` and {@link ChangeLog.memoryStart}, from the engine's state when the first chunk is
+   * requested.
+   */
   onDisk(from: LogPosition, onFetched: (bytes: number) => void): AsyncGenerator<Chunk> {
     return readChunks(this.#storage.kv, this.id, from, this.memoryStart, onFetched);
   }
@@ -139,8 +142,8 @@ export class ChangeLog implements OverlayParticipant {
 }
 
 /**
- * The chunks of a log that hold its changes from `from` up to `end`, where one of them ends. `onFetched` learns of all that is read, also ahead.
- * Throws CORRUPTION if one is damaged or missing.
+ * Reads a log's chunks from `from` up to `end`, which is a chunk boundary. `onFetched` gets the size of every read,
+ * including read-ahead. Throws CORRUPTION if a chunk is damaged or missing.
  */
 export async function* readChunks(
   source: Pick<KvSnapshot, "iterate">,

@@ -64,7 +64,7 @@ export class ChangeLogs {
     return this.#logs.get(logId);
   }
 
-  /** An empty log, which a region must name in the same event-loop iteration. */
+  /** Creates an empty log. A region must reference it in the same event-loop iteration. */
   create(regionId: number, start: LogPosition): ChangeLog {
     // Random, so that a record which names a log that is gone never finds another one.
     const id = this.#options.env.rng.bytes(6).readUIntBE(0, 6);
@@ -75,7 +75,7 @@ export class ChangeLogs {
     return log;
   }
 
-  /** Keeps a log that no region names until the result is called. */
+  /** Protects an unreferenced log from deletion until the returned function is called. */
   hold(log: ChangeLog): () => void {
     this.#installing.add(log);
     return () => this.#installing.delete(log);
@@ -133,7 +133,7 @@ export class ChangeLogs {
     this.#ages.set(log, ages);
     if (nowMs - (ages.at(-1)?.atMs ?? -Infinity) >= SHARE * limits.changelogMs)
       ages.push({ atMs: nowMs, end: log.end });
-    // The position of a watch that has kept up is as old as its wait.
+    // Add the long-poll time, because even a synced watcher's position can be that old.
     const aged = ages.findLastIndex(({ atMs }) => nowMs - atMs >= limits.changelogMs + WATCH_LIMITS.waitMs);
     return ages.splice(0, aged + 1).at(-1)?.end ?? log.start;
   }

@@ -34,7 +34,7 @@ export class ChangePage {
   /** The changes that it holds. */
   readonly taken: KeyChange[] = [];
   #bytes = 0;
-  /** It holds all changes of its range before this position, once it has been given them. */
+  /** The page's exclusive end position. */
   #until: LogPosition;
 
   constructor(query: Query, from: LogPosition, until: LogPosition) {
@@ -65,7 +65,7 @@ export class ChangePage {
     return true;
   }
 
-  /** Ends it early, at a position before which it has been given all. */
+  /** Ends the page early. All changes before `position` must have been added. */
   endAt(position: LogPosition): void {
     if (isBefore(position, this.#until)) this.#until = position;
   }

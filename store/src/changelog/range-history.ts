@@ -23,7 +23,7 @@ type KeyedSegment = Segment & { readonly keys: KeyRange };
 export interface Side {
   readonly range: KeyRange;
   readonly recording: Recording | undefined;
-  /** From its region time to that of the merged region. */
+  /** The offset from this region's clock to the merged region's. */
   readonly shiftMs: number;
 }
 

@@ -2,10 +2,10 @@
 import { isBefore, positionAt, type LogPosition } from "../format/changes.js";
 import type { Recording, RecordingLease } from "../format/region-record.js";
 
-/** What of a recording is the same on every replica. */
+/** The replicated part of a recording: everything except its segments. */
 export const leaseOf = ({ segments: _segments, ...lease }: Recording): RecordingLease => lease;
 
-/** A log, and the step from which it counts for the region. It does so until the next one begins. */
+/** A changelog that holds the region's changes from a step until the next segment begins. */
 export interface LogSegment {
   readonly fromStep: number;
   readonly log: { readonly start: LogPosition };

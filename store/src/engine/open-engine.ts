@@ -40,7 +40,7 @@ export interface RaftConstructors {
  */
 export const openStoreEngine: (options: StoreEngineOptions) => Promise<StoreEngine> = openEngine;
 
-/** The same for this package, which sees more of the engine. */
+/** Like {@link openStoreEngine}, but exposes the engine's internals to this package. */
 export async function openEngine(
   options: StoreEngineOptions,
   raft: RaftConstructors = { openLog, createRaftHost },

@@ -135,7 +135,8 @@ export class PeerLifecycle {
       region.reportFault(RheaError.from(error));
     }
     this.#tasks.sizeChecker.note(region);
-    // Without its record the peer does not know since when it was a member, and claims nothing either.
+    // A peer without a record (confVer 0) reserves no range, and cannot check for its removal because it does not know
+    // when it joined.
     const hasClaim = region.state === "awaiting" && region.descriptor.epoch.confVer > 0;
     if (hasClaim || region.hasLeft) this.#tasks.destroyer.inBackground(this.#tasks.destroyer.destroyIdle(region));
     this.#context.onChanged(region);

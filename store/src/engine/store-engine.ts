@@ -171,8 +171,8 @@ export class StoreEngineCore implements StoreEngine {
   }
 
   /**
-   * Whether this store holds or ever held a region, tombstones included: acknowledged writes may be in it, or where its peers went. It never
-   * becomes false again.
+   * Whether this store holds or ever held a region, tombstones included (so the cluster may have acknowledged writes).
+   * It never becomes false again.
    */
   hasHistory(): boolean {
     return this.#table.regions.size > 0 || Array.from(this.#parts.log.groups()).length > 0;

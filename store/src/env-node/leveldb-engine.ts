@@ -32,8 +32,8 @@ const NOTED_KEYS = 32_768;
 const WRITE_THROUGH_BYTES = 512;
 
 /**
- * Iterators that work at once. Each takes a thread of Node's pool for as long as it meets deleted keys, which no limit on rows bounds; the log's fsync needs
- * one too, or the store loses its leaderships.
+ * The limit on concurrently running iterators. Each occupies a thread of Node's pool while it skips deleted keys, which
+ * no row limit bounds. The raft log's fsync needs a thread too, or the store loses its leaderships.
  */
 const READERS = Math.max(1, Math.floor(0.75 * (Number(process.env["UV_THREADPOOL_SIZE"]) || 4)) - 1);
 
@@ -50,7 +50,8 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
     // A table is synced in one go, and the log's fsync waits for the disk meanwhile: 30 ms with 16 MiB.
     maxFileSize: 2 * MIB,
     compression: options.compression ?? true,
-    // The first thousand are mapped. The others get a fifth of the process's file descriptors at most.
+    // LevelDB memory-maps the first thousand files, and uses at most a fifth of the process's file descriptors for the
+    // rest.
     maxOpenFiles: 8_000,
   });
   try {
@@ -65,7 +66,7 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
 async function refuseOrphanedTables(directory: string): Promise<void> {
   const file = `${directory}/CURRENT`;
   if (existsSync(file)) return;
-  // One that is absent is made by opening it, which also says what is wrong with one that cannot be read.
+  // Errors can be ignored here: opening creates a missing directory, and reports an unreadable one.
   const names = await readdir(directory).catch(() => []);
   if (!names.some((name) => /\.(ldb|sst)$/.test(name))) return;
   throw new RheaError(
@@ -80,7 +81,7 @@ async function refuseOrphanedTables(directory: string): Promise<void> {
 /** One buffer for each length of a short key. */
 const SCRATCH_KEYS = Array.from({ length: 64 }, (_, length) => Buffer.allocUnsafeSlow(length));
 
-/** The bytes of a key until the next call, for LevelDB's calls that are done with it when they return. */
+/** Encodes a key into a buffer that the next call may overwrite. Only for LevelDB calls that do not keep the buffer. */
 function scratchKey(key: string): Buffer {
   const bytes = SCRATCH_KEYS[key.length];
   if (bytes === undefined) return fromLatin1(key);
@@ -268,7 +269,7 @@ class LevelKv implements KvEngine {
   }
 }
 
-/** For a compaction, which needs an end: keys are shorter than any key of this many 0xff. */
+/** An explicit end key for a compaction. A run of 0xff bytes sorts after every stored key. */
 const lastOf = (end: string): Buffer => (end === "" ? Buffer.alloc(16, 0xff) : fromLatin1(end));
 
 function bounds(range: KvRange): { gte: Buffer; lt?: Buffer } {

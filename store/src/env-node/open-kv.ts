@@ -18,7 +18,8 @@ export async function openStoreKv(config: StoreConfig, directory: string, onFlus
     return openLevelKv({
       directory,
       cacheBytes: config["leveldb.cacheBytes"] ?? defaultCacheBytes(),
-      // A start writes up to two of them out before it deletes anything: they must fit into the ballast.
+      // At startup LevelDB flushes up to two write buffers before it deletes anything, so they must fit in the
+      // ballast's space.
       writeBufferBytes: withJitter(
         Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
       ),

@@ -28,7 +28,7 @@ export interface StoppedReplica {
   readonly peerId: number;
   readonly descriptor: RegionDescriptor;
   readonly appliedIndex: number;
-  /** Roughly. */
+  /** The approximate size. */
   readonly bytes: number;
   /** False where the engine has lost a batch, which may have held rows of this replica. */
   readonly isWhole: boolean;
@@ -102,14 +102,14 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
     const directory = resolve(storeDirectory, "data", engine);
     if (!existsSync(directory)) continue;
     for (const name of readdirSync(directory)) {
-      // Tables never change; LevelDB may only take their names away, which are the copy's.
+      // Table files are immutable, so symlinks are enough. If LevelDB deletes a table, it removes only the link.
       if (/\.(ldb|sst)$/.test(name)) symlinkSync(join(directory, name), join(scratch, name));
       else if (!/^(LOCK|LOG.*)$/.test(name)) copyFileSync(join(directory, name), join(scratch, name));
     }
     const opening =
       engine === "memory" ? openMemoryKv({ disk: nodeDisk, directory: scratch }) : openLevelKv({ directory: scratch });
     return opening.catch((cause: unknown) => {
-      // The copy is gone when somebody reads this.
+      // Name the real directory in the error, because the scratch copy is about to be deleted.
       const { code, message } = RheaError.from(cause);
       throw new RheaError(code, message.replaceAll(scratch, directory), { cause });
     });

@@ -20,7 +20,8 @@ export interface HeldLock {
 export async function lockStoppedStore(storeDirectory: string): Promise<HeldLock | undefined> {
   const lock = LOCKS.map((name) => resolve(storeDirectory, name)).find((path) => existsSync(path));
   if (lock === undefined) return undefined;
-  // LevelDB alone can take its lock, and it writes where it opens: so it opens an empty place whose lock file is the store's.
+  // Only LevelDB can take this lock, and opening a database writes to it. So open an empty scratch database that shares
+  // the store's lock file.
   const scratch = await mkdtemp(join(tmpdir(), "rhea-offline-"));
   const release = (): Promise<void> => rm(scratch, { recursive: true, force: true });
   await symlink(lock, join(scratch, "LOCK"));

@@ -47,7 +47,7 @@ function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): 
   const servesKeyspaces = config["etcd.address"] !== undefined;
   keepHeapSmall({ servesKeyspaces });
   if (servesKeyspaces) optimizeSooner(nodeScheduler, () => storeNow()?.engine.counters.entriesApplied);
-  // Also without a port: other stores hand calls over.
+  // Needed even without an etcd port, because other stores forward calls here.
   Buffer.poolSize = SLAB_BYTES;
   watchLiveMemory((live) => storeNow()?.engine.keyspaces.all.onMeasured(live));
 }

@@ -107,7 +107,7 @@ class SweepScan {
   async run(maybeYield: () => Promise<void>): Promise<void> {
     const region = this.#region;
     const { start, end } = this.#descriptor;
-    // From this entry on every replica notes what is written, which the scan may not see.
+    // From this entry on, every replica tracks the expiry times of new writes, which the scan may miss.
     await this.#propose({ begins: true });
     const { scanIndex } = region.expiries;
     let rows: Buffer[] = [];
@@ -138,14 +138,14 @@ class SweepScan {
     await this.#propose({ rows, ends: scanIndex, earliest: earliest === Infinity ? 0 : earliest });
   }
 
-  /** After a split the epoch refuses it, so that no region deletes rows of another. */
+  /** Proposes a step under the scan's epoch. After a split it is rejected, so a region never deletes another's rows. */
   async #propose(step: SweepInit): Promise<void> {
     this.#requireLead();
     const command = { kind: CommandKind.CMD_SWEEP, value: Sweep.encode(step).finish() };
     await execute(this.#region, command, this.#descriptor.epoch);
   }
 
-  /** Under another leader a snapshot may have replaced the rows. */
+  /** Aborts the scan after a leader change, because a snapshot may have replaced the rows. */
   #requireLead(): void {
     if (!this.#region.isLeader || this.#region.node?.term !== this.#term) throw notLeaderError(this.#region);
   }

@@ -19,7 +19,7 @@ export interface KeyChange extends LogPosition {
   readonly previous: Buffer | "omitted" | undefined;
   /** Shared by the changes of a write of several keys, in all regions. ASCII. From feature level 9. */
   readonly transactionId?: string | undefined;
-  /** Of the value that is put or has expired, as 16 hex digits. From feature level 9. */
+  /** The expiry group of the written or expired value, as 16 hex digits. From feature level 9. */
   readonly expiryGroup?: string | undefined;
 }
 

@@ -33,7 +33,10 @@ const CHANGE_CHUNK = `${LOCAL}w`;
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
 /** Present while the cluster is being restored. */
 export const RESTORE_GATE_KEY = `${LOCAL}b`;
-/** Always the same: the tables of a merged region are distinguished by their ids (`sessions/region-sessions.ts`). */
+/**
+ * A constant part of session keys. The tables of a merged region differ in their record IDs instead
+ * (`sessions/region-sessions.ts`).
+ */
 const FIRST_TABLE = "\x00\x00\x00\x00";
 
 function bigEndian(id: number): string {

@@ -8,7 +8,7 @@ const VERSION = 1;
 /** An apply state of this version ends with a sequence floor. */
 const VERSION_WITH_FLOOR = 2;
 
-/** What a region is on this store. */
+/** The stored description of a region's local replica. */
 export interface RegionRecord {
   readonly descriptor: RegionDescriptor;
   /** This store's peer. */
@@ -44,7 +44,10 @@ export interface Segment {
   readonly fromStep: number;
   /** The timestamp at which it began, on the region's replicated clock. The field name is stored. */
   readonly fromStamp: number;
-  /** From before a merge: the keys that it counts for, and the step from which they have previous values. Absent: all keys. */
+  /**
+   * Only for a segment from before a merge: the keys that it covers, and the step from which it has previous values.
+   * Absent: all keys.
+   */
   readonly keys?: KeyRange | undefined;
   readonly previousFrom?: number | undefined;
 }
@@ -74,7 +77,10 @@ export interface ApplyState {
   readonly stamp: number;
   readonly approximateSize: number;
   readonly approximateKeys: number;
-  /** The error bound of those two, under its stored name; absent: unbounded. Replicas may differ in all three. */
+  /**
+   * The error bound of the size and key count, under its stored name; absent if unbounded. These three fields may
+   * differ between replicas.
+   */
   readonly sizeDoubt?: SizeError | undefined;
   /** No row expires before this region time; absent: none expires at all. A hint, in which replicas may differ. */
   readonly earliestExpiry?: number | undefined;

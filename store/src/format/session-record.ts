@@ -9,7 +9,7 @@ export interface SessionRecord {
   /** The client has acknowledged or abandoned every seq below this. */
   floor: number;
   newestIssuedAt: number;
-  /** Commands issued before this may have been in an earlier record of the client, which is forgotten. */
+  /** Commands issued before this time may have been recorded in an earlier, evicted session of the client. */
   oldestIssuedAt: number;
   /** Region time of its last command. */
   usedAt: number;
@@ -34,7 +34,6 @@ const FIELDS = {
 /** Up to this length a loop copies faster than a call into Node. */
 const SHORT = 32;
 
-/** A record of nothing. */
 export function emptySession(): SessionRecord {
   return { floor: 0, newestIssuedAt: 0, oldestIssuedAt: 0, usedAt: 0, lruRank: 0, user: 0, results: new Map() };
 }

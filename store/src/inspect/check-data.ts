@@ -34,7 +34,7 @@ export interface DataCheck {
 interface CheckCounts {
   regions: number;
   kept: number;
-  /** Values, sequences and locks, of both. */
+  /** The values, sequences and locks of regions and of retained data. */
   rows: number;
   chunks: number;
 }
@@ -61,7 +61,10 @@ const ROW_NAMES = {
   x: "transaction record",
 } as const;
 
-/** Checks everything. Throws VERSION_UNSUPPORTED where a newer build has written the data: what is unknown here would be no damage. */
+/**
+ * Checks everything. Throws VERSION_UNSUPPORTED where a newer build has written the data, because an unknown format
+ * would be mistaken for damage.
+ */
 export async function checkData(options: DataCheckOptions): Promise<DataCheck> {
   const check = { ...options, findings: new Findings(), checked: { regions: 0, kept: 0, rows: 0, chunks: 0 } };
   const { kv, findings, checked } = check;
@@ -96,7 +99,10 @@ async function checkFeatureLevel({ kv, findings }: Check): Promise<void> {
   if (level !== undefined) readFeatureLevel(kv);
 }
 
-/** The ranges of regions that have data, by start; and of those that wait for a snapshot or are ending, which may overlap any. */
+/**
+ * Returns the ranges of regions that hold data, sorted by start, and those of uninitialized or removed peers, which may
+ * overlap others.
+ */
 function claimsOf(regions: readonly StoppedRegion[]): [owned: Claim[], claimed: Claim[]] {
   const [owned, claimed]: [Claim[], Claim[]] = [[], []];
   for (const { regionId: id, record, state } of regions) {
@@ -108,7 +114,7 @@ function claimsOf(regions: readonly StoppedRegion[]): [owned: Claim[], claimed: 
   return [owned.sort((a, b) => (a.start < b.start ? -1 : 1)), claimed];
 }
 
-/** What none of `owned` covers. Those that overlap are a finding. */
+/** Returns the ranges that `owned` does not cover, and reports overlaps within `owned` as findings. */
 function findGaps(owned: readonly Claim[], findings: Findings): KeyRange[] {
   const gaps: KeyRange[] = [];
   /** The one that reaches furthest so far. */
@@ -199,7 +205,10 @@ async function readClears({ kv, findings }: Check): Promise<Claim[]> {
   return claims;
 }
 
-/** A damaged log hurts each region that reads it; one that none names is deleted after the next start. */
+/**
+ * A damaged changelog is reported for each region that references it. An unreferenced one is deleted after the next
+ * start.
+ */
 async function checkChangeLogs({ kv, findings, checked }: Check, regions: readonly StoppedRegion[]): Promise<void> {
   const readers = new Map<number, number[]>();
   for (const { regionId, record } of regions)

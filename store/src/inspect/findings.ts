@@ -8,7 +8,7 @@ const SLICE_ROWS = 1_024;
 
 /** What is damaged, which determines the repair. */
 export type Subject =
-  /** It cannot start, or none of it can be trusted. */
+  /** The store cannot start, or none of its data can be trusted. */
   | { readonly kind: "store" }
   | { readonly kind: "region"; readonly id: number }
   /** Data of a former replica; `id` is what `rheactl kept` calls them. */
@@ -20,7 +20,7 @@ export type Subject =
 export interface Finding {
   readonly subject: Subject;
   readonly what: string;
-  /** How often. */
+  /** The number of occurrences. */
   count: number;
   /** The first few of users' keys, Latin-1. */
   readonly keys: string[];
@@ -38,7 +38,7 @@ export class Findings {
     if (key !== undefined && finding.keys.length < NAMED_KEYS) finding.keys.push(key);
   }
 
-  /** Gives what `read` does; undefined, and a finding about `what`, where it throws. */
+  /** Returns the result of `read`. If it throws, records a finding about `what` and returns undefined. */
   async attempt<T>(subject: Subject, what: string, read: () => T | Promise<T>): Promise<T | undefined> {
     try {
       return await read();
@@ -65,7 +65,7 @@ export class Findings {
   }
 }
 
-/** An error's message without the advice behind it: a finding has its own. */
+/** An error's message without its trailing advice, because a finding gives its own. */
 export function reasonOf(error: unknown): string {
   return RheaError.from(error).message.split("; ")[0] ?? "";
 }

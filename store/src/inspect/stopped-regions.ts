@@ -16,7 +16,7 @@ export type LoggedGroup = Omit<GroupLog, "entries">;
 /** One region that a stopped store has or had a peer of. */
 export interface StoppedRegion {
   readonly regionId: number;
-  /** 0: neither record nor log says. */
+  /** 0 if neither the record nor the log has the ID. */
   readonly peerId: number;
   /** `awaiting`: it has no data yet. `landing`: a snapshot was replacing its data, and the next start completes that. */
   readonly state: "live" | "awaiting" | "landing" | "removed" | "damaged";
@@ -63,7 +63,7 @@ export async function readRegions(
     .sort((a, b) => a.regionId - b.regionId);
 }
 
-/** A start refuses the whole store for any of these records. */
+/** Damage in any of these records prevents the whole store from starting. */
 async function readRecords(kv: KvEngine, findings: Findings) {
   const stored: StoredRegion[] = [];
   const unreadable = new Map<number, RegionRecord | undefined>();

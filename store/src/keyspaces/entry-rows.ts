@@ -22,7 +22,7 @@ export class EntryRows {
     this.#overlay = overlay;
   }
 
-  /** As it will be once they are published. */
+  /** Reads a row as it will be after the buffered rows are published. */
   get(key: string): Buffer | undefined {
     if (this.count > 0 && this.#unpacked.has(key)) return this.#unpacked.get(key);
     return this.#packed?.get(key) ?? this.#overlay.get(key);

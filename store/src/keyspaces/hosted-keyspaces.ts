@@ -105,7 +105,9 @@ function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Omit<H
     (knownStores?.() ?? []).map(({ storeId: id = 0, name = "", etcdUrl = "" }) => {
       return { storeId: id, name, etcdUrl, address: options.resolveStore(id) ?? "" };
     });
-  /** The region here that has the keyspace's first key and another range, if it leads. */
+  /**
+   * The region led here that contains the keyspace's first key but is not the keyspace's own region, if there is one.
+   */
   const otherAt = (name: string): Region | undefined => {
     const region = ranges.find(keyspaceRange(name).start);
     if (region?.isLeader !== true || region.isFrozen) return undefined;

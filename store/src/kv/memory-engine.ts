@@ -93,7 +93,8 @@ class MemoryKv implements KvEngine {
     const bytes = await this.#file.read(0, await this.#file.size());
     const newest = await this.#replay(path, bytes);
     await this.#file.truncate(this.#fileBytes);
-    // If the sync of the newest batch failed, the kernel shows it but takes it for stored: only what is written again is synced.
+    // Rewrite the newest batch. After a failed fsync the kernel still serves its pages but marks them clean, so a sync
+    // alone would do nothing.
     await this.#file.write(newest, [bytes.subarray(newest, this.#fileBytes)]);
     await this.#file.datasync();
     // An earlier process may have been killed before the journal's name was durable. The older one would come back with the next power loss.

@@ -15,7 +15,7 @@ const CHUNK_UNITS = CHUNK_BYTES / UNIT_BYTES;
 export const MAX_ROW_CACHE_BYTES = UNIT_BYTES * 2 ** 32;
 /** A slot is two words: the key's hash (0 if free) and the row's address. A bucket of eight fills one CPU cache line. */
 const BUCKET_WORDS = 16;
-/** So there is a slot for every 128 bytes. */
+/** This gives the index one slot per 128 bytes of cache. */
 const BYTES_PER_BUCKET = 1_024;
 
 interface Chunk {
@@ -136,7 +136,7 @@ export class RowCache {
     return chunk;
   }
 
-  /** Of an offset in the newest chunk. */
+  /** The address of an offset in the newest chunk. */
   #addressOf(at: number): number {
     return this.#newest * CHUNK_UNITS + at / UNIT_BYTES;
   }

@@ -5,7 +5,7 @@ import type { Region } from "../region/region.js";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, createYielder, scanCostMs } from "../base/time-slices.js";
 
-/** What it takes to begin a scan, however few rows it meets. */
+/** The fixed cost of starting a scan. */
 const BEGIN_COST_MS = 0.3;
 /** A worker continues while its accumulated throttle delay is below one tick. */
 const MAX_THROTTLE_DEBT_MS = 1_000;
@@ -66,7 +66,7 @@ export class SizeChecker {
     const sizeScan = await measureRegion(region, maybeYield);
     const hasChanged =
       load.sizeError === undefined || sizeScan.bytes !== load.approximateSize || sizeScan.keys !== load.approximateKeys;
-    // Its records must not be written while a snapshot is being installed, nor after its end.
+    // The region's records must not be written while it installs a snapshot, or after it was destroyed.
     if (this.#isClosed || !isSteady(region) || !take(sizeScan)) return sizeScan;
     const isOversized = sizeScan.bytes > this.limit.bytes || sizeScan.keys > this.limit.keys;
     if (isOversized && load.isLarge) this.#oversized.set(region, sizeScan);

@@ -67,7 +67,7 @@ function healthyReplica(store: MergeStore, descriptor: RegionDescriptor): Region
   return isHealthy ? region : undefined;
 }
 
-/** Returns why the source is not frozen, if its leader here is against it. */
+/** Freezes or unfreezes the source if this store leads it. Returns the reason if it objects to the freeze. */
 async function executeOrder(store: MergeStore, merge: MergeAttempt, order: MergeOrder): Promise<string | undefined> {
   const source = store.regions.get(merge.source.regionId);
   if (source?.isLeader !== true || isPastAttempt(source, merge)) return undefined;
@@ -96,7 +96,7 @@ function isPast(store: MergeStore, merge: MergeAttempt): boolean {
   const { regionId, epoch } = merge.source;
   const source = store.regions.get(regionId);
   if (source?.state === "live") return isPastAttempt(source, merge);
-  // A frozen region removes no peer but by force, and is merged into no other than its target.
+  // A frozen region removes peers only by a forced reset, and merges only into its target.
   const lifecycle = store.log.group(regionId)?.lifecycle;
   const peerId = peerOn(store, merge.source) ?? Infinity;
   return lifecycle?.state === "destroyed" && lifecycle.peerId >= peerId && !wasForced(epoch, lifecycle);

@@ -16,7 +16,7 @@ import { propose, type MergeStore } from "./merge-store.js";
 import { isInAttempt, isSameEpoch, whyNotMergeable } from "../region/merge/rules.js";
 import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 
-/** Regions that the error for a merged one names, at most. */
+/** The most successor regions that the error for a merged region lists. */
 const MAX_SUCCESSORS = 16;
 
 export class Merges implements RegionMerges {
@@ -141,7 +141,10 @@ export class Merges implements RegionMerges {
       await this.staleReplicas.collect({ source: mergeState.source, into: regionId });
   }
 
-  /** EPOCH_NOT_MATCH with the regions that have its keys here now; undefined unless the region was merged away and there are such. */
+  /**
+   * For a region that was merged away, returns EPOCH_NOT_MATCH with the local regions that now hold its keys. Undefined
+   * if there are none.
+   */
   errorFor(regionId: number): RheaError | undefined {
     const { overlay, ranges } = this.#store;
     let tombstone: MergeTombstone | undefined;

@@ -31,7 +31,7 @@ interface RegionStatuses {
 }
 
 export class StaleReplicas {
-  /** Replicas that were ended here, since the start. */
+  /** The number of stale replicas destroyed since startup. */
   collected = 0;
   readonly #store: MergeStore;
   readonly #suspects = new Map<number, Suspect>();
@@ -150,7 +150,9 @@ function statusesOf({ merged, live }: RegionFatesResponse): RegionStatuses {
   };
 }
 
-/** Undefined: nothing suggests that its region is gone. */
+/**
+ * How long to wait before asking other stores about the replica. Undefined if nothing suggests that its region is gone.
+ */
 function timeoutFor(region: Region): number | undefined {
   if (region.state === "destroyed") return undefined;
   if (region.mergeState?.state === "frozen" || region.hasLeft) return TIMEOUT_MS.likely;
@@ -158,7 +160,10 @@ function timeoutFor(region: Region): number | undefined {
   return region.confState.learners.includes(region.peerId) ? TIMEOUT_MS.learner : undefined;
 }
 
-/** A region that has grown on one side and split on the other may share no key with its former self. Requests about removals ask by range, and miss it. */
+/**
+ * A region that has grown on one side and split on the other may share no key with its former self. Removal checks
+ * query by range, and would miss it.
+ */
 function hasMovedAway({ descriptor, peerId }: Region, now: RegionDescriptor): boolean {
   const isLater = now.epoch.version > descriptor.epoch.version;
   return isLater && !overlaps(now, descriptor) && !now.peers.some((peer) => peer.peerId === peerId);

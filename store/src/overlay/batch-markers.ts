@@ -6,9 +6,11 @@ import { BATCH_MARKER_RANGE, sequenceOfKey, batchMarkerKey } from "../format/key
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
 
-/** A marker proves nothing any more after this many bytes of later batches: the engine's own log never holds as much. */
+/** A marker is obsolete after this many bytes of later batches, because the engine's own log never holds that much. */
 const RETAINED_BYTES = 128 << 20;
-/** Above this many markers the engine is made to write its log into tables, where it loses no batch in silence. */
+/**
+ * Above this many markers, the engine is told to flush its log into tables, from which no batch can vanish unnoticed.
+ */
 const MAX_MARKERS = 20_000;
 
 type Split = readonly [child: number, parent: number];
@@ -20,16 +22,19 @@ interface Marker {
   readonly splits?: readonly Split[];
   /** Bytes of the batch; read by older builds. */
   readonly bytes: number;
-  /** The oldest marker that counts; those before it may be there or not. Absent from older builds: all count. */
+  /**
+   * The oldest marker that must exist; earlier ones may have been deleted. Older builds omit it, and then all markers
+   * are checked.
+   */
   readonly first?: number;
 }
 
-/** What the markers found at open prove. */
+/** The result of checking the markers at startup. */
 export type MarkerCheck =
   | { readonly kind: "whole" }
   /** These regions may have lost writes. */
   | { readonly kind: "lost"; readonly regions: ReadonlySet<number>; readonly sequence: number }
-  /** Any region may have. */
+  /** Several consecutive batches are missing, so any region may have lost writes. */
   | { readonly kind: "lostAny"; readonly sequence: number };
 
 /** Writes the markers of a store's batches and forgets old ones. */
@@ -39,7 +44,7 @@ export class BatchMarkers {
   #previous: readonly number[];
   /** The splits in the next batch. */
   #splits: Split[] = [];
-  /** The oldest marker that counts. What is before it is deleted once a durable marker says so. */
+  /** The oldest marker that must exist. Earlier ones are deleted once a durable marker records this number. */
   #first: number;
   /** No marker is left before this one. */
   #clearedTo = 0;
@@ -48,7 +53,7 @@ export class BatchMarkers {
   #countedFrom: number;
   #isPruning = false;
 
-  /** `first`: the oldest found that counts; `newest`: the newest. */
+  /** `first` and `newest` are the oldest required marker and the newest marker found at startup. */
   constructor(kv: KvEngine, first = 0, newest?: FoundMarker) {
     this.#kv = kv;
     this.#first = first;
@@ -63,8 +68,8 @@ export class BatchMarkers {
   }
 
   /**
-   * Adds the next marker to `batch`, which changes `regions` and has `bytes`. The result is to be called when the batch is durable, and
-   * so are all before it.
+   * Adds the next marker to `batch`, which changes `regions` and has `bytes`. Call the returned function once this
+   * batch and all earlier ones are durable.
    */
   mark(batch: KvBatch, regions: readonly number[], bytes: number): () => void {
     const sequence = ++this.#sequence;
@@ -108,7 +113,7 @@ export class BatchMarkers {
 
   #forget(work: () => Promise<void>): void {
     this.#isPruning = true;
-    // An engine that fails or is closed says so at its next batch.
+    // Errors are ignored, because a failed or closed engine also fails its next batch.
     const end = (): void => void (this.#isPruning = false);
     work().then(end, end);
   }
@@ -126,7 +131,7 @@ export async function openBatchMarkers(kv: KvEngine): Promise<{ markers: BatchMa
   let isAnyLost = false;
   let first: number | undefined;
   const counted = newest?.marker.first;
-  // The oldest that counts must be there too; batches are numbered from 1. Older builds do not say which that is.
+  // The oldest required marker must exist too, but older builds do not record it. Batches are numbered from 1.
   let expected = counted === undefined ? undefined : Math.max(counted, 1);
   const start = batchMarkerKey(counted ?? 0);
   for await (const { sequence, marker } of read(kv, { start, end: BATCH_MARKER_RANGE.end }, 1_000)) {

@@ -3,17 +3,20 @@
 export interface Layer {
   /** Keys that it writes or deletes. */
   readonly size: number;
-  /** Size of the keys and values that it holds now. Markers are kept by this count, so what was overwritten must not be in it. */
+  /**
+   * The size of the layer's current keys and values. It must exclude overwritten ones, because batch markers are
+   * retained by this count.
+   */
   readonly bytes: number;
   has(key: string): boolean;
-  /** Undefined for a key that it has: deleted. */
+  /** Returns undefined for a key that the layer deletes. */
   get(key: string): Buffer | undefined;
   /** Its keys in order; `index` is below `size`. */
   keyAt(index: number): string;
   entries(): Iterable<readonly [string, Buffer | undefined]>;
 }
 
-/** Takes any write. */
+/** A layer that accepts writes in any order. */
 export class MapLayer implements Layer {
   bytes = 0;
   readonly #writes = new Map<string, Buffer | undefined>();
@@ -49,7 +52,7 @@ export class MapLayer implements Layer {
   }
 }
 
-/** Fewer layers that say the same, oldest first: maps that lie on each other become one. */
+/** Merges adjacent map layers into one. The result has the same contents, oldest layer first. */
 export function joinLayers(layers: readonly Layer[]): Layer[] {
   const fewer: Layer[] = [];
   let joined: MapLayer | undefined;

@@ -52,7 +52,7 @@ export function mergeIterator(layers: readonly Layer[], engine: KvIterator, rang
       let writtenBytes = 0;
       while (rows.length < max && writtenBytes < SLICE_BYTES) {
         if (sliceAt >= slice.length && !isEngineDone) {
-          // One slice of the engine at a time: it ended where its bytes were many.
+          // Return before fetching another engine slice, because the last one may have ended at its byte limit.
           if (rows.length > 0) break;
           slice = await engine.next(max);
           sliceAt = 0;

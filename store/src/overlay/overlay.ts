@@ -1,6 +1,16 @@
 /**
  * A write-back buffer over the storage engine. Applied writes are readable at once, and are flushed in the background, one atomic batch at a time,
  * together with each region's apply state. After a crash, the raft log replays what was not flushed.
+ *
+ * For example, with `-` for a deletion:
+ *
+ *                             current  sealed  engine                get(a)
+ *     entry 11 puts a=2       a=2              a=1, applied 10       2
+ *     a batch starts                   a=2     a=1, applied 10       2
+ *     entry 12 deletes a      a=-      a=2     a=1, applied 10       undefined
+ *     the batch is durable    a=-              a=2, applied 11       undefined
+ *
+ * A read takes the newest layer that has the key. After a crash at the last line, the region replays entry 12.
  */
 import { RheaError, isInRange, type Scheduler, type TimerHandle } from "@rhea/common";
 import {
@@ -17,7 +27,7 @@ import { mergeIterator } from "./merged-iterator.js";
 import type { BatchMarkers } from "./batch-markers.js";
 import { INTENTS, TXN_RECORDS } from "../format/keys.js";
 
-/** A record's bytes, or what makes them when the batch has time for it; undefined deletes it. */
+/** A record's bytes, or a function that encodes them while the batch is built. Undefined deletes the record. */
 export type LocalRecord = Buffer | (() => Buffer) | undefined;
 
 /** A region or changelog whose metadata is flushed atomically with its writes. */
@@ -48,13 +58,16 @@ export interface OverlayOptions {
   readonly onFailed: (error: RheaError) => void;
 }
 
-/** A batch of this size does not wait for more. The replicas all write theirs at about the same time, and callers feel that. */
+/**
+ * A batch of this size is flushed at once. All replicas flush at about the same time, so larger batches would show in
+ * client latency.
+ */
 const BATCH = { bytes: 2 << 20, keys: 640 } as const;
 
 /** Waiting layers are joined beyond this many, so that a lookup stays short while the disk is slow. */
 const MAX_WAITING_LAYERS = 8;
 
-/** Bytes that go into a batch in one event-loop iteration; each key counts as this many more. */
+/** The bytes added to a batch per event-loop iteration. Each key counts as KEY_BYTES beside its value. */
 const SLICE_BYTES = 2 << 20;
 const KEY_BYTES = 1_024;
 
@@ -80,7 +93,7 @@ export class Overlay {
   readonly #onFailed: (error: RheaError) => void;
   /** All that is sealed and not durable, oldest first. */
   #sealed: readonly Layer[] = [];
-  /** This many of the oldest are being written to the engine; undefined: no batch is. */
+  /** How many of the oldest sealed layers are being written; undefined if no batch is in flight. */
   #writing: number | undefined;
   #current = new MapLayer();
   #dirty = new Set<OverlayParticipant>();
@@ -90,7 +103,7 @@ export class Overlay {
   #waitingApplies: (() => void)[] = [];
   #batches = 0;
   #fullCycles = 0;
-  /** The next batch does not wait to grow. */
+  /** Whether the next batch starts without waiting for more writes. */
   #isDue = false;
   #timer: TimerHandle | undefined;
 
@@ -160,7 +173,10 @@ export class Overlay {
     this.markDirty({ regionId, collect: () => () => undefined });
   }
 
-  /** Records that the next batch makes `child` out of a part of `parent`: what the engine lost of that before is lost to both. */
+  /**
+   * Records that the next batch makes `child` out of a part of `parent`, so that an earlier lost batch of the parent
+   * marks both as corrupt.
+   */
   markSplit(child: number, parent: number): void {
     this.#markers.markSplit(child, parent);
   }
@@ -261,9 +277,9 @@ export class Overlay {
     });
   }
 
-  /** All that the engine may lack, oldest first. None of them changes any more. */
+  /** Seals the current layer, and returns all layers that the engine may lack, oldest first. They are immutable. */
   #sealedLayers(): readonly Layer[] {
-    // Layers that stay would be joined and sorted again and again.
+    // Flush soon, or every later scan would merge and sort these layers again.
     if (this.#current.size > 0) this.requestFlush();
     this.#seal();
     return this.#sealed;

@@ -1,10 +1,13 @@
-/** Very many short rows that come in key order, kept outside of the JavaScript heap. In a map each would take 250 bytes of it. */
+/**
+ * An overlay layer for many short rows that arrive in key order. It packs them outside the JavaScript heap, where a Map
+ * would take 250 bytes per row.
+ */
 import { lowerBound, type Layer } from "./layer.js";
 
 type Row = readonly [key: string, value: Buffer];
 
 const BLOCK_ROWS = 128;
-/** Packing copies a block in one step, and there are fewer of the longer rows. */
+/** Longer rows are not packed: there are fewer of them, and copying their block would stall the event loop. */
 const LONGEST_BYTES = 2 << 10;
 
 interface Block {
@@ -34,7 +37,7 @@ export class PackedLayer implements Layer {
   #firstKey = "";
   #lastKey = "";
 
-  /** False, and nothing is done, for a row that is long or not after all others. */
+  /** Returns false without a change if the row is too long or its key is not the highest so far. */
   tryAppend(key: string, value: Buffer): boolean {
     if (key <= this.#lastKey || value.length > LONGEST_BYTES) return false;
     if (this.size++ === 0) this.#firstKey = key;

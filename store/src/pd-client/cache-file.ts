@@ -28,7 +28,7 @@ export class CacheFile {
     }
   }
 
-  /** Writes in the background; of several that wait, the newest. */
+  /** Writes in the background. If several saves are waiting, only the newest is written. */
   save(content: unknown): void {
     this.#unsaved = JSON.stringify(content);
     if (!this.#isSaving) this.#written = this.#write();

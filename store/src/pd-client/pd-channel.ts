@@ -16,7 +16,7 @@ const RETRY_MS = 200;
 export interface PdChannelOptions extends Pick<Environment, "net" | "clock" | "scheduler" | "logger"> {
   /** `host:port` of PD members; at least one. */
   readonly addresses: readonly string[];
-  /** Where PD is reached otherwise than stores are; default `net`. */
+  /** The network for calls to PD, if it differs from that for stores. Default `net`. */
   readonly pdNet?: Environment["net"];
 }
 
@@ -85,7 +85,7 @@ export class PdChannel {
     return true;
   }
 
-  /** Takes in where PD's members are now, for when those that are configured are gone. */
+  /** Remembers the current addresses of PD's members, in case the configured ones disappear. */
   learn(addresses: readonly string[]): void {
     const { addresses: configured } = this.#options;
     this.#learned = addresses.filter((address) => address !== "" && !configured.includes(address));

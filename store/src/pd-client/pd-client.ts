@@ -43,11 +43,11 @@ export interface PdClientOptions {
   /** This store as PD lists it. */
   readonly store: StoreInit;
   readonly dataDirectory: string;
-  /** Measures the store; `reset` takes the counters of the interval. */
+  /** Collects the store's statistics. Its counters cover the time since the previous call. */
   readonly measure: () => Promise<StoreStatsInit>;
   /** Called with the cluster's settings, at each connection and when they change. */
   readonly onConfig?: (config: ClusterConfig) => void;
-  /** Called when PD begins or ceases to avoid this store as slow; then with "". */
+  /** Called with the cause when PD starts to avoid this store as slow, and with "" when it stops. */
   readonly onSlowCause?: (cause: string) => void;
   /** PD refuses this store permanently: the process must stop. */
   readonly onRefused: (error: RheaError) => void;
@@ -63,7 +63,9 @@ const STATS_ROUNDS_BUSY = 4;
 const STATS_ROUNDS_IDLE = STORE_REPORT_MS / ROUND_MS;
 const FULL_ROUND_ROUNDS = 120;
 const RECONNECT_MS = 200;
-/** Far below PD's 16 MiB, so that the reports of a full round are garbage while they are young. */
+/**
+ * Keeps messages far below PD's 16 MiB limit, so that a full round's reports are collected in V8's young generation.
+ */
 const REGIONS_PER_MESSAGE = 100;
 /** Errors from this cluster's PD that stop the store. */
 const FINAL = new Set(["DISK_LOST", "STALE_IDENTITY", "VERSION_UNSUPPORTED"]);
@@ -260,7 +262,7 @@ export class PdClient {
     const isFirst = engine.sizeChecker.limit.bytes === Infinity;
     engine.sizeChecker.limit = { bytes: config.regionMaxBytes ?? Infinity, keys: config.regionMaxKeys ?? Infinity };
     engine.hotRanges.configure(config.loadSplitKeysPerSecond ?? 0, config.loadSplitAfterMs ?? 0);
-    // Until now sizes were reported only where they were measured.
+    // Report again: without PD's size limit, estimated sizes were left out.
     if (isFirst) this.#send({ regions: this.#reports.full() });
     onConfig?.(config);
   }

@@ -15,7 +15,7 @@ const DOWN_AFTER_MS = 10_000;
 const LOAD_INTERVAL_MS = 5_000;
 /** Regions examined per round for silent changes (a peer that went down, one that caught up). */
 const CHECKS_PER_ROUND = 200;
-/** Few regions are not examined more often for being few. */
+/** Checks are spread over at least this many rounds, even if the store has few regions. */
 const ROUNDS_PER_CHECK = 4;
 
 interface Reported {
@@ -90,7 +90,7 @@ export class RegionReports {
     if (!region.isLeader || internal?.node === undefined) return undefined;
     const { progress } = internal.node.status();
     const nowMs = this.#clock.monotonicMs();
-    // A new leader, or one with a new peer, has not had the time to learn of everyone.
+    // Silence counts only since this peer became leader or the membership last changed.
     const observedMs = nowMs - internal.membersSinceMs;
     const state = peersOf(progress, region.peerId, observedMs);
     const { epoch, peers, start, end } = region.descriptor;
@@ -102,7 +102,7 @@ export class RegionReports {
     const hasChanged = isForced || before?.fingerprint !== fingerprint;
     if (!hasChanged && !(isLoadDue && (internal.load.hasTraffic || before.hadTraffic))) return undefined;
     const taken = internal.load.take();
-    // A new leader's counts are of all its time as a follower, which is in no interval.
+    // A new leader's counters cover its whole time as a follower, so its first report omits them.
     const counts = before === undefined ? NO_LOAD : taken;
     const peer = (peerId: number) => {
       const found = peers.find((member) => member.peerId === peerId);
@@ -146,7 +146,10 @@ export class RegionReports {
   }
 }
 
-/** An estimate is never reported above `limit`, because PD would split by it. A limit that is not known yet may be any. */
+/**
+ * An estimate is never reported above `limit`, because PD would split by it. While the limit is unknown, any estimate
+ * could exceed it.
+ */
 function sizeOf(load: RegionLoad, limit: Extent): RegionStatsInit {
   const reportedSize = (size: number, max: number): number =>
     load.sizeError !== undefined ? size : Math.min(Math.ceil(size), max === Infinity ? 0 : max);

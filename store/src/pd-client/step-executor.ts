@@ -7,7 +7,7 @@ import { descriptorFromProto } from "../format/descriptor.js";
 import { epochError, mergingError, notLeaderError } from "../region/epoch-errors.js";
 import { chooseSplitKeys } from "../region/measure.js";
 
-/** Runs steps, each once at a time. */
+/** Runs PD's steps, ignoring a repeat of one that is still in progress. */
 export class StepExecutor {
   readonly #engine: StoreEngineCore;
   readonly #logger: Logger;
@@ -77,7 +77,8 @@ export class StepExecutor {
           const why = `region ${step.regionId}: it has fewer than two keys and cannot be split`;
           throw new RheaError("OPERATION_REFUSED", why, { details: { regionId: step.regionId } });
         }
-        // The keys took time to find: the peer ids are for the members that PD knew.
+        // Pass PD's epoch: the membership may have changed during the search for split keys, and the peer IDs match the
+        // old one.
         return region.split(first.splitKey, first.childRegionId, first.childPeerIds, step.epoch ?? undefined, further);
       }
       case StepKind.MERGE:

@@ -58,7 +58,7 @@ export function createStoreMeasure(options: {
       keysWritten: growth("keysWritten"),
       keysRead: growth("keysRead"),
       followerReads: takeFollowerReads(),
-      // Rates are made from its length, so a step of the wall clock must not be in it.
+      // PD computes rates from the interval's length, so a wall-clock jump must not affect it.
       intervalStart: Math.max(0, intervalEnd - growth("atMs")),
       intervalEnd,
       faults: engine
@@ -73,7 +73,10 @@ export function createStoreMeasure(options: {
   };
 }
 
-/** Only leaders report regions, and they do not know what the others serve. The result gives the reads since its last call, the most first. */
+/**
+ * Leaders report regions but do not know their followers' reads. The returned function lists the follower reads since
+ * its last call, busiest region first.
+ */
 function countFollowerReads(engine: StoreEngineCore): () => FollowerReadsInit[] {
   const reported = new WeakMap<Region, { readonly keysRead: number; readonly bytesRead: number }>();
   return () => {

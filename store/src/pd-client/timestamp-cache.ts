@@ -10,7 +10,7 @@ export class TimestampCache {
     this.#file = new CacheFile(disk, directory, "timestamps.json", logger);
   }
 
-  /** Never falls; 0: none was learned of. */
+  /** The high-water mark. It never decreases, and is 0 until PD has sent one. */
   get endMs(): number {
     return this.#endMs;
   }

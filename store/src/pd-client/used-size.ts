@@ -4,7 +4,7 @@ import type { StoreEngineCore } from "../engine/store-engine.js";
 
 /** Delay after a scan, per file. A terabyte is scanned every few minutes, and a small store at every call. */
 const DELAY_MS_PER_FILE = 5;
-/** Deeper than anything that a store makes: links may lead in a circle. */
+/** Stops symlink cycles. A store's own directories are never this deep. */
 const MAX_DEPTH = 6;
 
 /**
@@ -32,7 +32,10 @@ export function watchUsedSize(
   };
 }
 
-/** One call at a time, so that it takes one thread from the log's. What cannot be read counts as nothing: it has just gone, or is `lost+found`. */
+/**
+ * Makes one disk call at a time, to leave the thread pool to the raft log. Unreadable entries, such as a file just
+ * deleted or `lost+found`, count as 0.
+ */
 async function addFiles(disk: Disk, directory: string, depth: number, found: { bytes: number; names: number }) {
   for (const name of await disk.list(directory).catch(() => [])) {
     found.names++;

@@ -13,7 +13,7 @@ export class UserCache {
   #users: readonly User[] = [];
   #admission: AdmissionController | undefined;
   #tenants: readonly Tenant[] = [];
-  /** Without users, now or before, there is no file. */
+  /** The file is not created until the cluster has had a user. */
   #hasFile = false;
 
   constructor(disk: Disk, directory: string, logger: Logger) {
@@ -41,7 +41,7 @@ export class UserCache {
     });
   }
 
-  /** Undefined for who is no user. */
+  /** Undefined for an unknown user. */
   permissionsOf(name: string): Permissions | undefined {
     return this.#permissions.get(name);
   }

@@ -21,12 +21,14 @@ const MERGED = "its region was merged into another without this replica";
 const FORKED = "it has acknowledged writes that the region went on without";
 const REMOVED_HALFWAY = `${REMOVED} while its data was being replaced or deleted: some may be missing`;
 
-/** A member that is only behind has applied the split by then. */
+/**
+ * How long to wait before checking an overlapping peer. A member that is merely lagging applies the split in this time.
+ */
 const OVERLAP_GRACE_MS = 500;
-/** For a removed replica of a keyspace to finish its calls. */
+/** How long a removed keyspace replica may take to finish its calls. */
 const DRAIN = { limitMs: 10_000, pollMs: 50 } as const;
 
-/** What ending a peer takes of its store. */
+/** The parts of the store that destroying a peer needs. */
 interface Store {
   readonly options: StoreEngineOptions;
   readonly log: RaftLog;
@@ -111,7 +113,10 @@ export class PeerDestroyer {
     options.onRegionChanged?.(regionId);
   }
 
-  /** A peer whose snapshot is in its log, and will be installed, has acknowledged what is in it: it may vote by then. */
+  /**
+   * A peer with a pending snapshot install counts as initialized, because it has acknowledged that snapshot and may
+   * already be a voter.
+   */
   isUninitialized({ state, regionId }: Region): boolean {
     const log = this.#store.log.group(regionId);
     return state === "awaiting" && (log === undefined || (log.lastIndex === 0 && log.pendingInstall === undefined));
@@ -214,7 +219,8 @@ export class PeerDestroyer {
     await overlay.flush();
     const sessions = sessionRange(regionId);
     await options.kv.clearRange(sessions.start, sessions.end);
-    // Not before: a new peer of the region would lose the sessions that came with its snapshot.
+    // Signal this last, or the cleanup above could delete the sessions that a new peer of the region got with its
+    // snapshot.
     this.#store.onGone(regionId);
     options.onRegionChanged?.(regionId);
   }

@@ -25,16 +25,16 @@ function sized(steps: (self: unknown, first: unknown) => number): Cost {
   };
 }
 
-/** At its worst, a search compares all of what it looks for at each place. */
+/** In the worst case, a string search compares the whole pattern at every position. */
 const search = sized((self, wanted) => lengthOf(self) * String(wanted).length * 2 * PLAIN_CHAR);
-/** So does one in a list, with each item. */
+/** A search for a string in an array compares it with every item. */
 const lookUp = sized((self, wanted) => (typeof wanted === "string" ? lengthOf(self) * wanted.length * PLAIN_CHAR : 0));
-/** It takes constant time, but for hashing its arguments or reading them as numbers. */
+/** For built-ins that take constant time, apart from hashing their arguments or converting them to numbers. */
 const quick: Cost = (meter, call, _, args) => {
   for (const one of args) meter.chargeOperand(one);
   return call();
 };
-/** It makes an item of each character of a string. */
+/** For built-ins that turn each character of a string into an item. */
 const listing: Cost = (meter, call, self, args) => {
   for (const one of args) if (typeof one === "string") meter.spend(one.length * ITEM);
   return linear(meter, call, self, args);
@@ -55,13 +55,13 @@ const slice: Cost = (meter, call, self, args) => {
   meter.chargeScan(result);
   return result;
 };
-/** The engine hashes all but strings without a secret, so numbers can be chosen that all collide. */
+/** V8 hashes keys other than strings without a seed, so a procedure could choose numbers that all collide. */
 const keyed: Cost = (meter, call, self, [key]) => {
   if (typeof meter.chargeOperand(key) !== "string") meter.spend(lengthOf(self) * 2 * PLAIN_CHAR);
   return call();
 };
 const fromEntries: Cost = (meter, call, _, args) => {
-  // The engine only makes the empty object.
+  // The built-in only creates the empty object. The properties are set here, so that each is metered.
   const [entries] = args.splice(0, args.length, []);
   const made = call() as Record<string, unknown>;
   for (const [key, value] of entries as Iterable<unknown[]>) {
@@ -99,7 +99,7 @@ const stringify: Cost = (meter, call, _, [value, replacer]) => {
   return meter.chargeResult(call());
 };
 
-/** An engine may choose how often it compares, which would show in the steps. */
+/** Replaces the built-in sort, whose number of comparisons, and so of steps, may differ between JavaScript engines. */
 const sort: Cost = (meter, _, self, [given]) => {
   const compare = (given ?? byText) as (a: unknown, b: unknown) => unknown;
   const sorted = (items: unknown[]): unknown[] => {
@@ -131,7 +131,10 @@ const COLLECTION = {
   ...withCost(linear, "keys values entries forEach"),
 };
 
-/** By the expression that gives an object: the properties that it keeps. Those without a cost take constant time. */
+/**
+ * The allowed properties of each built-in object, keyed by an expression that evaluates to the object. Those without a
+ * cost take constant time.
+ */
 export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Cost | undefined>>>> = {
   Object: { ...withCost(quick, "hasOwn is"), ...withCost(listing, "keys values entries freeze"), assign, fromEntries },
   "Object.prototype": free("toString valueOf"),
@@ -177,7 +180,8 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Cost | 
   "Map.prototype": { ...COLLECTION, ...withCost(keyed, "get set") },
   Set: {},
   "Set.prototype": { ...COLLECTION, add: keyed },
-  // Without `stackTraceLimit` an error has no stack. A frozen `message` could not be set on an error of one's own.
+  // Without `stackTraceLimit` an error has no stack. `message` is left out, because a frozen inherited property would
+  // stop a procedure from setting it on its own errors.
   Error: {},
   "Error.prototype": { toString: linear, ...free("name") },
   "[].values().__proto__.__proto__": {},

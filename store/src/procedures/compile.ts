@@ -27,19 +27,19 @@ const MAX_PROCEDURES = 64;
 const MAX_CODE_BYTES = 32 << 10;
 /** What the oldest Node that we support can run. */
 const LANGUAGE = { ecmaVersion: 2022, sourceType: "module", locations: true, preserveParens: true } as const;
-/** They would fail at run time; these are the ones that people try. */
+/** Commonly used globals that the sandbox lacks. They are rejected at compile time instead of failing at run time. */
 const ABSENT = new Set(
   `Date Promise RegExp Symbol Intl Reflect Proxy Function WeakRef Uint8Array Buffer TextEncoder TextDecoder globalThis eval require console
   setTimeout setInterval queueMicrotask structuredClone fetch crypto performance`.split(/\s+/),
 );
-/** These are there, as functions of `Number`. */
+/** Globals that are available only as functions of `Number`. */
 const OF_NUMBER = new Set(["parseInt", "parseFloat", "isNaN", "isFinite"]);
-/** Methods that people try, and that would fail at run time without a name. */
+/** Commonly used methods that the sandbox lacks. A run-time error would not name them. */
 const ABSENT_METHODS = new Set(
   `replace replaceAll match matchAll toUpperCase toLowerCase localeCompare normalize substr toLocaleString flat flatMap toSorted toReversed
   toSpliced hasOwnProperty toPrecision call apply bind`.split(/\s+/),
 );
-/** Operators that do not go through a string; for `+`, its result is paid for. */
+/** Operators that do not scan a string operand. `+` is charged for its result instead. */
 const UNMETERED_OPERATORS = new Set([
   "+",
   "+=",
@@ -114,7 +114,7 @@ function parse(file: string, text: string, onComment: Acorn.Comment[] = []): Aco
   }
 }
 
-/** Keeps every line in its place. */
+/** Strips comments without changing line numbers. */
 function withoutComments(file: string, text: string): string {
   const comments: Acorn.Comment[] = [];
   parse(file, text, comments);
@@ -186,7 +186,7 @@ function memberProblem({ object, property, computed }: Acorn.MemberExpression): 
   return `${object.name}.${property.name} is not available`;
 }
 
-/** In the order of the text, without those that only name a property. */
+/** A node's children in source order, except identifiers that only name a property. */
 function childrenOf(node: Node): Node[] {
   const isNamed = "computed" in node && !node.computed;
   return Object.entries(node)
@@ -220,7 +220,7 @@ function mayLengthen({ object, property, computed }: Acorn.MemberExpression): bo
   return object.type !== "Super" && (computed || (property.type === "Identifier" && property.name === "length"));
 }
 
-/** Whether a value is put into `child`. `isWritten`: one is put into `parent`. */
+/** Whether `child` is an assignment target. `isWritten` says the same of `parent`. */
 function writes(parent: Node, child: Node, isWritten: boolean): boolean {
   switch (parent.type) {
     case "AssignmentExpression":
@@ -259,7 +259,7 @@ function asSeen({ type }: Node, code: string): string {
   return type === "Literal" || type === "PrivateIdentifier" ? code : ` ${HOOKS}.seen((${code}))`;
 }
 
-/** What a child's code becomes for its place in the parent. */
+/** Wraps a child's code in the hooks that its position in the parent requires. */
 function inPlace(parent: Node, child: Node, code: string): string {
   const step = `${HOOKS}.step(${child.loc?.start.line ?? 0});`;
   switch (parent.type) {

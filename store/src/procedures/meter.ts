@@ -3,7 +3,7 @@ import { types } from "node:util";
 import { PROCEDURE_LIMITS } from "@rhea/proto";
 
 const { steps: MAX_STEPS, depth: MAX_DEPTH } = PROCEDURE_LIMITS;
-/** Far below where engines and platforms differ. */
+/** The string length limit, far below the limits that differ between JavaScript engines and platforms. */
 const MAX_CHARS = 2 * PROCEDURE_LIMITS.valueBytes;
 const BIGINT_BITS = 1_024n;
 const BIGINT_BOUND = 1n << BIGINT_BITS;
@@ -39,7 +39,10 @@ export class Meter {
   steps = 0;
   /** The source line of the statement that began last. */
   line = 0;
-  /** Set: the call has failed. Each further step throws, so no `catch` gets anywhere. */
+  /**
+   * Why the call was aborted, if it was. Every further step throws, so the procedure cannot catch the error and
+   * continue.
+   */
   overrun: string | undefined;
   #depth = 0;
 
@@ -55,7 +58,7 @@ export class Meter {
 
   spend(steps: number): void {
     if (this.overrun !== undefined) throw STOP;
-    // Arguments can make it negative, or no number.
+    // A procedure's arguments can make `steps` negative or NaN.
     if (steps > 0) this.steps = Math.min(this.steps + steps, MAX_STEPS + 1);
     if (this.steps > MAX_STEPS) this.stop(`it takes more than ${MAX_STEPS} steps`);
   }
@@ -93,14 +96,16 @@ export class Meter {
     return value;
   }
 
-  /** Examines how far a BigInt is to be shifted, before the memory for that is taken. */
+  /** Checks the size of a BigInt shift before its result is allocated. */
   shift<T>(bits: T): T {
     if (typeof bits === "bigint" && (bits > BIGINT_BITS || bits < -BIGINT_BITS))
       this.stop(`a BigInt is shifted by more than ${BIGINT_BITS} bits`);
     return this.chargeOperand(bits);
   }
 
-  /** Sets a property. Invariant: each place of an array has been paid for, so that a scan over one is never longer than a call may be. */
+  /**
+   * Sets a property. Invariant: every array slot has been charged, so scanning an array cannot exceed the step limit.
+   */
   set(target: Record<string, unknown>, key: string, value: unknown): void {
     if (Array.isArray(target)) {
       const given = key === "length" ? Number(value) : value;

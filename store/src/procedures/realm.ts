@@ -20,7 +20,7 @@ interface Hooks {
   readonly made: (value: unknown) => unknown;
   /** Around what an operator compares or takes for a number, and around the key of a property. */
   readonly seen: (value: unknown) => unknown;
-  /** In place of that, around the right side of a shift. */
+  /** Replaces `seen` around the right operand of a shift. */
   readonly shift: (value: unknown) => unknown;
   /** In place of `target[key]` or `target.length` where that is written. */
   readonly place: (target: Record<string, unknown>, key: unknown) => { value: unknown };
@@ -36,17 +36,23 @@ export type Module = () => (keys: unknown, args: string) => unknown;
 type Callable = (...args: unknown[]) => unknown;
 type ErrorClass = new (message: string) => Error;
 
-/** The engine throws these, in words that change with its version. Procedures get classes of the same names. */
+/**
+ * The error classes that V8 throws, with messages that vary by version. Procedures get substitute classes of the same
+ * names.
+ */
 const ENGINE_ERRORS = ["TypeError", "RangeError", "SyntaxError", "ReferenceError"];
 /** All that a procedure finds without declaring it. */
 const GLOBALS = [...Object.keys(PROPERTIES).filter((path) => /^\w+$/.test(path)), ...ENGINE_ERRORS];
-/** Objects that no name leads to. */
+/** Built-in iterators, which cannot be reached through any global name. */
 const ITERATORS = "[[], '', new Map(), new Set()].map((one) => one[Symbol.iterator]().__proto__)";
-/** So many that a spread list of arguments fits on any stack. */
+/** The cost per spread item. It is high enough that the longest affordable argument list fits on any stack. */
 const SPREAD_STEPS = 4;
 const MAX_CACHED_MODULES = 128;
 
-/** Gives errors their names, in a way that lets an error of one's own have another although the classes are frozen. */
+/**
+ * Defines `name` on the error classes so that a procedure can override it on its own errors, although the classes are
+ * frozen.
+ */
 const NAME_ERRORS = `(classes) => {
   const define = Object.defineProperty;
   for (const [name, { prototype }] of Object.entries(classes))

@@ -29,7 +29,7 @@ interface Slot {
 
 const MESSAGE_CHARS = 1_024;
 
-/** Procedures see their keys as handles, and values as strings: nothing of ours that they could change. */
+/** Procedures see their keys as handles, and values as strings, so they get no host object that they could modify. */
 class Runner {
   readonly #realm = new Realm();
   readonly #slots = new Map<unknown, Slot>();
@@ -60,7 +60,7 @@ class Runner {
     try {
       const run = module();
       const returned = args && run(realm.listOf(this.#handlesOf(rows)), asBuffer(args).toString());
-      // The procedure may have caught the end of its steps.
+      // Throws again if the procedure has caught its step-limit error.
       meter.spend(0);
       return { kind: "done", result: this.#resultOf(returned), writes: this.#writes(), steps: meter.steps };
     } catch (thrown) {
@@ -148,7 +148,7 @@ class Runner {
   }
 }
 
-/** Runs no code of the procedure. */
+/** Describes a thrown value without running any of the procedure's code. */
 function messageOf(thrown: unknown): string {
   const message: unknown = isObject(thrown) ? Object.getOwnPropertyDescriptor(thrown, "message")?.value : thrown;
   return typeof message === "string" ? message.slice(0, MESSAGE_CHARS).toWellFormed() : "it threw without a message";
@@ -157,7 +157,10 @@ function messageOf(thrown: unknown): string {
 /** One for the process, as it keeps nothing between calls; made at its first use. */
 let runner: Runner | undefined;
 
-/** Runs compiled code on rows; without `args`, only the top level of its module. Whatever the code does is an outcome. */
+/**
+ * Runs compiled code on rows; without `args`, only the top level of its module. Errors in the code are returned as an
+ * outcome, not thrown.
+ */
 export function runProcedure(code: string, rows: readonly Row[], args: Uint8Array | undefined): Outcome {
   return (runner ??= new Runner()).run(code, rows, args);
 }

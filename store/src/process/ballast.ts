@@ -11,7 +11,9 @@ const VOLUME_RATIO = 1 / 16;
 const MAX_BYTES = 128 << 20;
 /** Written and made durable piece by piece, so that the log's own syncs do not wait long. */
 const PIECE_BYTES = 1 << 20;
-/** Between the pieces of a serving store. All at once they would take a second of its time, and hold up its log. */
+/**
+ * The pause between pieces while the store serves. Writing them all at once would take a second and delay the raft log.
+ */
 const PAUSE_MS = 1_000;
 /** With less free space than this there is no time for pauses. */
 const AMPLE_FREE_BYTES = 8 * 2 ** 30;
@@ -22,7 +24,7 @@ export interface BallastOptions {
   readonly env: { readonly disk: Disk; readonly rng: Rng; readonly scheduler: Scheduler };
   /** The store's own directory, on the volume of its data. */
   readonly directory: string;
-  /** What the store leaves free; half of it is held here at most. 0: no ballast. */
+  /** The store's disk reserve. The ballast takes at most half of it; 0 disables the ballast. */
   readonly reserveBytes: number;
 }
 

@@ -4,8 +4,8 @@ import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 const FILE = "OWNER";
 
 /**
- * Throws DISK_LOST where `directory` is marked as another store's. One without a mark, as earlier versions left it, gets this store's; so does
- * that of a new store, which was found to hold no region.
+ * Throws DISK_LOST if `directory` is marked as another store's. An unmarked directory, as earlier versions left it,
+ * gets this store's mark. So does a new store's directory, which was found to hold no region.
  */
 export async function claimEngine(disk: Disk, directory: string, uuid: string, isNew: boolean): Promise<void> {
   const file = `${directory}/${FILE}`;

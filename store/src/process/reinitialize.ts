@@ -12,8 +12,9 @@ const PAUSE_MS = 1_000;
 const WAITS: ReadonlySet<string> = new Set(["PD_RECORDS_LOST", "CLUSTER_MISMATCH", "DEADLINE_EXCEEDED", "CANCELLED"]);
 
 /**
- * Waits for PD's consent and sets the data aside: the next start in these directories is that of a new store. `store` is who it was when it was
- * refused. Throws `refusal`, with PD's reason, where somebody else has to replace the store. False if `isStopped` before that.
+ * Waits for PD's consent and sets the data aside: the next start in these directories is that of a new store. `store`
+ * is the identity that was refused. Throws `refusal`, with PD's reason, where somebody else has to replace the store.
+ * False if `isStopped` before that.
  */
 export async function reinitialize(options: {
   readonly env: StoreEnvironment;

@@ -11,15 +11,15 @@ const POLL_MS = 10_000;
 
 /** Directory suffix for data that must be retained until an operator deletes it. */
 const PINNED = "-pinned";
-/** What a file system puts into its own root: it belongs to nobody's data. */
+/** A directory that the file system creates in its root, and that is not store data. */
 const FOREIGN = "lost+found";
 
 interface Progress {
-  /** The store that the data are of. */
+  /** The ID of the store whose data is being moved. */
   readonly storeId: number;
   /** Some of the data must be retained until an operator deletes it. */
   readonly isPinned: boolean;
-  /** Everything is moved: what the directories have beside it is the new store's. */
+  /** Whether the move is complete. Anything else in the directories then belongs to the new store. */
   readonly isAside: boolean;
 }
 
@@ -34,7 +34,10 @@ export async function setAside(directories: IdentityDirectories, identity: Ident
   await finishSettingAside(directories);
 }
 
-/** For each start, before anything is opened. Gives the id of the store that the one in these directories replaces, while it has no identity of its own. */
+/**
+ * Finishes an interrupted move. Call it at every start, before anything is opened. Returns the ID of the replaced
+ * store, until the new store has its own identity.
+ */
 export async function finishSettingAside(directories: IdentityDirectories): Promise<number | undefined> {
   const { disk, dataDirectory, logDirectory } = directories;
   const path = `${dataDirectory}/${PROGRESS_FILE}`;
@@ -55,7 +58,7 @@ export async function finishSettingAside(directories: IdentityDirectories): Prom
   return storeId;
 }
 
-/** The new store has its own identity. */
+/** Call it once the new store has its own identity. */
 export async function removeProgressFile({ disk, dataDirectory }: IdentityDirectories): Promise<void> {
   await disk.remove(`${dataDirectory}/${PROGRESS_FILE}`);
   await disk.syncDir(dataDirectory);

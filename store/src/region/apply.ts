@@ -52,7 +52,7 @@ const REPEATED_BYTES = 2 << 20;
 interface EntryCommand {
   /** The entry's level, not the store's: replicas learn of a new level at different times and would diverge. */
   readonly featureLevel: number;
-  /** From the entry, for the same reason. */
+  /** The procedures' code comes from the entry too, because stores may have different ones installed. */
   readonly procedures: readonly ProcedureCode[];
   readonly command: Command;
   readonly user: number;

@@ -56,7 +56,8 @@ export class EntryView {
     const versionedBytes = first?.entries.some(isRevisionCheck) === true ? TRANSACTION_LIMITS.versionedBytes : 0;
     const enoughBytes = ((first && ruleOf(first).viewedBytes) ?? entryBytes) + versionedBytes;
     let [firstBytes, expiredBytes, bytes] = [0, 0, 0];
-    // Its comparisons end at the first value that differs, so at the latest when they are longer than the entry. But any expired value equals "absent".
+    // The first command's comparisons stop at the first mismatch, so they never need more bytes than the entry has.
+    // Expired values all match "absent", and so need a separate limit.
     const readForFirst = (key: string): void => {
       if (firstBytes > enoughBytes) return;
       this.#isFirstRefused ||= expiredBytes > this.#maxBytes;
@@ -91,7 +92,7 @@ export class EntryView {
   /** The revision that wrote the value that `get` has just given. */
   readonly revisionOf = (key: string): number | undefined => this.#revisions?.get(key);
 
-  /** When the value expires that `get` has just given; undefined: never, or it gave none. */
+  /** The expiry time of the value that `get` has just returned; undefined if it has none or the key is absent. */
   expiryOf(key: string): number | undefined {
     return this.#known.get(key) === undefined ? undefined : this.#expiring?.get(key)?.expiresAt;
   }
@@ -117,7 +118,7 @@ export class EntryView {
     this.#expiring?.delete(key);
   }
 
-  /** A value that counts as absent had to be read all the same. */
+  /** The size of an expired value, which counts as absent but still had to be read. */
   #expiredBytes(key: string): number {
     return this.#expiring?.get(key)?.bytes ?? 0;
   }

@@ -15,7 +15,7 @@ const CLOCK_RATE = 0.999;
 
 export class Freshness {
   readonly #clock: Clock;
-  /** When the newest round began that has been served. */
+  /** The start time of the newest completed ReadIndex round. */
   #asOfMs = -Infinity;
   /** Whether a bounded read waits for the next round. Other rounds are not timed: plain reads pay nothing. */
   #isWanted = false;

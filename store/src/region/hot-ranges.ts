@@ -25,7 +25,7 @@ interface Window {
   readonly perSecond: number;
 }
 
-/** A region with the range of one version. */
+/** Includes the epoch version, so that samples from before a split or merge do not count. */
 const nameOf = ({ regionId, epoch }: Sampled["descriptor"]): string => `${regionId}/${epoch.version}`;
 
 export class HotRanges {
@@ -46,7 +46,7 @@ export class HotRanges {
     this.#clock = clock;
   }
 
-  /** A replica is hot that serves `perSecond` keys (0: none is) for `forMs`. */
+  /** A replica is hot once it has served `perSecond` keys a second for `forMs`. A rate of 0 disables sampling. */
   configure(perSecond: number, forMs: number): void {
     if (perSecond === this.#hotPerSecond && forMs / WINDOWS === this.#windowMs) return;
     this.#hotPerSecond = perSecond;
@@ -104,7 +104,7 @@ export class HotRanges {
     const sample = { of: descriptor, key: key.slice(1) };
     while (this.#untilSample <= 0) {
       if (this.#samples.push(sample) === SAMPLES.most) {
-        // One of each two, and not always the same one.
+        // Halve the samples by keeping one of each pair, varying which.
         const pairs = this.#samples;
         this.#samples = [];
         for (let i = 0; i < pairs.length; i += 2)
@@ -122,8 +122,9 @@ export class HotRanges {
 }
 
 /**
- * The key that comes nearest to halving the samples; undefined if a split would not help. One hot key leaves too little on the other side. A writer
- * that moves through the keys is halved over all windows, but is on one side in the first and on the other in the last.
+ * The key that comes nearest to halving the samples; undefined if a split would not help. That is so for a single hot
+ * key, which leaves too little load on the other side, and for a sequential writer, whose load is all on one side in
+ * the first window and on the other in the last.
  */
 function halve(windows: readonly Window[]): { key: string; shareBelow: number } | undefined {
   const all = windows.flatMap(({ keys }) => keys).sort();

@@ -161,7 +161,7 @@ export class RegionLoad {
     this.#total.bytesWritten += bytes;
   }
 
-  /** Records that rows were deleted which nobody counted: it may be all of them. */
+  /** Records a deletion of an unknown number of rows, possibly all. */
   deleteUncounted(): void {
     this.#deletes += this.#keys + this.#puts;
     this.#unsampled += this.#keys + this.#puts;

@@ -36,7 +36,7 @@ interface WaitQueue {
 
 export class LockWaits {
   readonly #region: Owner;
-  /** By engine key; undefined while nobody waits, which is all that a write has to examine then. */
+  /** The queues by engine key. Undefined while there are no waiters, which keeps the check on each write cheap. */
   #queues: Map<string, WaitQueue> | undefined;
 
   constructor(region: Owner) {

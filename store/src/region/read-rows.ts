@@ -162,7 +162,7 @@ export interface PageRequest extends KeyRange, RowOptions {
 interface Page {
   readonly rows: Row[];
   readonly more: boolean;
-  /** With `more`: the expired key at which it ends, if it does. */
+  /** If the page has `more` and ends at an expired row: that row's key. */
   readonly lastKey?: Buffer | undefined;
   readonly workBytes: number;
 }

@@ -109,7 +109,7 @@ export interface RegionContext extends StoreView {
   destroyRemoved(region: Region): void;
   onLeadership(region: Region, isLeader: boolean, term: number): void;
   onChanged(region: Region): void;
-  /** What the region has applied goes into a batch. */
+  /** Called when the region's applied state is added to an engine batch. */
   onStored(region: Region): void;
   onFault(region: Region, error: RheaError): void;
   /** Durably marks the peer as corrupt. Called during apply, which must throw the returned error. */

@@ -48,11 +48,11 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
     }
     refuseOverlap(region, manifest.descriptor); // another region may have come while the files were read
     if (region.state === "awaiting") {
-      // After a crash its claim may be unknown: nobody else may take the range while the rows come.
+      // Register the range first. After a crash it may be unknown, and no other peer may take it during the install.
       region.setDescriptor(manifest.descriptor);
       context.ranges.add(region);
     }
-    // From here on whoever destroys the region waits for the end, and clears what came.
+    // From here on, destroying the region waits for the install and then clears the installed rows.
     await region.runExclusive(() => install(region, manifest, files, file));
   } finally {
     await file.close();
@@ -114,7 +114,7 @@ function retainSplitOffRanges(region: Region, now: RegionDescriptor): void {
 function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
   const { ranges } = region.context;
   const present = ranges.overlapping(descriptor);
-  // A reservation that came after a new peer's claim cannot be committed without that peer's range, and takes nothing from it.
+  // Ignore merge reservations made after this peer claimed its range: such a merge cannot commit without that range.
   const hasClaim = present.includes(region) && subtractRanges(descriptor, [region.descriptor]).length === 0;
   const holders = region.state === "awaiting" && !hasClaim ? ownersAndMergeTargets(ranges, descriptor) : present;
   const other = holders.find((holder) => holder !== region);

@@ -29,10 +29,11 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
   do {
     await work;
     await context.overlay.flush();
-    // Work on the engine itself may have begun meanwhile: half of it must not pass for a state.
+    // A range deletion or snapshot install may have begun meanwhile, and its partial state must not be saved.
     work = region.exclusive;
   } while (work !== undefined);
-  // Half of a deletion may be sent: the next entry deletes the rest, and may need a voter with this state to be committed.
+  // A partly executed range deletion may be sent. The next entry completes it, and committing that entry may need the
+  // receiver.
   const { unfinished } = region;
   if (region.state !== "live" || unfinished === "snapshot") {
     throw new RheaError("REGION_NOT_FOUND", `region ${regionId} has no state to send`);

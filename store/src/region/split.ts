@@ -9,7 +9,7 @@ import type { PendingCommand } from "./reply-sink.js";
 
 /** Where a split's child starts its log, on every replica: an empty peer, at 0, is always sent a snapshot. */
 export const FIRST_INDEX = 5;
-/** Its term there. */
+/** The term of that first index. */
 export const FIRST_TERM = 5;
 /** The log stores ids in 48 bits. */
 const MAX_ID = 2 ** 48 - 1;
@@ -105,7 +105,7 @@ function planSplit(
   for (const { childRegionId, childPeerIds } of wanted) {
     if (childPeerIds.length !== descriptor.peers.length)
       return refuse(`it has ${descriptor.peers.length} peers, the command brings ${childPeerIds.length} peer ids`);
-    // At every feature level: a replica of an earlier version does not survive such a split.
+    // Checked at every feature level, because a replica of an earlier version would crash on such a split.
     if (!isNew(regionIds, childRegionId) || !childPeerIds.every((id) => isNew(peerIds, id)))
       return refuse(`there can be no new region ${childRegionId} with the peers ${childPeerIds.join(", ")}`);
   }

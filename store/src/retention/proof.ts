@@ -50,7 +50,7 @@ export type Membership =
   | { readonly kind: "removed" | "member"; readonly by: RegionDescriptor }
   | { readonly kind: "unknown" };
 
-/** Whether a quorum says that a peer is no member of its region any more. `confVer`: of a membership that had it, or an older one. */
+/** Whether a quorum reports the peer as removed. `confVer` is that of a membership that included the peer, or lower. */
 export function removalOf(
   peer: { readonly regionId: number; readonly peerId: number; readonly confVer: number },
   regionsByStore: RegionsByStore,
@@ -62,8 +62,9 @@ export function removalOf(
 }
 
 /**
- * Whether all keys of a former region lie in regions that came after it and that quorums hold: the region itself, or what split off from it or took it over,
- * which has a higher version. Members that were reset by force since prove nothing: they may lack what the former ones had acknowledged.
+ * Whether quorums hold all keys of a former region, in the region itself or in successors from splits and merges, which
+ * have a higher version. A membership that was reset by force since then is no proof, because it may lack acknowledged
+ * writes.
  */
 export function isHeldBySuccessors(former: RegionDescriptor, regionsByStore: RegionsByStore): boolean {
   const ids = new Set([...regionsByStore.values()].flatMap((regions) => regions.map(({ regionId }) => regionId)));

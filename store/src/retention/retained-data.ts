@@ -45,7 +45,7 @@ export interface RetainedInfo extends RetainedRecord {
   readonly id: number;
   /** Remaining retention in ms; null if retained until dropped explicitly. */
   readonly leftMs: number | null;
-  /** They are due, but no quorum elsewhere has confirmed that it holds them. */
+  /** The retention period is over, but no quorum elsewhere has confirmed that it holds the range. */
   readonly isUnproven: boolean;
 }
 
@@ -119,7 +119,7 @@ export class RetainedData {
     overlay.put(RUNNING_TIME_KEY, this.#encodeTime());
   }
 
-  /** Ranges of retained data whose rows lie under their keys, as far as they share a key with `range`. */
+  /** The ranges of retained data that overlap `range` and are still in the engine rather than in files. */
   inEngine(range: KeyRange): KeyRange[] {
     return [...this.#retained.values()].flatMap(({ record: { place, descriptor } }) =>
       place === "engine" && overlaps(descriptor, range) ? [descriptor] : [],
@@ -188,7 +188,7 @@ export class RetainedData {
     yield* rowsInEngine(this.#options.kv.snapshot(), record.descriptor, record.applied.stamp);
   }
 
-  /** Ends after the step in progress; everything is on record. */
+  /** Stops after the current step. The remaining work is recorded durably. */
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#retained.size > 0) this.#saveTime();
@@ -271,7 +271,7 @@ export class RetainedData {
     while (retained.moving !== undefined) await retained.moving.catch(() => undefined);
     if (!this.#retained.delete(retained.id)) return;
     const { place, descriptor } = retained.record;
-    // In one batch, and without a moment in which the range looks free: the end of the record, and that the range is to be cleared.
+    // Delete the record and queue the range's clear in one batch, so that the range never looks free in between.
     overlay.put(retainedKey(retained.id), undefined);
     if (place === "engine") clears.add(descriptor);
     await overlay.flush();

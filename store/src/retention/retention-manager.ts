@@ -79,7 +79,7 @@ export class RetentionManager {
     await Promise.all([this.clears.close(), this.retained.close()]);
   }
 
-  /** First a region's members as they were, then everybody: by now they may all be others. */
+  /** First the region's former members, then all stores, because every member may have been replaced. */
   #storesToQuery({ peers }: RegionDescriptor): (readonly number[])[] {
     return [peers.map(({ storeId }) => storeId), this.#options.allStores()];
   }

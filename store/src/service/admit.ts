@@ -15,7 +15,10 @@ import { clusterMismatch, PROTOCOL_VERSION } from "../base/protocol.js";
 import { ruleOf } from "../region/commands/table.js";
 import { mayRead, mayWrite } from "./grants.js";
 
-/** Every user may send this to any region, to find its leader: it must carry nothing into that region's log or sessions. */
+/**
+ * The size of a no-op without other fields. Any user may send one to any region to find its leader, so it must not
+ * carry data into the log or sessions.
+ */
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
 
 /** The store's hello; with an error where the client is refused. */
@@ -82,7 +85,7 @@ export function admitCommand(
   return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
 }
 
-/** The refusal of a list that was not read to its end. */
+/** The error for a key list that was too long to decode. */
 export function tooManyKeys(max: number): RheaError {
   return new RheaError("BATCH_TOO_LARGE", `a request has more than the ${max} keys that are allowed: split the list`);
 }

@@ -9,7 +9,7 @@ import type { User } from "./users.js";
 /** Soft limits on the bytes that one user's commands in flight rewrite. Small and large values have separate budgets. */
 const MAX_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
 const SMALL_BYTES = 64 << 10;
-/** So much that is not applied yet may make any value of the region large before the merge gets to it. */
+/** With this many unapplied bytes, any value of the region may become large before the append is applied. */
 const UNAPPLIED_BYTES = 256 << 10;
 const RETRY_MS = 25;
 

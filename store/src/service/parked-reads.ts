@@ -6,7 +6,7 @@ import type { ParkedRead, ReplySink } from "../region/reply-sink.js";
 /** The retry delay when the budget is exhausted. */
 const RETRY_MS = 250;
 
-/** What they need of their stream. */
+/** What parked reads need from their stream. */
 interface Stream {
   readonly read: ReplySink["read"];
   /** See {@link ParkedRead.resume}. */
@@ -16,7 +16,7 @@ interface Stream {
 export class ParkedReads {
   readonly #stream: Stream;
   readonly #budget: MemoryBudget;
-  /** For each, what to call when the stream ends, and its bytes. */
+  /** Maps each parked read's callback for the end of the stream to its reserved bytes. */
   readonly #parked = new Map<() => void, number>();
 
   constructor(stream: Stream, budget: MemoryBudget) {
@@ -43,7 +43,7 @@ export class ParkedReads {
     for (const onGone of [...this.#parked.keys()]) if (this.#take(onGone)) onGone();
   }
 
-  /** False: it has left already. */
+  /** Removes a parked read and releases its memory. Returns false if it was already removed. */
   #take(onGone: () => void): boolean {
     this.#budget.release(this.#parked.get(onGone) ?? 0);
     return this.#parked.delete(onGone);

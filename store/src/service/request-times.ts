@@ -77,7 +77,7 @@ class TimedSink implements StreamSink {
     this.#owner.note(this);
   }
 
-  /** A wait for a lock or a change is no latency: the read counts up to here. */
+  /** Latency is recorded up to the moment of parking, without the wait for a lock or a change. */
   park(id: number, bytes: number, onGone: () => void): ParkedRead {
     const parked = this.sink.park(id, bytes, onGone);
     this.#owner.note(this);

@@ -65,7 +65,7 @@ export class ResponseQueue implements Flushable {
     this.#counters = counters;
   }
 
-  /** Also when the client has closed its side: what was sent still waits for it. */
+  /** Includes the stream's own buffer, which stays in memory even after the client has half-closed. */
   get unsentBytes(): number {
     return this.#resultBytes + this.#stream.queuedBytes;
   }
@@ -93,7 +93,7 @@ export class ResponseQueue implements Flushable {
     let bytes = 0;
     for (const { startKey, endKey, peers } of error.details.currentRegions ?? [])
       bytes += startKey.length + endKey.length + OVERHEAD_BYTES * (1 + peers.length);
-    // Without the regions it is still true, and the client looks them up.
+    // Drop the region list to save memory. The error stays valid, and the client looks the regions up.
     if (this.#isTooMuch(bytes)) this.#push({ id, error: { ...wire, currentRegions: [] } }, error.message.length);
     else this.#push({ id, error: wire }, error.message.length + bytes);
   }

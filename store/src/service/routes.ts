@@ -8,7 +8,7 @@ import type { ServedEngine } from "./served-engine.js";
 
 /** Routes in one response at most. */
 const MAX_ROUTES = 20_000;
-/** And their bytes: half of the largest message. */
+/** The size limit of those routes: half of the largest message. */
 const MAX_ROUTE_BYTES = 8 << 20;
 
 /** Lists the live regions here that overlap the range, by start key, and the known stores. */
@@ -24,7 +24,7 @@ export function listRoutes(
   const routes = [];
   let bytes = 0;
   for (const { descriptor, leader } of found) {
-    // With space for the numbers of the region, its leader and its peers.
+    // Allow for the numeric fields of the region, its leader and its peers.
     bytes += descriptor.start.length + descriptor.end.length + 32 * (descriptor.peers.length + 2);
     if (routes.length === limit || bytes > MAX_ROUTE_BYTES) break;
     routes.push({
@@ -37,7 +37,7 @@ export function listRoutes(
     // The caller may destroy a peer or its data based on this response.
     if (engine.internal(region.regionId)?.isRecordDurable === false) unsureRegions.push(region.regionId);
   }
-  // Every client may ask: what a store proves its identity with stays here.
+  // Any client may call this, so omit the secrets by which a store proves its identity.
   const stores = (options.knownStores?.() ?? []).map(({ uuid: _uuid, bootNonce: _bootNonce, ...shown }) => shown);
   return { routes, stores, clusterId: options.clusterId, unsureRegions, more: routes.length < found.length };
 }

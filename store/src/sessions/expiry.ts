@@ -15,7 +15,7 @@ const DELAY_FACTOR = 1.5;
 /** Regions per tick. Each proposal wakes a quiesced raft group. */
 const MAX_PER_TICK = 256;
 
-/** What counts of a region. */
+/** The view of a region that expiry planning needs. */
 interface Holder {
   readonly isLeader: boolean;
   readonly sessions: Pick<SessionTable, "bytes" | "idleSince">;

@@ -6,9 +6,9 @@ import { toLatin1, type Clock } from "@rhea/common";
 import type { CommandIdentity } from "./session-table.js";
 
 const MAX_BYTES = 32 << 20;
-/** Twice a call's default time. */
+/** Twice the default timeout of a client call. */
 const KEEP_MS = 20_000;
-/** Shorter ones are cut from Node's pool, and hold on to all of it. */
+/** A shorter result counts as this size, because it may pin a whole slab of Node's buffer pool. */
 const POOL_BYTES = 8 << 10;
 
 const keyOf = ({ clientId, seq }: CommandIdentity): string => toLatin1(clientId) + String(seq);
@@ -40,7 +40,7 @@ export class LargeResults {
     if (this.#bytes > MAX_BYTES) this.trim();
   }
 
-  /** Drops what is too old or too much. */
+  /** Evicts results beyond the age or size limit. */
   trim(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [key, { result, untilMs }] of this.#results) {

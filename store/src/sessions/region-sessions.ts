@@ -27,7 +27,7 @@ const DIVISIBLE: ReadonlySet<CommandKind> = new Set([
   CommandKind.CMD_COMPARE_AND_WRITE_ALL,
 ]);
 
-/** A table for the keys from `start` up to the next one's. The first is also for those before. */
+/** The table for the keys from `start` up to the next part's start. The first part also covers all lower keys. */
 interface Part {
   readonly table: SessionTable;
   readonly start: string;
@@ -62,7 +62,7 @@ export class RegionSessions {
     return this.#parts.length;
   }
 
-  /** What they take of memory, about. */
+  /** The estimated memory of all tables. */
   get bytes(): number {
     return this.#plain?.bytes ?? this.#sum(({ bytes }) => bytes + BOUNDARY_BYTES) - BOUNDARY_BYTES;
   }
@@ -72,7 +72,10 @@ export class RegionSessions {
     return this.#plain?.excessRewriteBytes ?? this.#sum(({ excessRewriteBytes }) => excessRewriteBytes);
   }
 
-  /** Region time since which the oldest session has not been used, or the oldest boundary stands; Infinity without any. */
+  /**
+   * The region time of the least recently used session or the oldest boundary, whichever is earlier; Infinity without
+   * either.
+   */
   get idleSince(): number {
     return Math.min(...this.#parts.map(({ table, since }, at) => Math.min(table.idleSince, at > 0 ? since : Infinity)));
   }
@@ -104,7 +107,10 @@ export class RegionSessions {
     return !cached.includes(false);
   }
 
-  /** See {@link SessionTable.expire}. Boundaries go when they are as old, and tables that splits have left outside of `range` at once. */
+  /**
+   * See {@link SessionTable.expire}. Also merges the tables at boundaries older than `idleMs`, and drops tables that
+   * splits have left outside `range`.
+   */
   expire(range: KeyRange, idleMs: number, timestamp: number, issuedBefore = Infinity): void {
     for (const { table } of this.#parts) table.expire(idleMs, timestamp, issuedBefore);
     if (this.#parts.length === 1) return;
@@ -113,7 +119,10 @@ export class RegionSessions {
     if (parts.length < this.#parts.length) this.#rearrange(parts);
   }
 
-  /** Puts the tables of a neighbour beside those of `range`. `shiftMs`: from its region time to this region's, which is `timestamp`. */
+  /**
+   * Adds a merged neighbour's tables to those of `range`. `shiftMs` converts the neighbour's clock to this region's,
+   * which reads `timestamp`.
+   */
   absorb(
     range: KeyRange,
     other: { readonly range: KeyRange; readonly sessions: RegionSessions; readonly shiftMs: number },
@@ -143,7 +152,7 @@ export class RegionSessions {
     return records;
   }
 
-  /** Puts a stored record in place. */
+  /** Loads a stored record. */
   load(id: string, record: SessionRecord): void {
     if (id.length <= POSITION_DIGITS) {
       this.#plain?.load(id, record);
@@ -178,7 +187,7 @@ export class RegionSessions {
     return { start: at === 0 ? "" : (this.#parts[at]?.start ?? ""), end: this.#parts[at + 1]?.start ?? "" };
   }
 
-  /** The parts with keys of a range, the first beginning where that does. */
+  /** The parts that overlap a range, with the first one starting at the range's start. */
   #within(range: KeyRange): Part[] {
     return this.#parts
       .filter((_, at) => overlaps(this.#rangeAt(at), range))

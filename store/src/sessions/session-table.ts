@@ -4,6 +4,16 @@
  *
  * Invariant: an applied command is in its client's session, is below that session's floor, or was issued before its user's watermark. Only these
  * comparisons decide, so clock errors cannot apply a command twice.
+ *
+ * For example, for one client:
+ *
+ *     command                                      lookup        session afterwards
+ *     seq 1, lowestOutstanding 1, issuedAt 100     new           floor 1, results {1}
+ *     a retry of seq 1                             duplicate     unchanged; the cached result is returned
+ *     seq 2, lowestOutstanding 2, issuedAt 130     new           floor 2, results {2}
+ *     a delayed copy of seq 1                      acknowledged  unchanged
+ *     (the idle session expires)                                 none; the user's watermark is 131
+ *     a retry of seq 2                             expired       none; the outcome is reported as unknown
  */
 import { toLatin1 } from "@rhea/common";
 import { RESULT_HEAD_BYTES, emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
@@ -16,16 +26,22 @@ const CLIENT_BYTES = 4 << 20;
 const PLAIN_RESULT_BYTES = 32;
 /** Above this size, the heaviest user's oldest sessions are evicted until 1/64 is free. */
 const TABLE_BYTES = 16 << 20;
-/** What a session and a result take of memory, about, beside the result's own bytes. */
+/** The estimated memory overhead of a session and of each cached result. */
 const SESSION_BYTES = 512;
 const RESULT_BYTES = 64;
 /** Rewrite credit that a session earns: bytes per command, and a multiple of each result's size. Not replicated. */
 const CREDIT = { command: 2 << 10, times: 8 } as const;
 /** Sessions evicted per entry, at most. */
 const MAX_EVICTIONS = 2_000;
-/** No leader takes a command that was issued later. Earlier versions did, and such a watermark would refuse everybody. */
+/**
+ * Commands dated this late do not raise the watermark, which would reject all others. Only earlier versions accepted
+ * them.
+ */
 const MAX_ISSUED_AT = 2 ** 52;
-/** Below level 3 a client's oldest results go beyond this many bytes; from level 2 on only those that are not small. */
+/**
+ * Below feature level 3, a client's oldest results are dropped above this total size. From level 2 on, small results
+ * are kept.
+ */
 const OLD_CLIENT_BYTES = 16 << 20;
 const OLD_SMALL_RESULT_BYTES = 1_024;
 /**
@@ -37,7 +53,7 @@ const CLIENT_ID_BYTES = 16;
 /** Whether a record under this id is a session, and no watermark. */
 export const isClientId = (id: string): boolean => id.length >= CLIENT_ID_BYTES;
 
-/** What the table knows of a command. */
+/** The result of looking a command up in the table. */
 export type SessionLookup =
   | { readonly kind: "new" }
   /** Already applied. `result` is the original result, in Latin-1. */
@@ -65,7 +81,7 @@ export interface CommandIdentity {
   readonly issuedAt: number;
 }
 
-/** What the log says of a command beside its bytes. */
+/** A command's metadata in its raft entry. */
 export interface Origin {
   readonly featureLevel: number;
   /** 0: an administrator. */
@@ -78,16 +94,16 @@ const NEW: SessionLookup = { kind: "new" };
 export class SessionTable {
   /** Bytes of results that were stored again beyond their sessions' credit (`rewrite-budget.ts`). Not replicated. */
   excessRewriteBytes = 0;
-  /** By their last use, oldest first, unless some were loaded since. */
+  /** Least recently used first, provided that `#isInOrder` is true. */
   #sessions = new Map<string, Session>();
   #isInOrder = true;
   /**
-   * By user; `oldestIssuedAt` is the watermark. That of 0 counts for all, and is there from the first entry of level 3 on: its `usedAt` is that
-   * entry's timestamp, which counts for older sessions.
+   * Each user's watermark, in `oldestIssuedAt`. The record of user 0 applies to all users. The first entry at feature
+   * level 3 creates it, and its `usedAt`, that entry's timestamp, counts as the last use of older sessions.
    */
   readonly #watermarks = new Map<number, SessionRecord>();
   readonly #bytesByUser = new Map<number, number>();
-  /** Invariant: the highest `use` of all sessions, 0 without any. */
+  /** Invariant: the highest `lruRank` of all sessions, 0 without any. */
   #lastUse = 0;
   #bytes = 0;
   /** Clients whose record changed or went since {@link SessionTable.takeDirty}. */
@@ -97,12 +113,12 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
-  /** What the table takes of memory, about. */
+  /** The table's estimated memory. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Above `issuedAt` of every command of the user that is forgotten. */
+  /** The user's watermark: a time above the `issuedAt` of every command in the user's evicted sessions. */
   watermark(user: number): number {
     return Math.max(this.#watermarks.get(0)?.oldestIssuedAt ?? 0, this.#watermarks.get(user)?.oldestIssuedAt ?? 0);
   }
@@ -114,7 +130,7 @@ export class SessionTable {
     return Math.max(oldest?.usedAt ?? 0, this.#watermarks.get(0)?.usedAt ?? 0);
   }
 
-  /** Whether the command would have more results stored again than its session has earned. */
+  /** Whether applying the command would rewrite more cached result bytes than its session has credit for. */
   wouldExceedCredit({ clientId, lowestOutstanding }: CommandIdentity): boolean {
     const session = this.#sessions.get(idOf(clientId));
     if (session === undefined) return false;
@@ -173,8 +189,9 @@ export class SessionTable {
   }
 
   /**
-   * Forgets clients that have written nothing for `idleMs` at region time `timestamp`; of very many only the oldest. One that has issued something from
-   * `issuedBefore` on waits for another round: its clock is ahead, and the watermark would pass the clocks that are right.
+   * Evicts the sessions that have been idle for `idleMs` at region time `timestamp`, oldest first and at most
+   * MAX_EVICTIONS. A session with a command issued at or after `issuedBefore` is kept for another period: its client's
+   * clock is ahead, and the resulting watermark would reject clients with correct clocks.
    */
   expire(idleMs: number, timestamp: number, issuedBefore = Infinity): void {
     const { usedAt: beganAt } = this.#watermarkRecord(0, timestamp);
@@ -189,8 +206,9 @@ export class SessionTable {
   }
 
   /**
-   * Takes the records that changed, keyed by client id; undefined for one that went. Each gives the bytes of this moment. Those with values are
-   * encoded only then, so that the caller can spread them over event-loop iterations: a few tiny commands can change megabytes of them.
+   * Returns an encoder for each changed record by client ID, or undefined for a deleted record. Encoders capture the
+   * current state. Large records are encoded lazily, so that the caller can spread the work over event-loop iterations:
+   * a few tiny commands can change megabytes.
    */
   takeDirty(): Map<string, (() => Buffer) | undefined> {
     const records = new Map<string, (() => Buffer) | undefined>();
@@ -202,7 +220,7 @@ export class SessionTable {
     return records;
   }
 
-  /** Puts a stored record in place. */
+  /** Loads a stored record. */
   load(id: string, record: SessionRecord): void {
     if (id.length < CLIENT_ID_BYTES) this.#watermarks.set(Number(id), { ...record });
     else this.#add(id, { ...record, results: new Map(record.results) });
@@ -255,7 +273,10 @@ export class SessionTable {
     this.#sessions.set(clientId, session);
   }
 
-  /** The order must not depend on whether a replica has loaded its sessions or seen them come. */
+  /**
+   * The sessions in LRU order, which must be the same whether a replica loaded them from disk or applied their
+   * commands.
+   */
   #inOrder(): Map<string, Session> {
     if (this.#isInOrder) return this.#sessions;
     this.#isInOrder = true;
@@ -263,7 +284,7 @@ export class SessionTable {
     return (this.#sessions = new Map(sorted));
   }
 
-  /** Never takes the session that was used last. */
+  /** Evicts the heaviest user's oldest sessions, but never the most recently used session. */
   #evict(timestamp: number): void {
     const [heaviest] = [...this.#bytesByUser].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
     let left = MAX_EVICTIONS;
@@ -297,7 +318,10 @@ export class SessionTable {
   }
 }
 
-/** Commands come in runs of one client: its id is made into a string, and that is hashed, once for each run. */
+/**
+ * Caches the last client ID as a string. Consecutive commands are usually from one client, so this saves converting and
+ * hashing it.
+ */
 let lastId = "";
 
 function idOf(clientId: Uint8Array): string {
@@ -324,7 +348,7 @@ function raiseFloor(session: Session, floor: number): void {
   if (floor <= session.floor) return;
   const gap = floor - session.floor;
   if (gap <= session.results.size) {
-    // Not by counting the seq itself up: from 2^53 on it would stay what it is, for ever.
+    // Count an offset rather than the seq: from 2^53 on, adding 1 changes nothing and the loop would never end.
     for (let i = 0; i < gap; i++) forget(session, session.floor + i);
   } else {
     for (const seq of session.results.keys()) if (seq < floor) forget(session, seq);

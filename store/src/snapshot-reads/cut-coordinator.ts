@@ -85,7 +85,8 @@ export class CutCoordinator {
     const stores = storesOf(cut.parts);
     const locks = await lock(send, cut.parts);
     const isLocked = locks.every(({ ok }) => ok === true);
-    // No lock stops a TTL. A write that one store let through early could precede an expiry that another then pins.
+    // Locks do not stop TTL expiry, so keep them until all parts are pinned. Otherwise the cut could include an expiry
+    // on one store but miss an earlier write on another.
     const keepLocks = cut.pin && locks.some(({ mayExpire }) => mayExpire === true);
     const request = { step: READ_LOCK_STAMP, keepLocks, readers: isLocked ? readers.close() : 0 };
     const stampAt = async (storeId: number): Promise<[number, ReadStampInit[]]> => [

@@ -23,7 +23,7 @@ export interface ProcessStats {
 /** What one scrape reads from. */
 interface Source extends ProcessStats, Pick<RunningStore, "engine" | "usedSize"> {
   readonly host: HostStats;
-  /** Those with series of their own. Clients can make up any number of others. */
+  /** The tenants that get their own series. The others do not, because clients can invent any number of them. */
   readonly tenants: readonly Tenant[];
   readonly space: Awaited<ReturnType<Disk["space"]>>;
   readonly uptimeMs: number;

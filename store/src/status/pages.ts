@@ -61,9 +61,10 @@ function readiness(store: RunningStore): { name: string; isOk: boolean; detail: 
   const faults = store.engine.faults();
   return [
     { name: "serving", isOk: !store.engine.isClosing, detail: store.engine.isClosing ? "stopping" : store.address },
-    // Whoever serves has joined once; losing PD stops scheduling, not reads and writes.
+    // A serving store has joined before. Losing PD stops scheduling, but not reads and writes.
     { name: "pd", isOk: true, detail: store.hasJoined() ? "accepted" : "has not answered since the start" },
-    // Not unready: whoever it waits for may be started only after this store.
+    // This wait must not fail readiness, because the stores that it waits for may be started only once this one is
+    // ready.
     { name: "admission", isOk: true, detail: describeWait(store) },
     // A peer in error is PD's to replace; the store serves its other regions.
     {

@@ -32,7 +32,7 @@ interface Entry extends KeyRequest {
   readonly firstKey: string;
   readonly arrival: number;
   readonly endWait: (waitResult: WaitResult) => void;
-  /** The latest arrival when the attempt started; undefined while it waits. */
+  /** The arrival number of the newest attempt when this one started; undefined while it waits. */
   startedAfter?: number;
   hasLeft?: true;
   timer?: TimerHandle;

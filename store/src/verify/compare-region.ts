@@ -27,7 +27,7 @@ import {
 /** A replica that reports no progress for this long is skipped. */
 const TIMEOUT_MS = 5_000;
 const REQUEST_TIMEOUT_MS = 2_000;
-/** Between two requests; each pause is twice as long as the one before. */
+/** The first delay between two digest requests. It doubles each time. */
 const INITIAL_BACKOFF_MS = 5;
 const MAX_BACKOFF_MS = 500;
 const MAX_COMPARISON_ID = 2 ** 31;

@@ -12,7 +12,7 @@ import { CompareSchedule } from "./schedule.js";
 /** What is needed of the store. */
 export interface ComparisonsOptions extends Omit<ComparingStore, "execute" | "positionOf" | "digest"> {
   readonly states: PinnedStates;
-  /** Ms in which every region is compared once; 0: only when asked. */
+  /** The interval between checks of each region; 0 means only on request. */
   readonly intervalMs: number;
   region(regionId: number): Region | undefined;
   regions(): Iterable<Region>;

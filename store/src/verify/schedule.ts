@@ -19,7 +19,7 @@ interface Plan {
 
 /** An unchanged region is skipped at most this many times, because its disks can still corrupt data. */
 const MAX_SKIPPED = 6;
-/** What was left open is tried again after this, or after the interval if that is shorter. */
+/** An inconclusive check is retried after this time, or after the interval if that is shorter. */
 const RETRY_MS = 600_000;
 
 /** The schedule of the regions that one store leads: each is due once per interval, spread evenly. */

@@ -44,7 +44,10 @@ export function applied(changes: readonly Change[]): Decision {
   return { result: APPLIED, changes };
 }
 
-/** A small value may share its block of LevelDB with one of 6 MiB, which the cache does not keep. Read in key order, a block is mostly unpacked once. */
+/**
+ * Sorts items for reading. A small value may share its LevelDB block with a 6 MiB one, and such a block is not cached.
+ * In key order, most blocks are decompressed only once.
+ */
 export function inKeyOrder<T extends { readonly key: Uint8Array }>(items: readonly T[]): T[] {
   const keyed = items.map((item) => ({ item, key: toLatin1(item.key) }));
   return keyed.sort((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key))).map(({ item }) => item);

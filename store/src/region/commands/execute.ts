@@ -38,7 +38,8 @@ function decide(view: View, command: Command, { timestamp, procedures }: ApplyCo
   // A correct leader never writes such an entry.
   if (code === undefined) return failed(command, "its entry has no code for it", 0);
   const keys = readSet(command);
-  // All is read before it runs: a damaged value must stop this replica, and never reach a `catch` of the procedure.
+  // Read all values before running the procedure. A damaged value must stop this replica, and never reach the
+  // procedure's `catch`.
   const values = new Map<string, Buffer | undefined>();
   let readBytes = 0;
   for (const key of new Set(keys.toSorted())) {
@@ -59,7 +60,7 @@ function decide(view: View, command: Command, { timestamp, procedures }: ApplyCo
   return { result: { applied: true, value: outcome.result ?? null }, changes, copiedBytes };
 }
 
-/** The row of the table of commands. */
+/** The rule for CMD_EXECUTE in `table.ts`. */
 export const EXECUTE_RULE = {
   level: 5,
   from: "client",

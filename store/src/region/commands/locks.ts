@@ -32,7 +32,7 @@ const renew: Outcome = (held, requested, { timestamp }) =>
     ? { ...held, endsAt: Math.max(held.endsAt, timestamp + requested.leaseMs) }
     : "refused";
 
-/** Earlier claims too: an acquirer that gives up does not know which of them was granted. */
+/** Also releases earlier claims, because an acquirer that gives up does not know which one was granted. */
 const release: Outcome = (held, requested) =>
   held !== undefined && isOwn(held, requested) && held.claim <= requested.claim ? "released" : "refused";
 
@@ -67,7 +67,7 @@ function ruleFor(outcome: Outcome, grows: boolean) {
   return { level: 4, from: "client", keys: "key", grows, check, readSet, decide } as const;
 }
 
-/** The rows of the table of commands. */
+/** The rules for lock commands in `table.ts`. */
 export const LOCK_RULES = {
   [CommandKind.CMD_LOCK]: ruleFor(take, true),
   [CommandKind.CMD_KEEP_LEASE]: ruleFor(renew, true),

@@ -48,7 +48,9 @@ export interface CommandRule {
   readonly keys: "key" | "entries" | "range" | "none";
   /** Whether it can make the store larger: a full disk refuses it. */
   readonly grows: boolean;
-  /** Present: it takes `ttlMs`. Says what becomes of a key's earlier expiry when it has none. */
+  /**
+   * Present if the command accepts `ttlMs`. Says what happens to a key's existing expiry when the command has no TTL.
+   */
   readonly ttl?: "clears" | "keeps";
   /** Whether the command rewrites the values that it reads. */
   readonly copies?: boolean;
@@ -58,7 +60,7 @@ export interface CommandRule {
   readonly check: (command: Command) => void;
   /** The engine keys that `decide` reads. */
   readonly readSet: (command: Command) => readonly string[];
-  /** It reads them in key order, and stops once it has more bytes than this. Default: than its entry has. */
+  /** `decide` reads its keys in order, and stops after this many bytes. Default: the size of its raft entry. */
   readonly viewedBytes?: number;
   /**
    * Computes the result and the writes. `unbatched`: the command is slow or changes the epoch, so it gets its own entry and a handler in `apply.ts`.
@@ -306,7 +308,7 @@ export function checkCommand(command: Command, bytes: number): void {
     (command.crossRegion && !CROSS_REGION_KINDS.has(command.kind)) ||
     (command.lock !== null && !(command.kind in LOCK_RULES)) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
-  // They would be kept in memory and in every log, and count against no limit.
+  // Reject unused fields, which would take memory and log space without counting against any limit.
   if ((keys !== "entries" && command.entries.length > 0) || (from !== "store" && hasOwnFields) || hasStrayField)
     throw new RheaError("INVALID_ARGUMENT", `a command of kind ${command.kind} has fields of another kind`);
   checkTtl(command, ttl !== undefined);

@@ -28,7 +28,10 @@ export class ExpiryHint {
     if (this.#scan !== undefined && expiresAt < this.#scan.earliest) this.#scan.earliest = expiresAt;
   }
 
-  /** Takes an applied step of a scan. A replica that has missed its beginning keeps the lower hint, which costs a scan if it ever leads. */
+  /**
+   * Applies a step of a sweep scan. A replica that missed the scan's start keeps its lower hint, which costs an extra
+   * scan if it becomes leader.
+   */
   follow({ begins, ends, earliest }: Pick<Sweep, "begins" | "ends" | "earliest">, index: number): void {
     if (begins) this.#scan = { index, earliest: Infinity };
     if (ends !== this.#scan?.index) return;

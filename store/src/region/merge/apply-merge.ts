@@ -1,6 +1,18 @@
 /**
  * Applies the commands of a region merge: reserve (target), prepare (freezes the source), then commit, or else refuse, rollback and release. Each is
  * validated against replicated state only, so all replicas reject a late or duplicate one.
+ *
+ * For example, to merge source S = [m, z) at epoch version 7 into target T = [a, m) at version 4:
+ *
+ *     T's log  reserve   T is `reserved`, and keeps serving
+ *     S's log  prepare   proposed once all of T's replicas are reserved; S is `frozen`
+ *     T's log  commit    proposed once all of S's replicas are frozen; T = [a, z) at version 8, and S is gone
+ *
+ * If a replica is not ready in time, these take the place of the commit:
+ *
+ *     T's log  refuse    T is `refused`, so a late commit is rejected
+ *     S's log  rollback  S serves again at version 8, so a late prepare is rejected
+ *     T's log  release   T is free to split or merge again
  */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { CommandKind, MergeAttempt as WireAttempt, type Command } from "@rhea/proto";

@@ -95,6 +95,6 @@ function endSource(target: Region, source: Region): void {
   overlay.put(applyStateKey(regionId), undefined);
   overlay.put(mergedKey(regionId), encodeJsonRecord(tombstone));
   overlay.attributeTo(regionId);
-  // As for the child of a split: what the engine has lost of the source is lost to the target.
+  // As in a split, a lost engine batch of the source must mark the target as corrupt too.
   overlay.markSplit(target.regionId, regionId);
 }

@@ -11,12 +11,15 @@ import type { Region } from "../region.js";
 
 const SLICE_ROWS = 512;
 
-/** The rows of a region that expire, each `shiftMs` later. A region without any is not read. Throws CORRUPTION. */
+/**
+ * Returns the region's rows that have a TTL, with their expiry moved by `shiftMs`. A region without any is not scanned.
+ * Throws CORRUPTION.
+ */
 export async function shiftedRows({ context, descriptor, expiries }: Region, shiftMs: number): Promise<KvEntry[]> {
   const shifted: KvEntry[] = [];
   if (expiries.earliest === undefined) return shifted;
   const maybeYield = createYielder(context.env.clock, context.env.scheduler);
-  // All at this moment: a snapshot may replace the rows while they are read.
+  // Open all iterators now, because a snapshot may replace the rows during the scan.
   const scans = USER_NAMESPACES.map((namespace) =>
     context.overlay.iterate(namespaceRange(namespace, descriptor.start, descriptor.end)),
   );

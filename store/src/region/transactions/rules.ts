@@ -1,6 +1,16 @@
 /**
  * The command table's rows for a one-region transaction and for the steps of two-phase commit. Pure. They run only after `conflicts.ts`
  * has found no intent of another attempt on their keys. Every step may be duplicated or arrive late.
+ *
+ * An intent is a lock on a key, stored with the pending write. For example, a transaction puts a=1 in region A and z=2
+ * in region Z, which coordinates because it has the highest key:
+ *
+ *     A's log  prepare  stores the intent a=1, whose token is A's new revision, say 41; requests for a now wait
+ *     Z's log  commit   writes z=2 and a transaction record that lists (a, 41); the client gets its response
+ *     A's log  resolve  the token matches, so a=1 is written and the intent is deleted
+ *
+ * Z then deletes the record. If the coordinator dies, A's leader queries Z through Z's log: a record means
+ * committed, and no record means aborted.
  */
 import { InvariantError, asBuffer, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, TRANSACTIONS_LEVEL, TRANSACTION_LIMITS, toBytes } from "@rhea/proto";

@@ -39,7 +39,7 @@ interface Waiter {
 /** A request that is blocked again keeps its first deadline and its place. */
 const firstWaits = new WeakMap<Request, { readonly deadlineMs: number; readonly arrival: number }>();
 
-/** What a command has in common with its resends, if anything. */
+/** The key that identifies a command and its resends, if it has one. */
 function identityOf({ command, user = 0 }: Request): string | undefined {
   if (command === undefined) return undefined;
   return command.clientId.length > 0 ? `${user} ${command.seq} ${toLatin1(command.clientId)}` : command.txn?.id;
@@ -199,7 +199,7 @@ export class IntentWaitQueue {
         if (lock.isTry) this.unlock(lock);
         continue;
       }
-      // A proposal waits for no lock, so even a try may wait for it.
+      // Even a try-lock may wait for proposed commands, because they never wait for a lock.
       unapplied ??= proposals.unapplied().map(({ command }) => commandAccess(command));
       if (unapplied.some(conflicts)) continue;
       lock.revision = revision;

@@ -51,7 +51,7 @@ export async function applyQuarantine(
     pending?.sink.command(pending.id, encodeApplied(region.revision));
     return;
   }
-  // Others take over sooner if they need not find out.
+  // Transfer leadership first, which is faster than an election timeout.
   if (region.isLeader) {
     await region
       .requireNode()

@@ -6,7 +6,7 @@ import { differences, type RegionDigest } from "./digest.js";
 export interface ReplicaDigest {
   readonly peerId: number;
   readonly storeId: number;
-  /** A text says why there is no digest. */
+  /** The digest, or a string that says why there is none. */
   readonly digest: RegionDigest | string;
 }
 
@@ -20,7 +20,7 @@ export interface ClassifiedReplica {
 
 export const isDivergent = ({ state }: ClassifiedReplica): boolean => state === "differs" || state === "damaged";
 
-/** What a comparison comes to. */
+/** The result of a comparison. */
 export interface Classification {
   /**
    * `equal`: all responding replicas agree. `odd`: a quorum of voters agrees, and the others are divergent or damaged and can be replaced.
@@ -30,7 +30,10 @@ export interface Classification {
   readonly replicas: readonly ClassifiedReplica[];
 }
 
-/** Checks the responses of all members of a configuration. What has a quorum of its voters, in both halves of a joint one, is right. */
+/**
+ * Checks the responses of all members of a configuration. A digest is correct if a quorum of voters has it, in both
+ * halves of a joint configuration.
+ */
 export function classify(configuration: ConfState, responses: readonly ReplicaDigest[]): Classification {
   const groups = groupsOf(responses);
   const hasQuorum = (group: readonly Found[]): boolean =>

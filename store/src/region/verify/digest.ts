@@ -1,6 +1,6 @@
 /**
- * Digests of a region's replicated state at one applied index, one for each part of it, so that a difference says where it is. What is a store's
- * own (its peer, estimates of size, how far its log has begun) is not in them.
+ * Digests of a region's replicated state at one applied index. Each part of the state has its own digest, so a mismatch
+ * shows where replicas differ. Store-local state, such as the peer ID and size estimates, is excluded.
  */
 import { createHash, type Hash } from "node:crypto";
 import { RheaError, fromLatin1 } from "@rhea/common";
@@ -15,7 +15,7 @@ export const PARTS = ["values", "sequences", "locks", "sessions", "members", "co
 /** One of {@link PARTS}. `members`: range, epoch, peers, configuration, a merge in progress. `counters`: applied index, its term, writes, region time, sequence floor. */
 export type Part = (typeof PARTS)[number];
 
-/** What a digest is made of, as a number: those of two builds are compared only if it is the same. Rises with every change of the digests. */
+/** The digest format's version. Only digests of the same format are compared, so raise it with every change. */
 const FORMAT = 1;
 
 /** What one replica holds at `index`. */
@@ -41,7 +41,10 @@ const PART_OF = {
 /** Small rows are gathered up to this many bytes: a call of the hash costs more than they do. */
 const GATHER_BYTES = 64 << 10;
 
-/** Reads and digests a state; `maybeYield` is awaited between slices. Rows that the engine cannot read are damage too; throws what else it throws. */
+/**
+ * Reads and digests a state; `maybeYield` is awaited between slices. Rows that the engine cannot read are damage too;
+ * other engine errors are thrown.
+ */
 export async function digestState(state: PinnedState, maybeYield: () => Promise<void>): Promise<RegionDigest> {
   const hashes = { values: new RowHash(), sequences: new RowHash(), locks: new RowHash(), sessions: new RowHash() };
   let rows = 0;
@@ -99,7 +102,7 @@ function damageOf(section: RowSection, { key, value }: KvEntry): string | undefi
   }
 }
 
-/** Lists are sorted: their order says nothing and differs with the way a replica came to them. */
+/** Sorts the lists, because their order has no meaning and depends on each replica's history. */
 function membersOf({ descriptor, confState, bond: mergeState }: ReplicatedState): unknown {
   const { regionId, start, end, epoch, peers } = descriptor;
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = confState;

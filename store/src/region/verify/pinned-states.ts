@@ -21,7 +21,7 @@ const MAX_PINNED = 64;
 export type DigestResult =
   | { readonly kind: "reading" }
   | { readonly kind: "done"; readonly digest: RegionDigest }
-  /** There will be none. */
+  /** This replica will never have the digest. */
   | { readonly kind: "missing"; readonly why: string };
 
 /** The log index of a comparison, and the region's metadata at that index. */
@@ -165,7 +165,7 @@ export class PinnedStates {
     this.#entries.delete(regionId);
     entry.timer?.cancel();
     entry.end.abort();
-    // What is being read, or waits for that, is released behind it.
+    // Release the state only after the running and queued reads have finished.
     this.#reading = this.#reading.then(() => this.#release(entry));
   }
 

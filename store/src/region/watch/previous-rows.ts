@@ -23,7 +23,10 @@ export class PreviousRows {
     this.#needsPuts = needsPuts;
   }
 
-  /** Reads as the overlay does. Whoever decides the entry's commands reads through this, and checks what it gets, so that no row is read twice. */
+  /**
+   * Reads and remembers a row. The entry's commands are evaluated through this method, so that no row is read twice.
+   * The caller verifies the checksum.
+   */
   get(key: string): Buffer | undefined {
     if (!this.#rows.has(key)) this.#rows.set(key, this.#state.get(key));
     return this.#rows.get(key);

@@ -27,7 +27,7 @@ interface Owner {
   markRecordDirty(): void;
 }
 
-/** A log that has the changes of some keys from a position on, and up to where it counts. */
+/** The part of a changelog that holds a key range's changes. */
 export interface ChangeSource extends KeyRange {
   readonly log: ChangeLog;
   readonly until: LogPosition;
@@ -36,9 +36,9 @@ export interface ChangeSource extends KeyRange {
 export class RegionChanges {
   readonly #region: Owner;
   #lease: RecordingLease | undefined;
-  /** Invariant: there is at least one exactly if there is a lease. */
+  /** Invariant: not empty if and only if there is a lease. */
   #segments: (Segment & { readonly log: ChangeLog })[];
-  /** While an entry is applied that is recorded. */
+  /** The previous rows of the entry being applied, if its changes are recorded. */
   #before: PreviousRows | undefined;
 
   constructor(region: Owner, stored: Recording | undefined) {
@@ -52,7 +52,7 @@ export class RegionChanges {
     return this.#lease;
   }
 
-  /** After the changes of the newest revision. */
+  /** The position just after the newest revision's changes. */
   get head(): LogPosition {
     return positionAt(2 * this.#region.revision + 1);
   }
@@ -84,7 +84,10 @@ export class RegionChanges {
     return isBefore(oldest, head) ? oldest : head;
   }
 
-  /** Where a range's changes are at a position which is not before {@link RegionChanges.oldest}: in one log, or before a merge in several. */
+  /**
+   * The logs that hold a range's changes at a position: usually one, but several before a merge. The position must not
+   * precede {@link RegionChanges.oldest}.
+   */
   sourcesAt(range: KeyRange, { step }: LogPosition): ChangeSource[] {
     const common = this.#segments.findLastIndex(({ keys, fromStep }) => keys === undefined && fromStep <= step);
     return rangeHistoriesOf(this.#segments.slice(Math.max(0, common)), range).map(({ start, end, segments }) => {
@@ -131,7 +134,10 @@ export class RegionChanges {
     return { ...own, segments: [...own.segments, { logId, fromStep, fromStamp }] };
   }
 
-  /** Takes over what a neighbour has recorded; call it when the region has the revision of the merge. `range`: its own, before. */
+  /**
+   * Takes over a merged neighbour's recording. Call it once the region has the merge's revision. `range` is this
+   * region's range before the merge.
+   */
   absorb(range: KeyRange, other: Side): void {
     const { regionId, time, context } = this.#region;
     const { step } = this.head;

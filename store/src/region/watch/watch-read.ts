@@ -34,7 +34,7 @@ export function readChanges(
   if (!isRecorded(region, pending, query.withPrevious)) return undefined;
   const { changes, watchWaits } = region;
   if (changes.isAheadOfHead) {
-    // Its revision is about to come, and a read that waited now would not learn of that.
+    // A range deletion is about to publish its revision, and would not wake a read that parked now.
     region.context.env.scheduler.nextTurn(() => region.reads.serveAgain(pending));
     return undefined;
   }
@@ -72,10 +72,13 @@ function parse(region: RegionView, read: Read): { query: Query; requested: LogPo
   };
 }
 
-/** Renews the region's lease where that is due. False: what is asked for may not be recorded during a wait; the read is served again once it is. */
+/**
+ * Renews the recording lease if that is due. Returns false if the lease does not cover a long poll; the read is then
+ * served again after the renewal.
+ */
 function isRecorded(region: RegionView, pending: PendingRead, withPrevious: boolean): boolean {
   const { lease } = region.changes;
-  // One that has run out is still there until the next write, which may be in the log already.
+  // Check the time, because an expired lease is only removed by the next write, which may already be in the log.
   const leftMs = ((withPrevious ? lease?.previous : lease)?.until ?? -Infinity) - region.time.now();
   const neededMs = region.context.limits.changelogMs + WATCH_LIMITS.waitMs;
   if (leftMs >= neededMs) return true;
@@ -115,7 +118,10 @@ function hasNoIntents({ intents }: RegionView, { start, end }: Query): boolean {
 const isOnDisk = ({ log, until }: ChangeSource, from: LogPosition): boolean =>
   isBefore(from, log.memoryStart) && isBefore(from, until);
 
-/** Reads all logs as they are at the call. Where there are several, the page ends where the first of them has more to give. */
+/**
+ * Reads a page from the changelogs as of this call. With several logs, it ends at the earliest position where one of
+ * them has more.
+ */
 async function readLater(
   region: RegionView,
   pending: PendingRead,

@@ -7,7 +7,7 @@ import type { ParkedRead, PendingRead, ReplySink } from "../reply-sink.js";
 import { positionToWire, type Query } from "../../changelog/change-page.js";
 
 const BLANK_READ = Read.decode(EMPTY_BYTES);
-/** What a waiter takes of memory beside its bounds. */
+/** The estimated memory of a waiter, without its range's keys. */
 const WAITER_BYTES = 1_024;
 
 /** What the waits need of their region. */

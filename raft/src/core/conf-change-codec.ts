@@ -1,3 +1,5 @@
+// The binary format of membership changes in log entries.
+
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import type {
   ConfChange,
@@ -8,8 +10,9 @@ import type {
   Entry,
 } from "./types.js";
 
-// Form 1: version byte, transition or type byte, then for V2 a count; each change is a type byte and an id of 8 bytes; the rest is
-// the context. The change without changes, transition and context is no bytes at all, so that size limits never refuse it.
+// Form 1: version byte, transition or type byte, then for V2 a count; each change is a type byte and an id of 8 bytes;
+// the rest is the context. A plain "leave the joint configuration" is encoded as zero bytes, so that size limits never
+// refuse it.
 const VERSION = 1;
 const TYPES: readonly ConfChangeType[] = ["addNode", "removeNode", "updateNode", "addLearnerNode"];
 const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "jointImplicit", "jointExplicit"];
@@ -33,7 +36,7 @@ export function encodeConfChangeV2(change: ConfChangeV2): Uint8Array {
 
 /**
  * Decodes what `encodeConfChangeV2` wrote.
- * @throws RheaError CORRUPTION when the bytes are none of it.
+ * @throws RheaError CORRUPTION when the bytes are malformed.
  */
 export function decodeConfChangeV2(data: Uint8Array): ConfChangeV2 {
   if (data.length === 0) return { transition: "auto", changes: [], context: EMPTY_BYTES };
@@ -57,7 +60,7 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
 
 /**
  * Decodes what `encodeConfChange` wrote.
- * @throws RheaError CORRUPTION when the bytes are none of it.
+ * @throws RheaError CORRUPTION when the bytes are malformed.
  */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   const head = 1 + CHANGE_BYTES;

@@ -1,3 +1,5 @@
+// Computes the membership that results from a simple or joint change (thesis chapter 4). Pure.
+
 import { InvariantError, RheaError } from "@rhea/common";
 import { Inflights } from "./inflights.js";
 import { Progress } from "./progress.js";

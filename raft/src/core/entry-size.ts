@@ -1,3 +1,5 @@
+// The sizes by which log entries count against the limits on messages, apply and uncommitted bytes.
+
 import { confChangeOfEntry } from "./conf-change-codec.js";
 import type { Entry } from "./types.js";
 
@@ -52,7 +54,7 @@ export function countWithin(entries: readonly Entry[], from: number, to: number,
 }
 
 function varintSize(value: number): number {
-  // Nearly always: the loop of divisions is for what needs more than 31 bits.
+  // Fast paths for the usual values. Only those from 2^28 on need the loop.
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
   if (value < 0x20_0000) return 3;

@@ -1,3 +1,5 @@
+// The structured events that the core emits instead of logging, and their log levels.
+
 import type { ConfChangeV2, ConfState, MessageType, PeerId, ProgressStatus, RaftStateType } from "./types.js";
 
 /** The log level of an event. */

@@ -23,12 +23,13 @@ export class Inflights {
   #sizes: number[] = [];
   #isProbing = false;
   readonly #findLoad: (() => SharedLoad) | undefined;
-  /** Invariant: `#bytes` are counted in it. */
+  /** The counter shared with other groups. Invariant: it includes `#bytes`. */
   #load: SharedLoad | undefined;
 
   /**
-   * Limits the window to `maxMsgs` messages; it is also full once `maxBytes` are reached (not: exceeded by the next). `findLoad` gives what it
-   * shares with others; asked at each reset, as it may not be known at first.
+   * The window is full at `maxMsgs` messages or `maxBytes` bytes; the last message may overshoot. `findLoad` returns
+   * the counter shared with other groups. It is called at each reset, because the follower's store may be unknown at
+   * first.
    */
   constructor(maxMsgs: number, maxBytes: number, findLoad?: () => SharedLoad) {
     this.#maxMsgs = maxMsgs;
@@ -77,7 +78,10 @@ export class Inflights {
     this.#addBytes(bytes);
   }
 
-  /** Notes a probe that carries entries: the window is full until the next reset. Only where it shares a load. */
+  /**
+   * Counts a probe that carries entries, and keeps the window full until the next reset. Does nothing without a shared
+   * counter.
+   */
   addProbe(bytes: number): void {
     if (this.#load === undefined) return;
     this.#isProbing = true;

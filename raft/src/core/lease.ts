@@ -25,7 +25,7 @@ export class Lease {
 
   /** Notes that round `round` begins. */
   begin(round: number, now: number): void {
-    // A later round of one tick proves no more than its first.
+    // Further rounds in the same tick would not extend the lease.
     if (this.#startTicks.at(-1) === now) return;
     this.#rounds.push(round);
     this.#startTicks.push(now);

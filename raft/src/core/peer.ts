@@ -256,7 +256,10 @@ export class Peer {
     this.isLearner = this.tracker.get(this.id)?.isLearner ?? false;
   }
 
-  /** Replaces log and membership by a snapshot's; false when the snapshot brings nothing, or does not concern this peer. */
+  /**
+   * Replaces the log and membership with a snapshot's. Returns false if the snapshot has nothing new or does not list
+   * this peer.
+   */
   restore(snapshot: Snapshot): boolean {
     const { index, term, confState } = snapshot.metadata;
     if (index <= this.log.committed) return false;

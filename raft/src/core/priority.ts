@@ -1,3 +1,5 @@
+// Election priorities, as in JRaft: a peer with a lower priority lets those with a higher one campaign first.
+
 import { RheaError } from "@rhea/common";
 import { NO_PRIORITY } from "./config.js";
 import { voterIds } from "./tracker.js";

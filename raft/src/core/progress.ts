@@ -35,7 +35,7 @@ export class Progress {
     this.isLearner = isLearner;
   }
 
-  /** Copies all but the inflight window, which the copy shares: of the two only one may live on. */
+  /** Copies everything except the inflight window, which is shared. Only one of the two objects may stay in use. */
   clone(): Progress {
     const copy = new Progress(this.id, this.next, this.inflights, this.isLearner);
     copy.state = this.state;
@@ -85,7 +85,7 @@ export class Progress {
         this.next += count;
         this.inflights.add(this.next - 1, bytes);
       }
-      // Where nothing is in flight, as others fill the window, no response would end the pause.
+      // Do not pause if only other groups fill the window: with nothing in flight, no response would end the pause.
       this.flowPaused = this.inflights.isFull && !this.inflights.isEmpty;
     } else if (this.state === "probe") {
       if (count > 0) {

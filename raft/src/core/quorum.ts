@@ -1,3 +1,5 @@
+// Commit indexes and vote counts for majority and joint quorums.
+
 import type { PeerId } from "./types.js";
 
 /** The committed index of an empty set of voters. It never holds back a commit, so one half of a joint quorum may be empty. */

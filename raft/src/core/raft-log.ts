@@ -92,7 +92,10 @@ export class RaftLog {
     return term > lastTerm || (term === lastTerm && index >= this.lastIndex());
   }
 
-  /** The first committed index at which a leader's log has another term; 0: none shows. Only a voter that forgot can have elected such a leader. */
+  /**
+   * The first committed index at which a leader's log has another term, or 0. Such a leader can only have been elected
+   * by a voter that lost data.
+   */
   findFork(previousIndex: number, previousTerm: number, entries: readonly Entry[]): number {
     if (previousIndex > this.committed) return 0;
     if (this.#differsAt(previousIndex, previousTerm)) return previousIndex;
@@ -105,7 +108,7 @@ export class RaftLog {
 
   #differsAt(index: number, term: number): boolean {
     const own = this.term(index);
-    // For compacted entries only this is known: terms never fall.
+    // A compacted entry's term is unknown, but cannot exceed the term at the compaction point.
     return own < 0 ? term > this.term(this.firstIndex() - 1) : own !== term;
   }
 
@@ -190,7 +193,7 @@ export class RaftLog {
       throw new InvariantError(`entry ${index} handed out to be applied beyond commit ${this.committed}`);
     this.applying = index;
     this.#applyingBytes += bytes;
-    // Fewer entries than there were means that the next one would have burst the limit.
+    // If some committed entries were left out, the next one would have exceeded the limit.
     this.#applyingPaused = this.#applyingBytes >= this.maxApplyingBytes || index < this.#maxAppliable(allowUnstable);
   }
 

@@ -30,7 +30,8 @@ export class Raft extends Peer {
       this.#tickLeader();
     } else if (mayCampaign && this.electionElapsed >= this.randomizedElectionTimeout && this.isPromotable()) {
       this.electionElapsed = 0;
-      // Whether it campaigns or not: the counter starts over, and must not make this peer refuse others for the sake of a silent leader.
+      // Forget the leader even if this peer does not campaign. Otherwise the restarted timer would make it reject other
+      // candidates on behalf of a silent leader.
       this.lead = NO_PEER;
       if (allowsCampaign(this)) this.step(HUP);
     }
@@ -119,8 +120,8 @@ export class Raft extends Peer {
   }
 
   /**
-   * Takes the commit index from one who asks for a pre-vote, if this log has that entry. Not from a later term than its own: the leader of this one
-   * may lack what was committed since, and would be told that its entries match.
+   * Adopts the commit index in a pre-vote request, if this log has that entry. The sender must be in this peer's term:
+   * with a commit from a later term, this peer could tell the current term's leader that conflicting entries match.
    */
   #learnCommit({ term, commit, rejectHint: commitTerm }: Message): void {
     if (this.lead !== NO_PEER || this.state === "candidate" || term - 1 !== this.term) return;
@@ -157,7 +158,8 @@ export class Raft extends Peer {
 
   #refuseLowerTerm(m: Message): void {
     if (generationOf(m.term) !== generationOf(this.term) && m.type !== "storageAppendResp") {
-      // A response would reveal the current term to a history that was abandoned, and let it continue in that.
+      // The sender's history was abandoned in a forced reset. A response would let it adopt the current term and
+      // continue.
       this.emit?.({ kind: "lowerTermIgnored", term: this.term, type: m.type, from: m.from, messageTerm: m.term });
     } else if ((this.config.checkQuorum || this.config.preVote) && (m.type === "heartbeat" || m.type === "app")) {
       // This peer may have raised its term while it was cut off, and now neither wins elections nor follows: let the leader know the
@@ -208,8 +210,8 @@ export class Raft extends Peer {
     this.log.appliedTo(applied, bytes);
     const { conf } = this.tracker;
     if (!conf.autoLeave || applied < this.pendingConfIndex || this.state !== "leader") return;
-    // No bytes decode to "leave the joint configuration" and are never refused for their size. A transfer in progress does refuse
-    // them; then the next applied entry, or the next leader, tries again.
+    // An empty payload means "leave the joint configuration", and passes any size limit. A leadership transfer does
+    // block it; then the next applied entry, or the next leader, tries again.
     const leave: Entry = { term: 0, index: 0, type: "confChangeV2", data: EMPTY_BYTES };
     const result = this.step(makeMessage({ type: "prop", entries: [leave] }));
     this.emit?.({ kind: result === "ok" ? "autoLeaveInitiated" : "autoLeaveNotInitiated", conf });

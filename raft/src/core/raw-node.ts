@@ -90,7 +90,10 @@ export class RawNode {
     return this.#raft.electionElapsed;
   }
 
-  /** Compares with a log that ends at (index, term): above 0 if this peer's has more, so that it refuses that one's candidate; below 0 if less. */
+  /**
+   * Compares with a log that ends at (index, term). Positive if this peer's log is more up to date, so that it would
+   * reject that candidate; negative if it is less.
+   */
   compareLog(index: number, term: number): number {
     const last = this.#raft.log.last();
     return last.term - term || last.index - index;
@@ -125,8 +128,8 @@ export class RawNode {
   }
 
   /**
-   * Starts an election now, unless this peer leads or must not be elected. With lease reads only if no leader can hold a lease any more:
-   * this peer votes for itself, whatever it answered to a leader.
+   * Starts an election now, unless this peer is the leader or cannot be elected. With lease reads, call it only when no
+   * leader can still hold a lease, because this peer votes for itself regardless.
    */
   campaign(): void {
     this.#raft.step(makeMessage({ type: "hup" }));
@@ -153,7 +156,10 @@ export class RawNode {
     return index;
   }
 
-  /** On a leader, makes the committed entries up to `index` urgent after all. */
+  /**
+   * On a leader, tells the followers now that the entries up to `index` are committed, even if they were not proposed
+   * as urgent.
+   */
   announceCommit(index: number): void {
     if (this.#raft.state === "leader") announceCommit(this.#raft, Math.min(index, this.#raft.log.committed));
   }
@@ -284,11 +290,11 @@ export class RawNode {
   }
 
   /**
-   * Sets the election priorities of the members (-1 none, 0 never elected; default: none but this peer's own `RaftConfig.priority`,
-   * which this map overrides if it holds it). Only a peer with a priority of its own asks for them: it campaigns only if no voter's is
-   * higher; with every second election timeout without a leader it takes a fifth off, but 10 at least, of what it asks for.
-   * A leadership transfer and `campaign()` do not ask. The map is kept: give a new one when priorities change.
-   * @throws RheaError INVALID_ARGUMENT naming the peer whose priority is no whole number of -1 or more.
+   * Sets the members' election priorities; see `RaftConfig.priority`, which an entry for this peer overrides. A peer
+   * with a priority campaigns only if it reaches a target, initially the highest voter's priority. Every second
+   * election timeout without a leader lowers the target by a fifth, and by at least 10. Leadership transfers and
+   * `campaign()` ignore priorities. The map is not copied: pass a new one when priorities change.
+   * @throws RheaError INVALID_ARGUMENT if a priority is not an integer of at least -1.
    */
   setPriorities(priorities: ReadonlyMap<PeerId, number>): void {
     checkPriorities(priorities);

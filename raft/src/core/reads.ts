@@ -1,3 +1,5 @@
+// The leader's side of ReadIndex: confirms its leadership, then returns the index that a read must wait for.
+
 import { EMPTY_BYTES } from "@rhea/common";
 import { jointCommittedIndex } from "./quorum.js";
 import { announceCommitTo, broadcastHeartbeat } from "./replication.js";
@@ -51,7 +53,7 @@ function respondToRead(r: Peer, request: Message, index: number): void {
   if (request.from === NO_PEER || request.from === r.id) {
     r.readStates.push({ index, requestCtx: request.entries[0]?.data ?? EMPTY_BYTES });
   } else {
-    // The follower has to apply so far before it answers.
+    // The follower must apply up to this index before it serves the read.
     announceCommitTo(r, request.from, index);
     r.send({ type: "readIndexResp", to: request.from, index, entries: request.entries });
   }

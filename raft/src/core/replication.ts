@@ -1,3 +1,5 @@
+// Builds the appends, snapshots, commit announcements and heartbeats that a leader sends to its followers.
+
 import { InvariantError } from "@rhea/common";
 import { SnapshotTemporarilyUnavailableError } from "./errors.js";
 import { payloadSize } from "./entry-size.js";
@@ -32,9 +34,9 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
   // The peer needs entries that are compacted.
   if (previousTerm < 0) return maybeSendSnapshot(r, pr);
   const { inflights } = pr;
-  // With a full window only empty appends go out: should all that is in flight be lost, their responses show it. Where others fill it, entries
-  // still go while one waits to be committed, in one small message at a time: writes that need this peer do not wait until others have caught
-  // up. Nor is a peer paused that lacks nothing: the next write is for it.
+  // With a full window, send only empty appends, whose responses reveal whether the inflight messages were lost. If
+  // only other groups fill the window, still send one small message at a time while an entry is uncommitted or the peer
+  // has the whole log. Writes that need this peer then do not wait for other groups to catch up.
   const { isFull } = inflights;
   const maySendEntries = !isFull || (inflights.isEmpty && Math.max(pr.next, r.log.lastIndex()) > r.log.committed);
   const maxBytes = Math.min(

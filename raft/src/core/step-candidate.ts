@@ -24,7 +24,7 @@ export function stepCandidate(r: Peer, m: Message): RaftStepResult {
       return "ok";
     case "voteResp":
     case "preVoteResp":
-      // A response to the question of the other phase is late.
+      // Ignore late responses from the other phase (pre-vote or vote).
       if (m.type === (r.state === "preCandidate" ? "preVoteResp" : "voteResp")) countVote(r, m);
       return "ok";
     case "timeoutNow":
@@ -46,8 +46,8 @@ function countVote(r: Peer, m: Message): void {
     if (r.state === "preCandidate") {
       r.campaign("election");
     } else if (r.tracker.votes.has(r.id)) {
-      // Its own vote comes once it is stored. Elected without, it would forget the term in a crash, lead it again, and write other entries
-      // under the same indexes and term.
+      // A candidate's own vote counts only once it is durable, and is required. Otherwise it could forget the term in a
+      // crash, win it again, and write different entries at the same index and term.
       r.becomeLeader();
       broadcastAppend(r);
     }

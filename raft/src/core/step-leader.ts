@@ -127,12 +127,12 @@ function handleRejection(r: Peer, pr: Progress, m: Message): void {
 }
 
 function handleAcknowledgement(r: Peer, pr: Progress, m: Message): void {
-  // An acknowledgement of what is known still shows that a probed peer answers, so that streaming can resume.
+  // Even a duplicate acknowledgement shows that a probed peer responds, so streaming can resume.
   if (!pr.maybeUpdate(m.index) && !(pr.match === m.index && pr.state === "probe")) return;
   if (pr.state === "probe") {
     pr.becomeReplicate();
   } else if (pr.state === "snapshot" && pr.match + 1 >= r.log.firstIndex()) {
-    // Whatever snapshot it got, from whomever: the log can take over from there.
+    // The peer can catch up from the log now, whichever snapshot it has installed.
     r.emit?.({ kind: "snapshotNoLongerNeeded", from: m.from, progress: pr.status() });
     pr.becomeProbe();
     pr.becomeReplicate();
@@ -200,7 +200,7 @@ function handleTransfer(r: Peer, pr: Progress): void {
     return;
   }
   r.emit?.({ kind: "transferStarted", term: r.term, transferee });
-  // It has one election timeout to succeed.
+  // The transfer has one election timeout to succeed.
   r.electionElapsed = 0;
   r.leadTransferee = transferee;
   if (pr.match === r.log.lastIndex()) {

@@ -77,7 +77,7 @@ export interface SnapshotMetadata {
 export interface Snapshot {
   /** Where in the log it is. */
   readonly metadata: SnapshotMetadata;
-  /** The state, or what names it. */
+  /** The state itself, or a reference to it. */
   readonly data: Uint8Array;
 }
 
@@ -110,7 +110,7 @@ export type MessageType =
 
 /** A message between peers, or between a peer and its local storage threads. Fields a type does not use are 0, false or empty. */
 export interface Message {
-  /** What it is; says which other fields mean something. */
+  /** The message type, which determines the other fields in use. */
   readonly type: MessageType;
   /** Receiver, or a local thread. */
   readonly to: PeerId;

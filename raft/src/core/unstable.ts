@@ -65,7 +65,10 @@ export class UnstableLog {
     if (this.snapshot !== undefined) this.snapshotInProgress = true;
   }
 
-  /** Releases the entries up to (index, term), which storage now has permanently; says so when it does not know that entry any more. */
+  /**
+   * Releases the entries up to (index, term), which are now durable. If that entry is no longer here, it only emits an
+   * event.
+   */
   stableTo(index: number, term: number): void {
     const unstableTerm = this.term(index);
     if (unstableTerm < 0) {

@@ -2,10 +2,10 @@
 import type { RaftServer } from "../standalone/server/api.js";
 
 /**
- * Writes `server.describe()` whenever the process gets the signal, until the returned function is called. A process that a signal is not wanted
- * from does not call this: without a listener SIGUSR2 ends it.
+ * Writes `server.describe()` whenever the process gets the signal, until the returned function is called. Without this
+ * listener, SIGUSR2 ends the process.
  *
- * @param write where to; default standard error.
+ * @param write the output; default standard error.
  * @param signal default SIGUSR2.
  */
 export function describeOnSignal(

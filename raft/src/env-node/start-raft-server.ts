@@ -12,7 +12,7 @@ export interface NodeRaftServerOptions extends RaftServerOptions {
   readonly logger?: Logger;
   /** Mutual TLS for all connections, of the server made here too. Default: plain text. */
   readonly tls?: TlsFiles;
-  /** The network to use, if the application has one already; `tls` is its own business then. */
+  /** The application's own network, if it has one. The `tls` option does not apply to it. */
   readonly net?: Net;
 }
 
@@ -29,7 +29,7 @@ export async function startRaftServer(options: NodeRaftServerOptions): Promise<R
   const settings = resolveSettings(options);
   await nodeDisk.mkdir(settings.dataDirectory);
   await nodeDisk.mkdir(settings.logDirectory);
-  // Before the lock: files of certificates that are no good leave nothing behind.
+  // Load the certificates before taking the lock, so that invalid ones leave no files behind.
   const net = options.net ?? grpcNet({ tls, logger });
   const lock = await lockDirectory(settings.dataDirectory);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger };

@@ -15,7 +15,10 @@ export const MAX_NONCE_BYTES = RANDOM_BYTES + MAX_BOOTS * MARK_BYTES;
 
 /** The inactive ("vain") boots of an incarnation: those that ended, or still wait, without participating in raft. */
 export interface VainBoots {
-  /** The incarnation: an earlier version of this program advances it and leaves the rest as it is. */
+  /**
+   * The incarnation that these boots belong to. Older versions advance the identity's incarnation without updating this
+   * record.
+   */
   readonly incarnation: number;
   /** The first 8 bytes of their boot nonces, the oldest first. */
   readonly marks: readonly string[];

@@ -49,7 +49,7 @@ export function watchIdentity(
     }
     const limit = new Promise<undefined>((resolve) => scheduler.setTimer(VERIFY_MS, () => resolve(undefined)));
     void Promise.race([verify(), limit]).then((found) => {
-      // A failing disk often cannot be read either, which says less than the error itself.
+      // Keep the original error unless the disk is lost. That a failing disk cannot be read either adds nothing.
       onFatal(found?.code === "DISK_LOST" ? found : error);
     });
   };

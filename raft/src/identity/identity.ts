@@ -137,7 +137,7 @@ export async function noteFoundFrame(places: IdentityDirectories, identity: Iden
  * confirmation are still awaited, and call again afterwards. Throws DISK_FULL, DISK_FAILED.
  */
 export async function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
-  // The file knows where the log ended.
+  // The identity file has the log position that this incarnation started from.
   const reading = isPartly ? readFile(places.disk, places.logDirectory) : undefined;
   const found = await reading?.catch((thrown: unknown) => {
     throw diskError(`${places.logDirectory}/${FILE}`, thrown);
@@ -186,7 +186,7 @@ export function identityVerifier(
 ): () => Promise<RheaError | undefined> {
   let verified: string | undefined;
   const fingerprintOf = async (directory: string): Promise<string | undefined> => {
-    // If that fails, reading says why.
+    // Ignore a failed stat, because the read that follows reports the cause.
     const found = await places.disk.stat(`${directory}/${FILE}`).catch(() => undefined);
     return found?.changedMs === undefined ? undefined : `${found.inode} ${found.size} ${found.changedMs}`;
   };

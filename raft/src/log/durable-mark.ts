@@ -19,7 +19,7 @@ const NAME = "durable.mark";
 const MAGIC = 0x4d444852;
 const VERSION = 1;
 const SLOT_BYTES = 48;
-/** The two slots lie in different sectors: a torn write spoils one. */
+/** The two slots are in different sectors, so a torn write damages only one. */
 const SLOT_OFFSETS = [0, 512] as const;
 const FILE_BYTES = 1024;
 
@@ -30,7 +30,7 @@ export type MarkResult =
   | { readonly state: "good"; readonly mark: Mark; readonly generation: number }
   /** No log was ever opened here by a version that keeps one. */
   | { readonly state: "absent" }
-  /** Neither slot is readable: it says nothing. */
+  /** Neither slot is readable, so the mark proves nothing. */
   | { readonly state: "bad" };
 
 /** Path of a log's mark. */
@@ -70,7 +70,7 @@ export interface DurableMarkOptions {
   readonly clock: Clock;
   /** What {@link readMark} found there. */
   readonly reading: MarkResult;
-  /** What it says from now on. */
+  /** The mark to write when the file is opened. */
   readonly mark: Mark;
   /** Called once, when a write in the background failed. */
   onFailed(cause: unknown): void;

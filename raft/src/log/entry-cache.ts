@@ -66,8 +66,8 @@ interface Chunk {
 }
 
 /**
- * Bounds the memory of all tails together: keeps at most the last `maxBytes` that were appended, of whatever group.
- * A window over appends, not a count of what is held: so it stays short when groups are truncated quickly.
+ * Bounds the memory of all tails together: keeps at most the last `maxBytes` that were appended, of whatever group. The
+ * limit counts appended rather than cached bytes, so its queue stays short even when groups are truncated quickly.
  */
 export class EntryCache {
   readonly #maxBytes: number;

@@ -77,8 +77,8 @@ export class EntryIndex {
   }
 
   /**
-   * Appends the entry after the last without counting it as live in its segment, which is no {@link MISSING} one: whoever appends a run of one
-   * segment calls {@link EntryIndex.countRun} at its end.
+   * Like {@link EntryIndex.push}, but does not update the segment's live count. Call {@link EntryIndex.countRun} after
+   * a run of entries in one segment, which must not be {@link MISSING}.
    */
   pushUncounted(term: number, segment: number, offset: number, length: number): void {
     const slot = this.#head + this.#count;
@@ -153,7 +153,7 @@ export class EntryIndex {
     this.#segments.retain(segment, 1, length);
   }
 
-  /** Gives entries of slots [from, to) back to their segments, a run of one segment at a time. */
+  /** Subtracts the entries in slots [from, to) from their segments' live counts. */
   #release(from: number, to: number): void {
     let slot = from;
     while (slot < to) {

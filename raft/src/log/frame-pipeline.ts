@@ -10,12 +10,12 @@ import type { Segment, SegmentSet } from "./segment-set.js";
 /** Frames being written and synced, at most. Recovery relies on it: in a synced segment frame k+2 exists only if k was durable. */
 const MAX_IN_FLIGHT = 2;
 
-/** How many frames may be durable and not noted in the durable mark while there is always another one in flight. */
+/** Under continuous writes, the durable mark is updated once per this many frames. */
 const MARKED_EVERY = 8;
 
 const FRAME_CAPACITY_BYTES = 64 * 1024;
 
-/** Buffers of finished frames that are kept for new ones, and the largest that is. */
+/** The number and the maximum size of frame buffers that are kept for reuse. */
 const POOLED_WRITERS = 4;
 const POOLED_CAPACITY_BYTES = 2 * MAX_FRAME_BYTES;
 

@@ -44,7 +44,7 @@ export class Frame {
     return this.#groups.length === 0;
   }
 
-  /** Size it would be sealed with after `bytes` more of a group not yet listed. */
+  /** The frame's sealed size if `bytes` more were added for a group that it does not list yet. */
   sizeWith(bytes: number): number {
     return this.out.length + bytes + 2 * listBytes(this.#groups.length + 1);
   }

@@ -40,7 +40,7 @@ export class GroupState implements GroupLog {
   pendingInstall: PendingInstall | undefined;
   truncatedIndex = 0;
   truncatedTerm = 0;
-  /** The frame in which the group was last listed, and its place in that list: makes counting free of maps. */
+  /** The last frame that listed this group, and the slot in its list. They save a map lookup per record. */
   listedInFrame = 0;
   listSlot = 0;
   readonly #context: GroupContext;

@@ -99,7 +99,7 @@ export class Purger {
       await oldest.file?.close();
       const hasBacklog = this.#removable() !== undefined || this.#toRewrite() !== undefined;
       await disk.remove(oldest.path, { gradually: !hasBacklog });
-      // Before the next is removed: names must vanish oldest first, a gap would refuse the log.
+      // Sync after each removal. Segments must vanish oldest first, because recovery rejects a log with a gap.
       await disk.syncDir(directory);
       this.removedSegments++;
     }

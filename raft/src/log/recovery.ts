@@ -1,4 +1,18 @@
-/** Recovers the write-ahead log at startup: checks the sequence of segment files and their headers, replays them, and repairs a torn tail. */
+/**
+ * Recovers the write-ahead log at startup: checks the sequence of segment files and their headers, replays them, and repairs a torn tail.
+ *
+ * For example, the newest segment ends with frames (write batches) 7, 8 and 9, the durable mark names frame 6, and one
+ * frame fails its checksum:
+ *
+ *     bad frame  evidence that it was durable            outcome
+ *     9          none                                    torn: 9 is truncated
+ *     8          none; 9's header says "7 is durable"    torn: 8 and 9 are truncated
+ *     8          9's header says "8 is durable"          corrupt
+ *     7          9 exists, and only two are in flight    corrupt
+ *
+ * A torn frame was never acknowledged. For a corrupt frame, the groups that lost a record are marked corrupt, and
+ * the others start. If those groups cannot be identified, the whole log is rejected. `damage.ts` has the rules.
+ */
 import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
 import { markPath, readMark, type Mark, type MarkResult } from "./durable-mark.js";
 import { findFrameHeaders } from "./frame-codec.js";

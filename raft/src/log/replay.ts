@@ -61,7 +61,10 @@ export class Replay {
     this.nextFrame = nextFrame;
   }
 
-  /** Takes the table of a segment's header: as the state, from the oldest segment; as a check, from any later one. */
+  /**
+   * Processes a segment header's group table. The oldest segment's table is the initial state, and later ones are
+   * checked against the replayed state.
+   */
   head(groups: readonly GroupSummary[], path: string, isOldest: boolean): void {
     const listed = new Set<number>();
     for (const summary of groups) {
@@ -156,8 +159,9 @@ export class Replay {
   }
 
   /**
-   * Takes entries of one group that continue its log, one record behind the other: nearly all that a log holds, so this does what
-   * {@link Replay.#applyEntry} does without an object, a lookup or a count per entry. Returns the offset behind them; `start` if there are none.
+   * The fast path of {@link Replay.#applyEntry} for consecutive entries that extend one group's log, which are nearly
+   * all records. It needs no allocation or lookup per entry. Returns the offset after them, or `start` if there are
+   * none.
    */
   #applyRun(segment: ReplaySegment, start: number, end: number): number {
     const view = this.#view;
@@ -288,7 +292,7 @@ function differenceOf(group: GroupState, summary: GroupSummary): string | undefi
   return wrong === undefined ? undefined : `${wrong[0]} ${wrong[1]} was replayed, it says ${wrong[2]}`;
 }
 
-/** A frame with entries may be torn while the frame before it, with a commit that counts on them, is not. */
+/** A logged commit index may refer to entries in a later frame that was torn. */
 function clampCommit(hardState: HardState, lastIndex: number): HardState {
   return hardState.commit <= lastIndex ? hardState : { ...hardState, commit: lastIndex };
 }

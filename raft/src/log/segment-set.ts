@@ -15,13 +15,15 @@ export interface Segment {
   bytes: number;
   liveEntries: number;
   liveBytes: number;
-  /** Sequence of the frame that took its last live entry away; it may go once that frame is durable. */
+  /**
+   * The frame that made the segment's last live entry obsolete. The segment may be deleted once that frame is durable.
+   */
   deadSince: number;
 }
 
 /** The segments of a log, oldest first, and which bytes in them are live. Invariant: sequences have no gaps. */
 export class SegmentSet {
-  /** The frame that records are being put in now: what makes an entry dead becomes durable with it. */
+  /** The sequence of the open frame, which holds any record that makes an entry obsolete now. */
   frameSequence = 0;
   liveBytes = 0;
   readonly #segments: Segment[] = [];
@@ -85,7 +87,7 @@ export class SegmentSet {
     return this.#segments.reduce((sum, segment) => sum + segment.bytes, 0);
   }
 
-  /** Bytes of frames that are no live entries: what rewriting and removing can win. */
+  /** The frame bytes other than live entries, which rewriting and deleting segments can reclaim. */
   deadBytes(): number {
     return this.#segments.reduce((sum, segment) => sum + segment.bytes - segment.headerBytes, 0) - this.liveBytes;
   }

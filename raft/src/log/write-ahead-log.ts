@@ -118,7 +118,7 @@ export class WriteAheadLog implements RaftLog {
 
   async #writeCleanClose(): Promise<void> {
     const { pipeline, mark, segments } = this.#deps;
-    // Alone and last, so that it says of every other frame that it was durable.
+    // The clean-close record gets the last frame to itself, which proves that all earlier frames were durable.
     await pipeline.whenDurable();
     await pipeline.syncWritten();
     const frame = pipeline.frameFor(RECORD_HEADER_BYTES);

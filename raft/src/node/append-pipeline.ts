@@ -31,7 +31,7 @@ export class AppendPipeline<T> {
   append(records: readonly LogRecord[], awaited: T[]): void {
     if (records.length === 0) {
       if (awaited.length === 0) return;
-      // Nothing to write, but earlier writes must be durable: the newest in flight is the last of them to be.
+      // There is nothing to write, but the responses must wait for earlier appends, of which the newest completes last.
       if (this.#newest === undefined) this.#deliver(awaited);
       else for (const item of awaited) this.#newest.awaited.push(item);
       return;

@@ -262,7 +262,8 @@ export class Applier {
   /** Takes a change, or a reset to these members, into effect and returns the configuration after it. */
   #switchTo(index: number, change: ConfChangeV2, resetTo: readonly PeerInfo[] | undefined): ConfState {
     const reset = resetTo === undefined ? undefined : confStateOf(resetTo);
-    // The core is ahead: an older change on top of what it has would give it members that the group never had.
+    // The core already has a later snapshot's membership. Applying this older change to it would give a membership that
+    // never existed.
     if (this.#target.isCoveredBySnapshot(index)) return reset ?? nextConfState(this.confState, change);
     return reset === undefined ? this.#target.applyConfChange(change) : this.#target.resetMembership(reset);
   }

@@ -10,8 +10,8 @@ export interface LogStart {
 }
 
 /**
- * A group's first peers begin after this position: whoever joins later begins before it, and so gets a snapshot, which carries the
- * members too. Without snapshots all must begin at the very start.
+ * The log of a group's initial peers starts after this position. Later peers start at 0, and so get a snapshot, which
+ * also carries the membership. In a group without snapshots, all peers start at 0.
  */
 const DEFAULT_START: LogStart = { index: 1, term: 1 };
 
@@ -21,7 +21,7 @@ export function defaultStart({ confState, stateMachine }: GroupOptions): LogStar
   return isFirst ? DEFAULT_START : { index: 0, term: 0 };
 }
 
-/** Returns the applied index a peer starts with: what was created at the default start has nothing to apply there. */
+/** Returns a peer's applied index at startup. The default start position counts as applied, because it has no entry. */
 export function appliedAtStart({ truncatedIndex }: GroupLog, { applied = 0, snapshots }: GroupOptions): number {
   // The real index comes from the snapshot that is loaded at startup.
   if (snapshots !== undefined) return truncatedIndex;

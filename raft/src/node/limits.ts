@@ -1,3 +1,5 @@
+// Defaults and validation of the raft host's timeouts and size limits.
+
 import { RheaError } from "@rhea/common";
 import type { HostLimits } from "./api.js";
 
@@ -7,7 +9,7 @@ const DEFAULTS: HostLimits = {
   heartbeatTicks: 2,
   maxMessageBytes: 1024 * 1024,
   maxInflightMessages: 256,
-  // Enough for 800 MB/s where a response takes 10 ms. All of it may wait in the follower's memory for its disk.
+  // Enough for 800 MB/s at a 10 ms round trip. A follower may hold this much in memory while it waits for its disk.
   maxInflightBytes: 8 * 1024 * 1024,
   maxUncommittedBytes: 64 * 1024 * 1024,
   maxPendingProposals: 16_384,

@@ -12,11 +12,14 @@ import type { StateMachine, Task } from "./state-machine.js";
 export interface SnapshotOptions {
   /** Where they are kept; of this group only. */
   readonly storage: SnapshotStorage;
-  /** Ms between two; default 3,600,000. 0: none by time. The first one comes after half to all of it, and none where nothing was applied. */
+  /**
+   * The interval between snapshots; default 3,600,000, and 0 disables it. The first is due after 50 to 100% of the
+   * interval. None is saved if nothing was applied.
+   */
   readonly intervalMs?: number;
-  /** Entries applied since the newest at which another is saved; default 100,000, up to a quarter more at random. 0: none by count. */
+  /** Saves a snapshot after this many applied entries, plus up to 25% of jitter. Default 100,000; 0 disables it. */
   readonly logEntries?: number;
-  /** Bytes applied since the newest at which another is saved; default 64 MiB, up to a quarter more at random. 0: none by bytes. */
+  /** Saves a snapshot after this many applied bytes, plus up to 25% of jitter. Default 64 MiB; 0 disables it. */
   readonly logBytes?: number;
   /** Snapshots kept; at least 1, the default. The log is kept above the oldest of them, so that it can stand in for a damaged newer one. */
   readonly keep?: number;
@@ -32,11 +35,14 @@ export interface GroupOptions {
   readonly stateMachine: StateMachine;
   /** The applied index from the state machine's own storage; default 0. Not with `snapshots`. */
   readonly applied?: number;
-  /** Its term; default 0. */
+  /** The term of the entry at `applied`; default 0. */
   readonly appliedTerm?: number;
-  /** The configuration at it; empty for a peer that learns it from its leader. With `snapshots`: the group's first members. */
+  /**
+   * The configuration at `applied`; empty for a peer that learns it from its leader. With `snapshots`: the group's
+   * first members.
+   */
   readonly confState: ConfState;
-  /** Its members with their places; empty for a peer that joins. */
+  /** The members of that configuration, with their stores; empty for a peer that joins. */
   readonly peers: readonly PeerInfo[];
   /** For a state machine that keeps its state in memory. */
   readonly snapshots?: SnapshotOptions;
@@ -117,7 +123,7 @@ export interface NodeMetrics {
     readonly proposedBytes: number;
     /** Refused, or given up waiting, because a bound was reached. */
     readonly busy: number;
-    /** Ended without being applied with their context, those counted as busy not among them. */
+    /** Proposals that ended without being applied with their context, excluding those counted as `busy`. */
     readonly dropped: number;
     /** Applied with their context. */
     readonly applied: number;
@@ -187,7 +193,9 @@ export interface NodeStatus {
 
 /** How a change of members treats peers that become voters. All optional. */
 export interface ChangeOptions {
-  /** Makes them voters at once, whatever they have of the log: for callers that have watched them themselves. Default false. */
+  /**
+   * Promotes them without waiting for them to catch up, for callers that have checked that themselves. Default false.
+   */
   readonly withoutCatchUp?: boolean;
   /** Entries that a learner may lack when it is promoted (JRaft's catchupMargin). Default 1,000. */
   readonly catchUpMargin?: number;
@@ -217,9 +225,9 @@ export interface RaftNode {
    */
   apply(task: Task): void;
   /**
-   * Resolves once everything committed before the call is applied here; one shared round per group and Ready cycle. On followers it asks the
-   * leader. Rejects with NOT_LEADER, SHUTTING_DOWN, or LEADER_NOT_AVAILABLE: without a response for two election timeouts, or if what it has to
-   * show is not applied here within ten.
+   * Resolves once everything committed before the call is applied here; one shared round per group and Ready cycle. On
+   * followers it asks the leader. Rejects with NOT_LEADER, SHUTTING_DOWN, or LEADER_NOT_AVAILABLE: without a response
+   * for two election timeouts, or if the read index is not applied here within ten.
    */
   readIndex(): Promise<void>;
   /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. The message waits up to 4 ms to share a batch, and followers that already know get none. Does nothing on a follower. */
@@ -248,14 +256,16 @@ export interface RaftNode {
    */
   changePeers(peers: readonly PeerInfo[], options?: ChangeOptions): Promise<void>;
   /**
-   * Takes a configuration by force, at a peer of a group that lost its quorum permanently: whatever the lost peers had and this one has not is
-   * gone. To be asked at one surviving peer only, the one whose log reaches furthest; refused where a leader is known (it waits an election
-   * timeout for one) and for a list without this peer as a voter. Durable before it takes effect. Peers of the old configuration that come
-   * back are ignored by the new one; a listed one that had committed what is gone stops with STALE_IDENTITY. Resolves when the
-   * configuration is in effect here. docs/internals/raft.md.
+   * Forces a new configuration on a group that has permanently lost its quorum. Entries that this peer lacks are lost,
+   * so call it on only one survivor, the one with the most up-to-date log. It is refused if `peers` does not have this
+   * peer as a voter, or if a leader is known after waiting an election timeout for one. Resolves when the configuration
+   * is durable and in effect here.
+   *
+   * Returning peers of the old configuration are ignored. A listed peer that had committed a lost entry stops with
+   * STALE_IDENTITY. See docs/internals/raft.md.
    */
   resetPeers(peers: readonly PeerInfo[]): Promise<void>;
-  /** Adds learners, all or none of those that are voters already. */
+  /** Adds learners. Refuses the whole request if one of the peers is already a voter. */
   addLearners(peers: readonly PeerInfo[]): Promise<void>;
   /** Removes learners. Ignores ids that are not members; refuses the whole request if one is a voter. */
   removeLearners(peerIds: readonly PeerId[]): Promise<void>;

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { PeerId } from "../core/types.js";
 import type { PeerLocation } from "./group-host.js";
 
-/** How long a caller does well to wait when bounds are reached. */
+/** The retry delay that SERVER_BUSY suggests. */
 const RETRY_AFTER_MS = 50;
 
 /** This peer does not lead. */
@@ -21,7 +21,7 @@ export function leadershipLost(groupId: number, leader: PeerLocation): RheaError
   return new RheaError("NOT_LEADER", message, { details });
 }
 
-/** Bounds on what may wait are reached. */
+/** Too many requests are pending. */
 export function busy(groupId: number, why: string): RheaError {
   const details = { regionId: groupId, retryAfterMs: RETRY_AFTER_MS };
   return new RheaError("SERVER_BUSY", `group ${groupId}: ${why}: retry later`, { details });

@@ -90,9 +90,10 @@ export interface StateMachine {
   /** The leader, as far as known, changed (0: none). */
   onLeaderChange?(leader: PeerId, term: number): void;
   /**
-   * Writes a snapshot of the applied state into `directory`. State in memory has to be captured before the first `await`, as `onApply` goes
-   * on meanwhile, and the response is then `writer.saved()`; a state machine with durable storage of its own responds with what it saved,
-   * which must reach at least its `durableIndex`. A rejection fails this one attempt only.
+   * Writes a snapshot of the applied state into `directory`. State in memory has to be captured before the first
+   * `await`, as `onApply` goes on meanwhile, and the method then returns `writer.saved()`. A state machine with its own
+   * durable storage returns the position that it saved, which must reach at least its `durableIndex`. A rejection fails
+   * this one attempt only.
    */
   onSnapshotSave?(directory: string, writer: SnapshotWriter): Promise<SavedSnapshot>;
   /**

@@ -29,7 +29,7 @@ export class LogStorage implements Storage {
   initialState(): { readonly hardState: HardState; readonly confState: ConfState } {
     const { hardState, truncatedIndex, truncatedTerm } = this.#log;
     const { applied, confState } = this.#state();
-    // A log that was created after an index holds entries of that index's term: an older term could write below it.
+    // The term must be at least that of the log's start position, or this peer could append entries with a lower term.
     const term = Math.max(hardState.term, truncatedTerm);
     const vote = term === hardState.term ? hardState.vote : 0;
     const commit = Math.max(hardState.commit, applied, truncatedIndex);

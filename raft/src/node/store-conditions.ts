@@ -138,7 +138,9 @@ export class StoreConditions {
     return this.#of(storeId).space === "enough";
   }
 
-  /** Whether the voters with enough disk space are no majority: what is written now fills up the others. */
+  /**
+   * Whether the voters with enough disk space are not a majority, so that further writes would fill the others' disks.
+   */
   isShortOfSpace({ members }: Group): boolean {
     if (this.#own.space === "enough" && this.#others.size === 0) return false;
     const voters = members.all.filter(({ role }) => role === "voter");

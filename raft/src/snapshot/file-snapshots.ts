@@ -119,7 +119,7 @@ class FileSnapshotStorage implements SnapshotStorage {
 
   async remove(directory: string): Promise<void> {
     this.#files.delete(directory);
-    // Without its manifest it is nothing, whatever a crash leaves of the rest.
+    // Remove the manifest first, so that whatever a crash leaves counts as an unfinished snapshot.
     await this.disk.remove(`${directory}/${MANIFEST_NAME}`);
     await this.disk.removeTree(directory);
   }

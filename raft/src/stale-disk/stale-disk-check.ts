@@ -3,6 +3,15 @@
  * because the replica has forgotten votes and entries. So after a restart the host delays each group until PD (the placement driver) or the stores of
  * the group's other voters confirm that they have seen no newer incarnation (start) of this process. This file sends and serves those probes;
  * `start-decision.ts` has the rule, and docs/internals/store-identity.md the argument.
+ *
+ * For example, a group has voters on stores 1, 2 and 3:
+ *
+ * 1. Store 1's volume is snapshotted at incarnation 4.
+ * 2. Store 1 restarts, and later runs as incarnation 6, which store 2 records. The two commit a write without store 3.
+ * 3. The snapshot is restored, and store 1 starts as incarnation 5, without that write.
+ * 4. Store 3, which was down and has seen only 4, confirms. That is not enough: 1 and 3 are a majority that lacks
+ *    the write, so store 1 keeps waiting for store 2 or PD.
+ * 5. Store 2 has seen 6 and rejects 5 with STALE_IDENTITY, so store 1 never votes.
  */
 import { RheaError, type Caller, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import {

@@ -7,9 +7,9 @@ import { LifeBook } from "../identity/incarnation-registry.js";
 /** Version of the messages between hosts. */
 const PROTOCOL_VERSION = 1;
 
-/** More starts than a process can have. */
+/** No real process restarts this often, so a higher incarnation is invalid. */
 const MAX_INCARNATION = 2 ** 32;
-/** More frames than a log can have. */
+/** No real log has this many frames, so a higher position is invalid. */
 const MAX_FRAME = 2 ** 48;
 
 /** What this process sends in its handshakes. */

@@ -43,8 +43,8 @@ export interface ProposalQueueOptions {
 export type ProposalStats = Omit<NodeMetrics["proposals"], "pending" | "pendingBytes" | "waitingForRoom">;
 
 /**
- * Keeps proposals in the order of their indexes, so that applying an entry finds its task at the head. Invariant: every applied index is
- * taken, so that a proposal whose index has passed without it was overwritten, whatever others had the same index.
+ * Keeps proposals in the order of their indexes, so that applying an entry finds its task at the head. Invariant:
+ * `take` is called for every applied index, so a proposal whose index has passed was overwritten.
  */
 export class ProposalQueue {
   readonly #options: ProposalQueueOptions;
@@ -170,7 +170,10 @@ export class ProposalQueue {
     return undefined;
   }
 
-  /** Drops everything above `committed` of other terms than `exceptTerm`, as nobody here will learn its outcome soon. */
+  /**
+   * Drops the proposals above `committed`, except those of `exceptTerm`, because this peer will not learn their outcome
+   * soon.
+   */
   drop(why: () => RheaError, exceptTerm: number, committed = 0): void {
     const stays = ({ term, index }: Tracked): boolean => term === exceptTerm || index <= committed;
     const gone = this.#tracked.slice(this.#head).filter((tracked) => !stays(tracked));
@@ -193,7 +196,10 @@ export class ProposalQueue {
     }
   }
 
-  /** Drops everything. What has not reached the log is certainly not applied; of the rest others may apply what this peer does not. */
+  /**
+   * Drops all proposals. Those not yet in the log are certainly not applied; the rest may still be applied by other
+   * peers.
+   */
   clear(why: (maybeApplied: boolean) => RheaError): void {
     this.#refuseWaiting(() => why(false));
     this.drop(() => why(true), 0);

@@ -92,7 +92,10 @@ export class ReadRounds {
     for (const round of ready) round.done.resolve();
   }
 
-  /** Lets a tick pass and rejects what has waited `limit` ticks for a response, or five times as long in all for being applied. */
+  /**
+   * Advances one tick. Rejects reads that have had no response for `limit` ticks, or whose index is not applied after
+   * five times as many.
+   */
   tick(limit: number, why: (isAnswered: boolean) => RheaError): void {
     this.#inflight = tickRounds(this.#inflight, limit, () => why(false));
     this.#confirmed = tickRounds(this.#confirmed, 5 * limit, () => why(true));

@@ -37,7 +37,7 @@ export class CampaignPolicy {
   #campaign: Campaign | undefined;
   /** Whether a candidate with a shorter log has requested a vote since the last tick. */
   #sawLaggingCandidate = false;
-  /** The last term in which a vote that this peer asked for went to another. */
+  /** The last term in which a voter rejected this peer's vote request. */
   #refusedTerm = 0;
 
   /** `priority`: this peer's election priority, or -1 for none. */
@@ -62,7 +62,7 @@ export class CampaignPolicy {
     return type !== "preVote" || lead !== 0 || state !== "preCandidate" || id < from || !isFirstTime;
   }
 
-  /** Before each tick: makes it an election timeout where this peer need not wait for the core's. */
+  /** Called before each tick. Expires the core's election timeout early if this peer should campaign now. */
   beforeTick(raw: RawNode): void {
     if (!this.#hasPriorities && this.#isDue(raw)) raw.expireElectionTimeout();
     if (raw.isElectionDue()) this.#syncPriorities(raw);

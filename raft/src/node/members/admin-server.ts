@@ -183,7 +183,7 @@ function memberOf(node: RaftNode, peer: PeerInfo): PeerInfo | undefined {
 function requireMember(node: RaftNode, peer: PeerInfo): PeerInfo {
   const member = memberOf(node, peer);
   if (member !== undefined) return member;
-  // What a follower knows may be old.
+  // A follower's view may be stale.
   requireLeader(node);
   const name = peer.peerId === 0 ? (peer.address ?? `on store ${peer.storeId}`) : String(peer.peerId);
   throw new RheaError("NOT_FOUND", `group ${node.groupId}: peer ${name} is not a member`, {

@@ -60,7 +60,7 @@ export class CatchUp {
         this.#watched.set(peerId, { match, bytes, sinceTick: tick });
         continue;
       }
-      // Not by `recentActive`: every check of the quorum clears that for a moment.
+      // `recentActive` is unsuitable, because every quorum check briefly clears it.
       const isActive = leader.silentMs(peerId) <= this.#electionMs;
       const limitTicks = this.timeoutTicks * (of?.state === "snapshot" && isActive ? SNAPSHOT_TIMEOUT_FACTOR : 1);
       const waitedTicks = tick - watched.sinceTick;

@@ -4,8 +4,10 @@ import { viewOf } from "../../log/byte-io.js";
 import type { PeerInfo } from "../api.js";
 
 // Form 1: version byte, count, then per peer id (8 bytes), store id (8 bytes) and role (0 voter, 1 learner).
-// Form 2: version byte, flags (1: the whole configuration, by force), count, then per peer as in form 1, priority (4 bytes, signed; the lowest
-// number: unspecified), length of the address (2 bytes) and the address. Written only where form 1 cannot say it, so that older processes read on.
+//
+// Form 2: version byte, flags (1: a forced reset), count, then per peer as in form 1, priority (4 bytes, signed; the
+// lowest number: unspecified), length of the address (2 bytes) and the address. It is written only if form 1 cannot
+// express the change, because older versions read only form 1.
 const PLAIN = 1;
 const FULL = 2;
 const RESET = 1;

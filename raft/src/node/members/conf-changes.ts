@@ -1,6 +1,7 @@
 /**
- * Membership changes of one group at its leader: one request at a time, carried through its steps (learners first, their catching up, the
- * change itself, out of the joint configuration) as entries are applied and time passes. What fails half-way is undone.
+ * Runs one group's membership changes on its leader, one request at a time. It adds new peers as learners, waits for
+ * them to catch up, proposes the change and leaves any joint configuration. If a request fails, the learners that it
+ * added are removed.
  */
 import { deferred, RheaError, type Deferred } from "@rhea/common";
 import { isJoint, type RawNode } from "../../core/index.js";
@@ -131,7 +132,7 @@ export class ConfChanges {
     this.#finishJoint();
   }
 
-  /** Another peer leads. What is in the log may still be applied here; what is not never will be. */
+  /** Called on losing leadership. A change that is already in the log may still be applied; any other fails. */
   onDeposed(error: RheaError): void {
     const operation = this.#operation;
     if (operation === undefined || operation.pending !== undefined || isJoint(this.#target.confState)) return;
@@ -147,7 +148,10 @@ export class ConfChanges {
     if (this.#operation !== undefined) this.#end(this.#operation, this.#operation.failure ?? error);
   }
 
-  /** The core while this peer leads, else undefined; also while it has a snapshot that is still being loaded: the members here are older ones. */
+  /**
+   * The core, if this peer is the leader. Undefined also while a snapshot is loading, because the member list is then
+   * outdated.
+   */
   #leadingCore(): RawNode | undefined {
     const core = this.#target.isLeader ? this.#target.requireCore() : undefined;
     return core !== undefined && core.basicStatus().applied <= this.#target.applied ? core : undefined;
@@ -222,9 +226,9 @@ export class ConfChanges {
   }
 
   #propose(operation: Operation, raw: RawNode, change: ConfChangeV2): void {
-    // The core would put an empty entry into the log in its place.
+    // Check first, because the core would replace the change with an empty entry.
     if (raw.isConfChangePending()) throw changeBusy(this.#target.groupId);
-    // An index of 0 cannot come: this peer leads, and no proposal is forwarded.
+    // The index is never 0, because a leader does not forward proposals.
     const index = raw.proposeConfChange(change);
     operation.pending = { index, term: raw.basicStatus().term };
     this.#target.wake();
@@ -258,7 +262,7 @@ export class ConfChanges {
     this.#continue();
   }
 
-  /** The configuration in effect; of a joint one, what it is to become. */
+  /** The current configuration, or the incoming half of a joint one. */
   #present(what: string): Goal {
     const { confState, members } = this.#target;
     const learners = [...confState.learners, ...confState.learnersNext];

@@ -32,7 +32,8 @@ export function removePeerGoal(current: CurrentConfig, peerId: PeerId): DesiredC
   if (existing?.role === "voter" && voters.length === 1) {
     throw refused(current, `peer ${peerId} is its only voter: add another first`);
   }
-  // The other one may never learn that this committed, and could not be elected without the vote of the peer that is gone.
+  // The remaining voter might never learn that the removal committed, and could not be elected without the removed
+  // peer's vote.
   if (existing?.role === "voter" && voters.length === 2 && peerId === self) {
     throw refused(current, `peer ${peerId} leads it and is one of two voters: transfer leadership to the other first`);
   }

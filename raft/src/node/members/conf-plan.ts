@@ -8,7 +8,7 @@ import type { ConfChangeSingle, ConfChangeV2, ConfState, PeerId } from "../../co
 import type { PeerInfo } from "../api.js";
 import { encodeChangeContext } from "./change-context.js";
 
-/** Ids that leaders give begin above this; those of a group's first members lie below. */
+/** Peer IDs that a leader assigns are above this number, and those of a group's initial members are below it. */
 const FIRST_ASSIGNED_ID = 1_000;
 
 /** A whole configuration to reach. A peer id of 0 stands for "whoever is on that store, else a new one". */
@@ -35,7 +35,7 @@ export interface PlanInput {
 /** What to do next. */
 export type PlanStep =
   | { readonly kind: "done" }
-  /** `adds`: the peer that this brings in as a learner on the way, if it does. */
+  /** `adds` is the peer that this step adds as a learner, if any. */
   | { readonly kind: "propose"; readonly change: ConfChangeV2; readonly adds: PeerId | undefined }
   | { readonly kind: "catchUp"; readonly peers: readonly PeerId[] }
   /** Transfer leadership to one of these peers, which completes the change. */
@@ -75,7 +75,7 @@ export function findMember(members: readonly PeerInfo[], { peerId, storeId }: Pe
 
 function addLearner(peer: PeerInfo, { nextIndex, members }: PlanInput): PlanStep {
   const highest = Math.max(0, ...members.map(({ peerId }) => peerId));
-  // The index of the entry that adds it: no other peer of this group ever gets it.
+  // The ID derives from the index of the entry that adds the peer, so it is never reused in this group.
   const peerId = peer.peerId === 0 ? Math.max(FIRST_ASSIGNED_ID + nextIndex, highest + 1) : peer.peerId;
   const learner: PeerInfo = { ...peer, peerId, role: "learner" };
   const change = changeOf([{ type: "addLearnerNode", nodeId: peerId }], [learner], "auto");

@@ -76,7 +76,7 @@ export class GroupReset {
     this.#applying = undefined;
   }
 
-  /** A leader has an election timeout to show itself. */
+  /** Also gives an existing leader one election timeout to make contact. */
   async #waitUntilDrained(): Promise<void> {
     const { groupId, host } = this.#target;
     const { electionTicks, tickMs } = host.limits;

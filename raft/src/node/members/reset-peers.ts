@@ -18,7 +18,7 @@ export interface ResetPeer {
   readonly members: readonly PeerInfo[];
 }
 
-/** Gives a peer that is named by its store only the id it has as a member. */
+/** Fills in the member's ID for a peer that is named only by its store. */
 export function withId(members: readonly PeerInfo[], peer: PeerInfo): PeerInfo {
   return peer.peerId === 0 ? { ...peer, peerId: findMember(members, peer)?.peerId ?? 0 } : peer;
 }
@@ -70,7 +70,7 @@ export function confStateOf(peers: readonly PeerInfo[]): ConfState {
 export interface ResetRecords {
   readonly records: readonly LogRecord[];
   readonly hardState: HardState;
-  /** Index of its entry; committed with it is all that the log has before. */
+  /** The index of the reset's entry. Committing it also commits all earlier entries. */
   readonly index: number;
 }
 

@@ -1,4 +1,15 @@
-/** A set of quiesced raft groups with an incremental hash per bucket. Two stores compare these digests instead of exchanging per-group heartbeats. */
+/**
+ * A set of quiesced raft groups with an incremental hash per bucket. Two stores compare these digests instead of exchanging per-group heartbeats.
+ *
+ * For example, store 1 leads the quiesced groups 3, 4 and 67, and store 2 follows them. A group's bucket is its ID
+ * modulo 64, and h hashes its `QuiescePoint`. Group 67 has woken on store 1, but store 2 missed that message:
+ *
+ *     bucket  store 1 sends  store 2 has     result
+ *     3       h(3)           h(3) ^ h(67)    mismatch: groups 3 and 67 resume their own heartbeats
+ *     4       h(4)           h(4)            match: this counts as a heartbeat for group 4
+ *
+ * XOR is its own inverse, so adding or removing a group updates its bucket's hash in constant time.
+ */
 import type { PeerId } from "../../core/types.js";
 
 /** Buckets are compared and renewed independently, so a mismatch wakes only one bucket's groups. */
@@ -53,7 +64,7 @@ export class DigestSet<E extends QuiescePoint> {
     return entry;
   }
 
-  /** Returns a copy of a bucket's entries; empty for a number that is none. */
+  /** Returns a copy of a bucket's entries; empty for an invalid bucket number. */
   entriesOf(bucket: number): readonly E[] {
     return [...(this.#buckets[bucket]?.values() ?? [])];
   }
@@ -76,7 +87,7 @@ export class DigestSet<E extends QuiescePoint> {
     return out.subarray(0, at);
   }
 
-  /** Compares with another set's digest and reports for each bucket that is not empty on both sides whether it is the same. */
+  /** Compares with another set's digest, and calls `visit` for each bucket that has entries on either side. */
   compare(digest: Uint8Array, visit: (bucket: number, isSame: boolean) => void): void {
     const view = new DataView(digest.buffer, digest.byteOffset, digest.byteLength);
     const seen = new Uint8Array(BUCKETS);

@@ -35,7 +35,7 @@ export class FollowerSet<G> {
     this.entries.add(entry);
   }
 
-  /** Its leader knows that the group is awake. */
+  /** Removes a group whose leader already knows that it is awake. */
   remove(groupId: number): void {
     this.#left.delete(groupId);
     this.entries.remove(groupId);

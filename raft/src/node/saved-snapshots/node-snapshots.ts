@@ -40,7 +40,7 @@ export interface OpenedSnapshots {
   readonly newest: StoredSnapshot | undefined;
   /** Why others are not usable. */
   readonly unusable: readonly string[];
-  /** Set if a snapshot proves that the log has forgotten entries: the peer must not participate. */
+  /** Set if a snapshot proves that the log has lost entries. The peer must not start then. */
   readonly lost: string | undefined;
 }
 
@@ -264,7 +264,7 @@ export class NodeSnapshots implements ScheduledGroup {
       let isRetry = false;
       const begin = (position: SnapshotPosition): void => {
         const isNew = position.index > this.newestIndex;
-        // The slot comes last: a state machine that is stuck would keep it from all other groups.
+        // Take the slot last, so that a stuck state machine cannot keep it from other groups.
         const release = isNew ? slots.take(retry, isRetry) : undefined;
         if (isNew && release === undefined) return;
         if (this.#current !== undefined) this.#current.isCaptured = true;
@@ -284,7 +284,7 @@ export class NodeSnapshots implements ScheduledGroup {
     });
   }
 
-  /** Has the state machine write what it is now, and stores it. */
+  /** Has the state machine write its current state, and stores that as a snapshot. */
   async #write(directory: string, position: SnapshotPosition): Promise<void> {
     const { stateMachine, storage, progress, nowMs, groupId } = this.#options;
     const startMs = nowMs();
@@ -343,7 +343,7 @@ export class NodeSnapshots implements ScheduledGroup {
   }
 }
 
-/** Says what a log has forgotten that a snapshot proves it to have had; undefined if nothing. */
+/** Describes the entries that the log has lost, if this snapshot proves a loss. */
 function describeLogLoss({ directory, saved: { index, term } }: StoredSnapshot, log: GroupLog): string | undefined {
   const { truncatedIndex, lastIndex } = log;
   if (index < truncatedIndex) return undefined;

@@ -1,11 +1,10 @@
 /** A FIFO semaphore that limits how many snapshots a process saves at once. */
 export class SaveSemaphore {
   readonly #limit: number;
-  /** Below 0: more are taken than there are. */
+  /** Negative while retrying callers exceed the limit. */
   #free: number;
   #waiting: (() => void)[] = [];
 
-  /** `limit` slots. */
   constructor(limit: number) {
     this.#limit = limit;
     this.#free = limit;

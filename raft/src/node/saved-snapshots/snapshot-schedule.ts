@@ -90,7 +90,7 @@ export class SnapshotSchedule {
       plan.dueMs = nowMs + (isDone ? intervalMs : Math.min(intervalMs, RETRY_MS));
       plan.notBeforeMs = isDone ? 0 : nowMs + RETRY_MS;
     };
-    // Whoever saves has logged what went wrong.
+    // `save` logs its own errors.
     group.save().then(
       () => end(true),
       () => end(false),

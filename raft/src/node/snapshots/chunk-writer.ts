@@ -6,7 +6,10 @@ import type { SavedSnapshot } from "../api.js";
 import type { InstalledSnapshot } from "../apply.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
-/** One sync of GiB at the end would look like a stall to the sender, and hold up the syncs of the log. */
+/**
+ * The bytes between two syncs. A single sync of gigabytes would look like a stall to the sender, and delay the raft
+ * log's syncs.
+ */
 const SYNC_BYTES = 32 * 1024 * 1024;
 
 interface ReceivedFile {

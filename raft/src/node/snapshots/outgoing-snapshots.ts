@@ -21,7 +21,7 @@ export class OutgoingSnapshots {
   /** Counts of successful and failed transfers. */
   sent = 0;
   notSent = 0;
-  /** Most groups never need it. */
+  /** Created on first use, because most groups never send a snapshot. */
   #byPeer: Map<PeerId, OutgoingSnapshot> | undefined;
 
   /** Takes the place of an earlier one for that peer. */
@@ -36,7 +36,7 @@ export class OutgoingSnapshots {
     return delivery?.term === term ? delivery : undefined;
   }
 
-  /** Whether the core, of which this is the status, waits for this exact delivery. */
+  /** Whether the core, according to `status`, is waiting for this very snapshot. */
   isAwaited(delivery: OutgoingSnapshot, status: RaftStatus | undefined): boolean {
     if (status?.state !== "leader" || this.of(delivery.to, status.term) !== delivery) return false;
     return status.progress.get(delivery.to)?.state === "snapshot";

@@ -11,7 +11,10 @@ import type { InstalledSnapshot } from "../apply.js";
 const MANIFEST_VERSION = 1;
 /** Bytes that staged snapshots leave free on their volume. */
 const SPARE_BYTES = 16 * 1024 * 1024;
-/** A snapshot is written this many times: its files, and by the state machine that loads it, which may have a log and tables. */
+/**
+ * A snapshot needs this multiple of its size on disk: for the staged files, and for the log and tables of the engine
+ * that loads it.
+ */
 const COPIES = 3;
 const MANIFEST_NAME = "manifest.json";
 
@@ -63,7 +66,9 @@ export class SnapshotStaging {
     return `${this.#path(name)}/files`;
   }
 
-  /** Makes a received snapshot durable: its files are, and now their names and the manifest. */
+  /**
+   * Makes a received snapshot durable by syncing its directory and manifest. The files' contents are already synced.
+   */
   async seal(name: string, saved: SavedSnapshot): Promise<InstalledSnapshot> {
     const { index, term, confState, peers, names } = saved;
     const manifest: Manifest = { version: MANIFEST_VERSION, index, term, confState, peers, names };

@@ -54,7 +54,10 @@ export class StatePersistence {
     return this.#snapshots?.stats;
   }
 
-  /** Up to where the state is safe without the log, and can be sent; undefined if the log is never truncated. */
+  /**
+   * The index up to which the state is durable without the log, and can be sent as a snapshot. Undefined if the log is
+   * never truncated.
+   */
   get durableIndex(): number | undefined {
     const { stateMachine } = this.#group;
     if (stateMachine.onSnapshotSave === undefined) return undefined;
@@ -124,7 +127,7 @@ export class StatePersistence {
     return index;
   }
 
-  /** Gives the snapshot to send to a peer that the log does not serve. */
+  /** Returns the snapshot for a peer that needs entries that were truncated. */
   open(staging: SnapshotStaging, to: PeerId): Promise<SnapshotSource> {
     if (this.#snapshots !== undefined) return pinForSending(this.#snapshots, to);
     return saveForSending(staging, this.#group.stateMachine, this.#applier.positionNow());

@@ -30,7 +30,7 @@ export interface TransferOptions extends Pick<Environment, "clock" | "net" | "sc
   readonly files: readonly SentFile[];
   /** What every connection begins with, beside the list of files. */
   readonly first: SnapshotChunkInit;
-  /** Is kept up to date. */
+  /** The progress record, which the transfer updates. */
   readonly delivery: OutgoingSnapshot;
   /** Where the receiver is now. Throws if that is unknown. */
   address(): string;
@@ -38,7 +38,7 @@ export interface TransferOptions extends Pick<Environment, "clock" | "net" | "sc
   onBreak(error: RheaError): void;
 }
 
-/** `broken`: another connection may help. */
+/** `broken` means that the transfer may succeed on a new connection. */
 type Outcome = { readonly kind: "done" } | { readonly kind: "broken" | "failed"; readonly error: RheaError };
 
 interface Connection {

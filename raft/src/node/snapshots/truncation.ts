@@ -28,9 +28,12 @@ export interface TruncationInput {
 
 /** A follower whose leader has not truncated retains up to this multiple of the limits. */
 const FOLLOWER_SLACK = 2;
-/** A leader may keep this many times the limits for a follower that is getting a snapshot, and the snapshot's size more. */
+/**
+ * For a follower that is receiving a snapshot, the leader retains up to this multiple of the limits, plus the
+ * snapshot's size.
+ */
 const SNAPSHOT_SLACK = 4;
-/** A snapshot that is being saved counts as this many times the limit of bytes. */
+/** Until a snapshot's size is known, it is assumed to be this multiple of the byte limit. */
 const UNSAVED_SLACK = 16;
 
 /**

@@ -32,7 +32,7 @@ export interface CliCallOptions extends ChangeOptions {
 /** Members as a configuration, or as its text. */
 export type GivenConfiguration = Configuration | string;
 
-/** What a rebalancing came to. */
+/** The result of a rebalance. */
 export interface RebalanceResult {
   /** Who leads each group now. */
   readonly leaders: ReadonlyMap<number, PeerInfo>;
@@ -49,11 +49,11 @@ export type MembersChange<Named> = (
 ) => Promise<Configuration>;
 
 /**
- * Administration of groups. `configuration` names members to ask, not necessarily all, and may be old. Calls for the leader go wherever it is,
- * and are repeated while there is none; they resolve with the group's members as they are then. What is as asked for already is success.
- * All reject with a RheaError: LEADER_NOT_AVAILABLE (none was found in time; says what each process answered), UNAVAILABLE or
- * DEADLINE_EXCEEDED (the leader does not answer: repeat), CONF_CHANGE_BUSY (another change is in progress), OPERATION_REFUSED, TRANSFER_FAILED,
- * NOT_FOUND, INVALID_ARGUMENT.
+ * Administration of groups. `configuration` names members to ask, not necessarily all, and may be old. Calls for the
+ * leader go wherever it is, and are repeated while there is none; they resolve with the group's members as they are
+ * then. A change that is already in effect succeeds. All reject with a RheaError: LEADER_NOT_AVAILABLE (none was found
+ * in time; says what each process answered), UNAVAILABLE or DEADLINE_EXCEEDED (the leader does not answer: repeat),
+ * CONF_CHANGE_BUSY (another change is in progress), OPERATION_REFUSED, TRANSFER_FAILED, NOT_FOUND, INVALID_ARGUMENT.
  */
 export interface CliService {
   /** Adds a voter (a learner first, until it has caught up) or a learner, or promotes one. */
@@ -183,7 +183,8 @@ class Client {
         await this.callLeader(CliMethods.TransferLeader, groupId, configuration, request, left());
         break;
       } catch (error) {
-        // The group takes no writes during an attempt, so it gets as much time between two. A new voter stands for election only once it has applied that it is one.
+        // A new voter can campaign only after it has applied its promotion, so retry. The group takes no writes during
+        // an attempt, so pause at least as long as the attempt took.
         const backoffMs = Math.max(retryMs, clock.monotonicMs() - beganMs);
         if (peer === "any" || RheaError.from(error).code !== "TRANSFER_FAILED" || left().timeoutMs < 3 * backoffMs)
           throw error;

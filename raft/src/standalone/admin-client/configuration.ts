@@ -1,7 +1,7 @@
 /**
- * Peers as people write them: `host:port[:index[:priority]]`, and lists of them. The address says which process it is: its store id follows
- * from it, so that everybody, the process itself included, works out the same one. The index is the peer id; without it (or 0) it is not
- * specified: a group's first members are numbered by {@link firstPeers}, later ones by the leader that adds them.
+ * The text form of peers, `host:port[:index[:priority]]`, and of lists of them. The store ID is derived from the
+ * address, so every process computes the same one. The index is the peer ID. If it is absent or 0, {@link firstPeers}
+ * numbers a group's initial members, and the leader numbers later ones.
  */
 import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";

@@ -120,7 +120,7 @@ export class LeaderCalls {
   }
 
   #isRetryable(error: RheaError): boolean {
-    // Another change is in progress: that is for the caller to know. A transfer that failed as well.
+    // These are reported to the caller instead of being retried.
     if (error.code === "CONF_CHANGE_BUSY" || error.code === "TRANSFER_FAILED") return false;
     return error.retryable && !this.#isClosed;
   }
@@ -162,7 +162,7 @@ function addressIn(
   return configuration.find(matches)?.address;
 }
 
-/** Whether another process may know better. */
+/** Whether asking another process might succeed. */
 function isTransient(error: RheaError): boolean {
   return error.retryable || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
 }

@@ -16,8 +16,8 @@ export interface LeaderMove {
 }
 
 /**
- * Plans moves until no move makes it more even: each takes a leadership to the voter whose process leads fewest, where that is at least two
- * fewer than the present one's. Peers that are never to be elected (priority 0) get none.
+ * Plans leader transfers until none improves the balance. Each goes to the voter whose process leads the fewest groups,
+ * if that is at least two fewer than the current leader's. Peers with priority 0 are never chosen.
  */
 export function planRebalance(groups: readonly LedGroup[]): LeaderMove[] {
   const counts = new Map<number, number>();

@@ -64,8 +64,8 @@ export interface RaftServerOptions {
   /** True: nobody administers this process's groups from outside (CliService); its own nodes still can. Default false. */
   readonly disableCli?: boolean;
   /**
-   * False: the log is not synchronised, and a power cut loses acknowledged entries and votes. A process that had one must not continue with its log: it
-   * is replaced like one whose directory is lost. A warning at start. Default true.
+   * False skips fsync of the log, and logs a warning at startup. A power failure can then lose acknowledged entries and
+   * votes, after which the process must be replaced as if its directory were lost. Default true.
    */
   readonly sync?: boolean;
   /** Bytes of a log segment; default 64 MiB. */

@@ -1,6 +1,6 @@
 /**
- * The members that a group had when it began in this directory: what its log is replayed from while there is no snapshot. Written once, before
- * the group's first record; what the application says later is not examined.
+ * Stores a group's initial members, from which its log is replayed until there is a snapshot. The file is written once,
+ * before the group's first log record, and overrides the options of later starts.
  */
 import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import { encodeChecksummedJson, decodeChecksummedJson } from "../../identity/checksummed-json.js";

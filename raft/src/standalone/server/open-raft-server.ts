@@ -1,4 +1,7 @@
-/** An embedded server from its directory to serving, on any environment; closes in reverse order. */
+/**
+ * Starts a standalone raft server in any environment: opens its storage, starts its groups and listens. It closes them
+ * in reverse order.
+ */
 import { RheaError, withClosers, type Closers, type RpcServer } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import {
@@ -83,7 +86,7 @@ export function openRaftServer(
       closers.add(() => server.close(SERVER_GRACE_MS));
       await server.listen(settings.listen);
     }
-    // What a group fails with is the group's: its node says so.
+    // A group that fails to start does not fail the server. Its node reports the error.
     await Promise.allSettled([...host.groups()].map((node) => node.started()));
     return raft;
   });

@@ -68,7 +68,8 @@ export class ServedGroups {
   onUnknownPeer({ groupId, toPeer }: UnknownPeerMessage): void {
     const group = this.#groups.get(groupId);
     const lifecycle = this.#options.log.group(groupId)?.lifecycle;
-    // A peer that was destroyed here may have a successor; one that began here and is not running failed, and stays away.
+    // A destroyed peer may be replaced by a new one. A peer that is in the log but not running has failed, and must
+    // stay stopped.
     const mayJoin = lifecycle === undefined ? this.#options.settings.joins : lifecycle.state === "destroyed";
     if (group === undefined || !mayJoin || this.#removing.has(groupId)) return;
     this.#options.logger.log("info", "group joins", { groupId, peerId: toPeer });
@@ -103,7 +104,7 @@ export class ServedGroups {
     await removeFirstMembers(disk, settings.dataDirectory, groupId);
   }
 
-  /** Who a group starts with; undefined: it waits. */
+  /** The members that a group starts with, or undefined if it must wait to be added. */
   async #planStart(
     group: GroupSettings,
     lifecycle: GroupLifecycle | undefined,

@@ -1,4 +1,4 @@
-/** Checks what an application gave and fills in what it left out, before anything is touched. */
+/** Validates a standalone server's options and fills in the defaults, before any file is changed. */
 import { RheaError } from "@rhea/common";
 import { firstPeers, parseConfiguration, parsePeer } from "../admin-client/index.js";
 import type { PeerInfo } from "../../node/api.js";
@@ -70,7 +70,7 @@ function resolveGroup(group: RaftServerGroup, options: RaftServerOptions, joins:
   return { ...group, firstMembers, hasSnapshots: canSave && group.snapshots !== false };
 }
 
-/** The place that an address names, in the form in which others name it too. */
+/** Returns the normalized address and the store ID derived from it. */
 function parseAddress(name: string, text: string): { readonly storeId: number; readonly address: string } {
   const { peerId, priority, role, storeId, address = "" } = parsePeer(text);
   if (peerId === 0 && priority === undefined && role === "voter") return { storeId, address };

@@ -1,3 +1,5 @@
+// Maps the error of a failed call to its outcome in the audit log.
+
 import type { AuditResult, ErrorCode, RheaError } from "@rhea/common";
 
 /** Nothing was done, and the client sends the call again by itself. */

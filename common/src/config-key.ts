@@ -18,7 +18,7 @@ export interface ConfigKey {
   readonly format?: "address" | "name";
   /** Whether the strings are paths, in which a leading `~` is the home directory. */
   readonly isPath?: boolean;
-  /** What it is, with its unit. */
+  /** The key's description, including its unit. */
   readonly doc: string;
 }
 

@@ -1,7 +1,7 @@
 /** CRC-32 (IEEE), as in zlib. Short inputs are computed in JavaScript, which is faster than a native call. */
 import { crc32 as zlibCrc32 } from "node:zlib";
 
-/** Longest range that is faster here. Bytes. */
+/** Up to this length, JavaScript is faster than the native call. */
 const SHORT_BYTES = 384;
 /** Bytes taken at once ("slicing-by-8"): one table of 256 numbers each. */
 const STRIDE = 8;

@@ -115,7 +115,7 @@ export async function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
 
 /**
  * Replaces a file durably: temporary file, fsync, rename, fsync of the directory. After a crash the path holds the old
- * or the new content, never a mix. `content` may be made from what is known of the new file.
+ * or the new content, never a mix. `content` may be a function of the new file's `stat`.
  */
 export async function replaceFile(
   disk: Disk,

@@ -6,7 +6,7 @@ interface RegionJson extends Omit<RegionDetail, "startKey" | "endKey"> {
   readonly endKey: string;
 }
 
-/** Encodes code, message and details; keys as base64. Stack and cause stay here. */
+/** Encodes code, message and details; keys as base64. Stack and cause are omitted. */
 export function errorToJson(error: RheaError): string {
   const { currentRegions, ...details } = error.details;
   const regions = currentRegions?.map((region) => ({

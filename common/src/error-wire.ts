@@ -15,7 +15,7 @@ export interface WireError {
   readonly issueAt: number;
 }
 
-/** Makes the message from code, message and the details that have a field; the cause stays here. */
+/** Makes the message from code, message and the details that have a field; the cause is omitted. */
 export function errorToWire(error: RheaError): WireError {
   const { currentRegions, issueAt, leader, maybeApplied, regionId, retryAfterMs } = error.details;
   return {

@@ -224,10 +224,10 @@ export interface ErrorDetails {
   readonly kube?: { readonly httpStatus: number; readonly reason: string; readonly message: string };
 }
 
-/** The same in every copy of this file. */
+/** A registered symbol, so that it is the same in every installed copy of this module. */
 const MARK = Symbol.for("rhea.error");
 
-/** The error of every failure Rhea foresees. */
+/** The error class for all expected failures. */
 export class RheaError extends Error {
   static {
     Object.defineProperty(this.prototype, MARK, { value: true });

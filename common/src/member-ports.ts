@@ -71,7 +71,7 @@ export type PortsConfig = Partial<ConfigOf<typeof MEMBER_CONFIG>> & {
 
 /** Both ports, open. */
 export interface MemberPorts {
-  /** Where the clients' port is bound. */
+  /** The bound address of the client port. */
   readonly bound: string;
   /** The addresses to advertise. */
   readonly advertised: { readonly address: string; readonly raftAddress: string };
@@ -85,7 +85,7 @@ export interface MemberServices {
   readonly logger: Logger;
   /** The cluster's active feature level. */
   featureLevel(): number;
-  /** False at its first start. */
+  /** False at the process's first start. */
   readonly hadData: boolean;
   /** Registers the services on each port. The peer port has all methods too, because older stores use one address for everything. */
   addTo(server: RpcServer): void;

@@ -93,7 +93,7 @@ export interface RpcServer {
 
 /** How a server treats callers without a role. */
 export interface ServerRules {
-  /** Whether callers need a role by now, if the server has one itself. Default: no. */
+  /** Whether callers currently need a role. Applies only if the server has a role itself. Default: no. */
   readonly requiresRoles?: () => boolean;
   /** The server's data predates roles, so callers get ten minutes to obtain new certificates. Default: false. */
   readonly isUpgraded?: boolean;

@@ -11,7 +11,7 @@ const BEGIN = { delayMs: 400, forMs: 1_000, growth: 1.4 } as const;
 const MAX_STEADY_DELAY_MS = 3_000;
 /** While this many tenants are overloaded, others are shed at their first long delay. A queue of a few calls is too noisy for the test of growth. */
 const OVERLOADED_STORE_TENANTS = 4;
-/** An overload ends when none has exceeded `delayMs` for `forMs`. */
+/** An overload ends when no delay has exceeded `delayMs` for `forMs`. */
 const END = { delayMs: 100, forMs: 2_000 } as const;
 /** The time constant of the throughput's moving average. */
 const AVERAGING_MS = 1_000;
@@ -96,7 +96,7 @@ export class LoadShedder {
     return this.#overloaded.size >= OVERLOADED_STORE_TENANTS;
   }
 
-  /** By Little's law. */
+  /** The number of open calls allowed during an overload: throughput times target latency (Little's law). */
   get #limit(): number {
     return Math.max(1, (this.#served / AVERAGING_MS) * TARGET_LATENCY_MS);
   }

@@ -39,7 +39,7 @@ export interface AuditActor {
 export interface AuditResult {
   readonly outcome: AuditOutcome;
   readonly code?: string | undefined;
-  /** A constant of the program, never a text built from the request. */
+  /** A constant string, never text built from the request. */
   readonly reason?: string | undefined;
   readonly revision?: number | undefined;
 }
@@ -50,7 +50,7 @@ export interface AuditEvent extends AuditActor, AuditTarget, AuditResult {
   readonly operation: string;
 }
 
-/** A process has none while auditing is off. */
+/** The sink for audit events. A process has one only while auditing is on. */
 export interface AuditLog {
   /** Never blocks or throws, and keeps no reference to the event. */
   record(event: AuditEvent): void;

@@ -9,7 +9,7 @@ const NAME_LENGTH = 320;
 /** Bytes of JSON for a line's keys and ranges together, and for its details. */
 const LIST_BYTES = 64 << 10;
 const DETAILS_BYTES = 64 << 10;
-/** No whole key ends like this, because its own percent signs are escaped. */
+/** Marks a truncated key. No complete key ends like this, because its percent signs are escaped. */
 const TRUNCATED = "%...";
 
 const escape = (char: string): string => `%${char.charCodeAt(0).toString(16).toUpperCase()}`;

@@ -40,7 +40,7 @@ export function memberNet(
   const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
   const net = grpcNet({ tls, key, logger, onRefused, audit });
   const pdNet = isPlain || pdCaFile === undefined ? net : grpcNet({ tls: { ...tls, caFile: pdCaFile }, logger });
-  // In plain text everybody on this machine is an administrator anyway.
+  // Debug pages are on by default without TLS, where every local user is an administrator anyway.
   return { net, pdNet, refusals, hasDebugPages: config.debugPages ?? isPlain };
 }
 

@@ -42,7 +42,10 @@ function whyTooLong(own: Authorities, theirs: Authorities): string | undefined {
   return bytes <= left ? undefined : `their subjects have ${bytes} bytes, and there is room for ${left}: shorten them`;
 }
 
-/** OpenSSL ignores case and most white space in names, and the order within one level. This ignores more. */
+/**
+ * Normalizes a subject for comparison. OpenSSL ignores case, most white space and the order within one level, so this
+ * ignores at least as much.
+ */
 function nameOf({ subject }: X509Certificate): string {
   const attributes = subject.toLowerCase().split(/\n| \+ /);
   return attributes
@@ -60,7 +63,7 @@ function whyAmbiguous(own: Authorities, theirs: Authorities): string | undefined
     for (const other of theirs) {
       if (nameOf(other) !== name || other.raw.equals(one.raw)) continue;
       if (keyId !== undefined && lookupKeysOf(other).keyId?.equals(keyId) === false) continue;
-      // Anybody can copy a public key. A renewal is signed by who signed the original.
+      // Anyone can copy a public key, so a renewal must also have the same signer as the original.
       const isRenewal =
         one.publicKey.equals(other.publicKey) && theirs.some((issuer) => signs(issuer, other) && signs(issuer, one));
       if (!isRenewal) return `TLS cannot tell ${quotedSubject(one)} from another cluster's CA: give it another subject`;

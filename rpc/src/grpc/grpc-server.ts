@@ -216,7 +216,7 @@ export class GrpcServer implements RpcServer {
           if (kind !== "unary" && method.callers?.includes("client") === false) this.#enlargeWindow(session);
         }
         serve(call, { remote, caller }, flow);
-        // After the service listens: messages and the end of the call may be here already.
+        // Resume only once the service is listening, because messages and the end of the call may have arrived already.
         queueMicrotask(() => call.resume());
       }
     };

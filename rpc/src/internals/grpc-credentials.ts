@@ -171,7 +171,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
           resolve(secured);
         },
       );
-      // Both stay: a late error must find a listener, and a promise settles once.
+      // Both listeners stay attached: a late error needs a listener, and rejecting a settled promise is harmless.
       secured.on("error", fail);
       secured.on("close", () => {
         fail(undefined);

@@ -25,7 +25,7 @@ export class SessionEnd {
       if (this.#state === "destroying") return;
       const isOrderly = this.#state === "closing" && this.#calls === 0;
       setImmediate(() => {
-        // Then Node leaves the socket open until the client has read the last answer.
+        // Closing first makes Node keep the socket open until the client has read the last response.
         if (isOrderly) close();
         destroy(error, code);
       });

@@ -60,7 +60,7 @@ export function limitCalls(
     dropOtherHeaders(headers);
     if (++own.open > OWNER.open || (ofOwner > OWNER.perIteration && ofConnection > CONNECTION_BURST))
       end("too many calls at once");
-    // Answering a HEAD would reset it in the middle of a read.
+    // Responding to a HEAD request would reset its stream in the middle of a read (see `session-end.ts`).
     else if (headers[":method"] === "HEAD") end("a HEAD request: this port speaks gRPC");
     else own.queue.run(serve);
   });

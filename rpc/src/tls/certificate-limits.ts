@@ -14,7 +14,7 @@ const MAX_BYTES = {
   "RSA modulus": 1_025,
   "RSA exponent": 4,
 } as const;
-/** With 165 of them a certificate takes a MiB for as long as its connection is open. */
+/** Limits CRL distribution points. A certificate with 165 of them takes 1 MiB while its connection is open. */
 const DISTRIBUTION_POINTS = { oid: "551d1f", max: 4 } as const;
 const RSA = "06092a864886f70d0101010500";
 /** Ed25519, and P-256, P-384 and P-521 by name. */

@@ -93,7 +93,7 @@ export class HandshakeFilter {
       const record = this.#record.subarray(0, end);
       this.#record = this.#record.subarray(end);
       const type = record.readUInt8(0);
-      // OpenSSL would read a hello in that format, and find the next record elsewhere than the filter.
+      // OpenSSL would accept an SSL 2 hello, and then disagree with the filter about where the next record starts.
       if (type >= RECORD.ssl2) throw new Error("a record of SSL 2");
       if (type === RECORD.handshake && this.#takePlain(record.subarray(RECORD.headerBytes))) return true;
       if (type === RECORD.encrypted && this.#takeEncrypted(this.#decrypt(record))) return true;
@@ -124,7 +124,7 @@ export class HandshakeFilter {
 
   #takePlain(bytes: Buffer): boolean {
     if (this.#secret !== undefined) throw new Error("a plain record after the key exchange");
-    // Unless TLS 1.2 was agreed on, OpenSSL ends the connection at these.
+    // An unencrypted Certificate message implies TLS 1.2. With any other version, OpenSSL ends the connection.
     if ((this.#message[0] ?? bytes[0]) === CERTIFICATE.type) return this.#takeCertificates(bytes, "1.2");
     const body = this.#collect(bytes, HELLO);
     if (body === undefined) return false;

@@ -69,7 +69,7 @@ class Account {
 class MeteredSocket extends Duplex {
   readonly socket: Socket;
   readonly from: string;
-  /** Until the client's certificates have passed. */
+  /** Set until the client's certificates have passed the filter. */
   handshake: HandshakeFilter | undefined;
   /** Undefined if the connection is exempt from throttling. */
   #account: Account | undefined;
@@ -120,7 +120,7 @@ class MeteredSocket extends Duplex {
   }
 
   #pass(slice: Buffer): void {
-    // While the socket is full HTTP/2 waits for its last write, so whatever is added now is TLS's own.
+    // While the socket is full, HTTP/2 waits for its last write, so any new output comes from TLS itself.
     const secured = this.socket.writableLength > 0 ? this.#secured : undefined;
     const before = secured === undefined ? 0 : writesOf(secured).unsent;
     this.push(slice);
@@ -145,7 +145,7 @@ class MeteredSocket extends Duplex {
 
   override _writev(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void {
     this.socket.cork();
-    // A failed write closes the socket, and this with it.
+    // A failed write closes the socket, which closes this stream too.
     for (const [i, { chunk }] of chunks.entries())
       this.socket.write(chunk, i === chunks.length - 1 ? () => done() : undefined);
     this.socket.uncork();

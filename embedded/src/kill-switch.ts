@@ -5,7 +5,7 @@
  */
 import { RheaError, type Scheduler } from "@rhea/common";
 
-/** Connections go first and at once; files and engines once the I/O on them has ended. */
+/** `kill` releases connections at once, and files and engines after their pending I/O has ended. */
 type ResourceKind = "connection" | "storage";
 
 export class KillSwitch {

@@ -11,7 +11,7 @@ import {
 } from "@rhea/common";
 import { openLocalStream } from "./local-stream.js";
 
-/** As with gRPC. */
+/** The same limit as over gRPC. */
 const MAX_MESSAGE_BYTES = 16 << 20;
 const CONTEXT: RpcContext = { remote: "this process" };
 

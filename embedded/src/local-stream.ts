@@ -4,7 +4,7 @@
  */
 import { RheaError, type RpcStream, type Scheduler, type StreamListener } from "@rhea/common";
 
-/** As with gRPC. */
+/** Above this many queued bytes `send` returns false, as over gRPC. */
 const HIGH_WATER_BYTES = 4 << 20;
 
 /** How one end writes and reads. */
@@ -19,13 +19,13 @@ export interface Codec<In, Out> {
 interface Queue {
   messages: Uint8Array[];
   bytes: number;
-  /** Nothing follows the messages. */
+  /** Whether the sender has ended the stream after the queued messages. */
   hasEnded: boolean;
   /** `send` has returned false, and the sender has not been notified of a drain yet. */
   isFull: boolean;
 }
 
-/** What both ends see. */
+/** The state that both ends share. */
 class Link {
   error: Error | undefined;
   readonly ends: { wake(): void }[] = [];

@@ -49,7 +49,7 @@ export interface EmbedOptions {
   readonly changelog?: { readonly keepMs?: number; readonly maxBytes?: number };
   /** Default true. False: any replica may serve a read, which is linearizable anyway. */
   readonly onlyLeaderRead?: boolean;
-  /** A call is retried for 5 s, and 5 s more for each of these. Default: 10 s in all. */
+  /** Sets a call's timeout to 5 s plus 5 s per retry. Default: 10 s in total. */
   readonly failoverRetries?: number;
   /** Needed off loopback, unless `insecure` is set. */
   readonly tls?: TlsOptions;
@@ -59,11 +59,16 @@ export interface EmbedOptions {
   readonly insecure?: boolean;
   /** The least level that is written to standard error; default "warn". */
   readonly logLevel?: LogLevel;
-  /** Takes the log instead of standard error. Not in a file. */
+  /** Receives the log instead of standard error. Cannot be set in a YAML file. */
   readonly logger?: Logger;
-  /** More options for the client; they override `onlyLeaderRead` and `failoverRetries`. Not in a file. */
+  /**
+   * More options for the client; they override `onlyLeaderRead` and `failoverRetries`. Cannot be set in a YAML file.
+   */
   readonly client?: Omit<ConnectOptions, "pd" | "stores" | "clusterId">;
-  /** Called once if the store stops by itself after its start, for example on a failed disk. The error is logged either way. Not in a file. */
+  /**
+   * Called once if the store stops by itself after its start, for example on a failed disk. The error is logged either
+   * way. Cannot be set in a YAML file.
+   */
   readonly onFatal?: (error: RheaError) => void;
 }
 
@@ -109,7 +114,7 @@ const SETTINGS = {
 /** The options that a file can have, by dotted name, with their types checked. */
 export type Settings = ConfigOf<typeof SETTINGS>;
 
-/** Throws INVALID_CONFIG for unknown keys and wrong types: not every caller has a compiler. */
+/** Throws INVALID_CONFIG for unknown keys and wrong types, because JavaScript callers have no type checks. */
 export function settingsOf(options: EmbedOptions, expandPath?: (path: string) => string): Settings {
   const settings = checkConfig(SETTINGS, options, {
     source: "embed",
@@ -122,13 +127,13 @@ export function settingsOf(options: EmbedOptions, expandPath?: (path: string) =>
 }
 
 function problemOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Settings): string | undefined {
-  // Paths from environment variables that are not set must not mean plain text.
+  // A `tls` whose paths came from unset environment variables must not fall back to plain text.
   if (tls !== undefined && settings["tls.caFile"] === undefined) return "tls has no caFile: give it, or leave tls out";
   if (client && (typeof client !== "object" || Array.isArray(client)))
     return "client must be an object, such as { timeoutMs: 5000 }";
   if ((client as ConnectOptions | undefined)?.stores !== undefined)
     return "client.stores would be ignored: name the nodes in initialServerList";
-  // The client lets a wrong name pass beside the right one, and failoverRetries supplies a timeoutMs.
+  // The client reports a misspelled timeout only if `timeoutMs` is absent, and `failoverRetries` would supply one.
   const timeout = Object.keys(client ?? {}).find((name) => /^timeout/i.test(name) && name !== "timeoutMs");
   if (timeout !== undefined && client?.timeoutMs === undefined && settings.failoverRetries !== undefined)
     return `client.${timeout} is not supported: use timeoutMs, in milliseconds`;
@@ -150,6 +155,6 @@ export function parseOptions(
     const key = path.pop() ?? "";
     path.reduce((group, step) => (group[step] ??= {}) as Record<string, unknown>, options)[key] = value;
   }
-  // What is missing is found by `embed`: the caller may still add it.
+  // `embed` checks for missing options, because the caller may still add them.
   return options as unknown as EmbedOptions;
 }

@@ -37,7 +37,7 @@ export type Security =
   | { readonly kind: "insecure" };
 
 export interface NodePlan {
-  /** `store-N`: in its certificate, and of its folders. */
+  /** `store-N`, which names the node's folders and appears in its certificate. */
   readonly name: string;
   readonly address: string;
   readonly engine: "leveldb" | "memory";

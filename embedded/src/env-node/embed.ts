@@ -60,7 +60,7 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
   try {
     client = await Promise.race([connecting, node.failed]);
   } catch (error) {
-    // It may still reach another node. If not, it has closed itself.
+    // The client may still connect through another node, and must be closed then. If it fails, it closes itself.
     connecting.then((late) => late.close()).catch(() => undefined);
     await node.close();
     throw error;
@@ -68,7 +68,7 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
   node.failed.catch((thrown: unknown) => {
     const error = RheaError.from(thrown);
     logger.log("error", `the store has stopped: ${error.message}`, { code: error.code });
-    // The caller has its client by then.
+    // Deferred, so that `embed` has returned the client before the callback runs.
     setImmediate(() => options.onFatal?.(error));
   });
   let closing: Promise<void> | undefined;

@@ -23,7 +23,8 @@ export interface Folders {
 /** Throws LOCKED, INVALID_CONFIG for another layout, DISK_FAILED. */
 export async function lockFolders({ name, dbPath, raftDataPath, layout }: NodePlan): Promise<Folders> {
   const [dataDir, logHome] = await withDiskErrorAdvice("dbPath and raftDataPath must be writable folders", async () => {
-    // Before any folder is made: with another list this node may have another name, and would begin without its data.
+    // Check the layout before creating the node's folders. Another server list could give this node another name, and
+    // it would start without its data.
     const file = join(dbPath, LAYOUT_FILE);
     await nodeDisk.mkdir(dbPath);
     await createOnce(file, `${JSON.stringify(layout)}\n`);
@@ -45,8 +46,9 @@ export async function lockFolders({ name, dbPath, raftDataPath, layout }: NodePl
 }
 
 /**
- * Returns the key's file where the options name none, and makes it at the first start. Nodes on loopback are on one machine but need not share
- * a folder, so the key is their user's. Throws INVALID_CONFIG if others can use it, DISK_FAILED.
+ * Returns the default cluster key file, and creates it at the first start. Nodes on loopback share a machine but not
+ * necessarily a folder, so the key belongs to the OS user. Throws INVALID_CONFIG if others can access it, or
+ * DISK_FAILED.
  */
 export function defaultKeyFile({ layout }: NodePlan, { dataDir }: Folders): Promise<string> {
   return withDiskErrorAdvice(
@@ -70,7 +72,7 @@ function stateHome(): string {
   return isAbsolute(given) ? given : join(homedir(), ".local", "state");
 }
 
-/** The process's umask is not ours to change, so it is the folder that keeps others out. */
+/** Creates a folder that only its owner can access, because a library must not change the process's umask. */
 async function privateFolder(path: string): Promise<string> {
   await nodeDisk.mkdir(dirname(path));
   await mkdir(path, { mode: 0o700, recursive: true });

@@ -1,4 +1,4 @@
-/** What a store gives its keyspaces. */
+/** The interfaces through which keyspaces use their store: row storage, a raft group, and knowledge of the cluster. */
 import type { Durations, Environment, RheaError } from "@rhea/common";
 import type { Bcrypt } from "./password-hash.js";
 
@@ -27,14 +27,14 @@ export interface Rows {
 export interface Proposer {
   /** A lease renewal, which a store accepts even while its engine is behind. */
   readonly isRenewal?: boolean;
-  /** It is not applied here with this proposer. `isUnsure`: it may be applied all the same. */
+  /** Called if this proposer will get no result. With `isUnsure`, the command may still be applied. */
   onDropped(isUnsure: boolean): void;
 }
 
 /** A command of a committed entry. */
 export interface Committed {
   readonly command: Uint8Array;
-  /** As it was given to {@link Group.propose}, if that was here. */
+  /** The proposer passed to {@link Group.propose}, if the command was proposed on this store. */
   readonly proposer: Proposer | undefined;
 }
 

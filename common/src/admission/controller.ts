@@ -21,7 +21,7 @@ export class AdmissionController {
   /** Weak, because a client without TLS can name any keyspace. */
   readonly #tenants = new Map<string, WeakRef<Tenant>>();
   readonly #collected = new FinalizationRegistry<{ key: string; memory: MemoryBudget }>(({ key, memory }) => {
-    // Work that was still waiting when its replica closed has released nothing.
+    // Release what the tenant still holds: jobs that were queued when their replica closed never released their memory.
     memory.release();
     if (this.#tenants.get(key)?.deref() === undefined) this.#tenants.delete(key);
   });
@@ -32,7 +32,7 @@ export class AdmissionController {
     this.memory = createStoreBudget(dependencies);
   }
 
-  /** The longest of any tenant. */
+  /** The longest queueing delay of any tenant. */
   queueDelayMs(): number {
     return this.tenants().reduce((most, tenant) => Math.max(most, tenant.queueDelayMs()), 0);
   }

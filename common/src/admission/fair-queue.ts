@@ -20,7 +20,10 @@ const AGING_MS = 250;
 const BATCH_MS = 3;
 /** Each flow that works in an iteration causes a raft round or a socket write, however few its calls are. */
 const BATCH_COST_MS = 0.2;
-/** All that a level or flow gets in an iteration while the one above it is saturated. So an overload queues up before calls start, where it can be shed. */
+/**
+ * The time per iteration that a level or flow gets while the one above it is saturated. An overload therefore queues up
+ * before calls start, where it can be shed.
+ */
 const MIN_ITERATION_MS = 0.5;
 
 /** Does a small part of a job, and returns whether more remains. It must not throw. */

@@ -87,7 +87,8 @@ function serveObserved(session: Session, call: Call, observer: Observer): CallLi
   });
   return {
     onMessage: (request) => {
-      // Renewals are not recorded: they would stay in memory for the life of the stream, outside any budget.
+      // The observer gets no renewal requests, which would stay in memory for the life of the stream, outside any
+      // budget.
       if (path !== KEEP_ALIVE_PATH) open?.onRequest(request);
       listener.onMessage(request);
     },

@@ -10,7 +10,7 @@ import { ERRORS, type EtcdError } from "../status.js";
 const MAX_IN_FLIGHT = { commands: 1_024, bytes: 2 << 20 } as const;
 /** The cost in bytes that makes one operation of a transaction count as one command. */
 export const COMMAND_BYTES = MAX_IN_FLIGHT.bytes / MAX_IN_FLIGHT.commands;
-/** Their bytes count against their calls' memory budgets. */
+/** The queue's length limit. It needs no byte limit, because commands count against their calls' memory budgets. */
 const MAX_WAITING_COMMANDS = 16_384;
 /** Estimated CPU time of a write in the log, network and engine, which the scheduler cannot measure. */
 export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;

@@ -240,7 +240,8 @@ export class Replica implements WatchedReplica {
     await this.nextSlice(queue);
     if (!this.#isClosed) return rows;
     const error = new RheaError("SHUTTING_DOWN", `keyspace ${this.name}: its replica here is stopping`);
-    // Raft keeps a failed group's error, and until its stack is read that holds this replica with its index.
+    // Read the stack now. Raft keeps a failed group's error, and an unread stack would retain this replica and its
+    // index.
     throw Object.assign(error, { stack: error.stack });
   }
 
@@ -371,7 +372,8 @@ export class Replica implements WatchedReplica {
         if (!(error instanceof EtcdError)) throw error;
         proposal?.answer(error);
       }
-      // At once: the next command may create another keyspace of this name, or write what somebody may no longer see.
+      // Reauthorize before the next command, which may recreate the keyspace or write data that a caller may no longer
+      // see.
       if (state.record !== record) yield* this.#reauthorize(record);
       if (state.record.compactedRevision === record.compactedRevision) continue;
       for (const stream of this.streams) if (stream.preloadCompacted()) yield;

@@ -36,7 +36,7 @@ export interface RoutingContext {
   readonly locator: Locator;
   replicaOf(keyspace: string): Replica | undefined;
   serveLocally(call: ReplicaCall): CallListener;
-  /** Resolves when it exists; rejects with a Status. */
+  /** Creates the default keyspace, and resolves once it exists. Rejects with a Status. */
   createDefault(): Promise<void>;
   track(call: RoutedCall): void;
   forget(call: RoutedCall): void;
@@ -89,7 +89,7 @@ export class RoutedCall implements CallListener {
   readonly origin: Origin;
   readonly method: Method;
   readonly #routing: RoutingContext;
-  /** For the next attempt; undefined once there can be none. */
+  /** The request, kept for the next attempt. Undefined once the call cannot be retried. */
   #request: Uint8Array | undefined;
   #attempt: Attempt | undefined;
   #attempts = 0;

@@ -154,9 +154,9 @@ export interface RaftHostOptions {
   /** The `host:port` that this process advertises in handshakes, for stores that cannot resolve it otherwise. Default: none. */
   readonly address?: string;
   /**
-   * How reads are confirmed; default "safe": by a round of heartbeats. "leaseBased": a leader that a quorum has answered within an election
-   * timeout answers by itself. That counts on clocks that run equally fast, within a tenth; where this process was paused or did not keep
-   * up, or its disk does not answer, it asks a quorum. The same in all processes of a cluster.
+   * How a leader confirms reads. "safe", the default, uses a round of heartbeats. "leaseBased" skips the round if a
+   * quorum has responded within an election timeout, and requires clock rates that differ by at most a tenth. It falls
+   * back to a round after a pause, late ticks or a disk stall. All processes of a cluster must use the same setting.
    */
   readonly readOnly?: "safe" | "leaseBased" | undefined;
   /** Called once per Ready cycle after all groups have applied: the place to send replies, and to see whether an engine batch is due. */
@@ -164,8 +164,8 @@ export interface RaftHostOptions {
   /** May create the group (synchronously; the message is then delivered). */
   onUnknownPeer?(message: UnknownPeerMessage): void;
   /**
-   * A message for a peer of a group whose older peer still runs here: its sender knows a configuration in which a newer one has this store.
-   * It may come with every heartbeat. Once the older peer is known to be removed, destroy it: the next message makes the newer one.
+   * Called for a message to a newer peer of a group whose older peer still runs here, possibly with every heartbeat.
+   * Destroy the older peer once it is known to be removed; the next message then creates the newer one.
    */
   onNewerPeer?(message: UnknownPeerMessage): void;
   /** Called when a group's configuration in effect no longer has this process's peer: it serves nobody any more, and may be destroyed. */
@@ -255,8 +255,8 @@ export interface RaftHost {
    */
   transferAllLeaders(timeoutMs: number): Promise<void>;
   /**
-   * Says how much disk space this process has. Short of it, its leaderships move to voters with enough, and come back only where there are none;
-   * with "none" it is sent no entries that its groups can do without. Default "enough".
+   * Reports this process's disk space; the default is "enough". Otherwise it leads only groups in which no other voter
+   * has enough. With "none", it also gets no entries for groups that have a majority without it.
    */
   setDiskSpace(space: DiskSpace): void;
   /** Whether a majority of a group's voters is short of disk space, so that its leader should take no writes that need any. */

@@ -115,7 +115,7 @@ export class RegionGroup implements Group, Rows {
   }
 
   setLoading(isLoading: boolean): void {
-    // A replica that a snapshot replaces may end its own load meanwhile.
+    // Stay marked as loading during a snapshot install, even if the replica that it replaces finishes its own load.
     this.#region.node?.setLoading(isLoading || this.#region.unfinished === "snapshot");
   }
 
@@ -157,7 +157,9 @@ export class RegionGroup implements Group, Rows {
     if (this.isLeader) this.#region.node?.announceCommit(this.appliedIndex);
   }
 
-  /** Gives the engine the rows of an entry, as the region's next revision. `size`: what the keyspace has with them. */
+  /**
+   * Gives the engine the rows of an entry, as the region's next revision. `size` is the keyspace's size including them.
+   */
   publish(size: { readonly bytes: number; readonly rowCount: number }): void {
     const { context, load } = this.#region;
     if (this.#pending.count === 0) return;

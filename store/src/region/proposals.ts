@@ -43,7 +43,7 @@ export class ProposalQueue implements BatchTask {
   readonly #inFlight = new Set<ProposedEntry>();
   #applying: ProposedEntry | undefined;
   #keyspaceBatcher: Batcher | undefined;
-  /** By user, since this peer leads. */
+  /** The weight of each user's unapplied writes, counted since this peer became leader. */
   #backlogs: Map<number, number> | undefined;
   #unappliedBytes = 0;
   /** Runs while the commands wait for a new leader to catch up. */
@@ -137,7 +137,7 @@ export class ProposalQueue implements BatchTask {
     this.#batcher.schedule(this);
   }
 
-  /** A timestamp must follow from all timestamps before it in the log, and a new leader has not seen them yet. */
+  /** Holds commands until a new leader has applied the earlier entries, on whose timestamps its own depend. */
   #hold(all: PendingCommand[]): void {
     this.#pending = all;
     if (all.length > 0) this.#held ??= this.#region.context.env.scheduler.setTimer(HELD_POLL_MS, () => this.resume());
@@ -315,7 +315,10 @@ function keysOf({ procedure, entries }: Command): number {
   return Math.max(procedure === null ? 1 : CALL_KEYS, entries.length);
 }
 
-/** Divides commands into those that share an entry, each user's in order. Users share none: what an entry may read is bounded. */
+/**
+ * Groups commands into raft entries, keeping each user's order. Users never share an entry, because the read limit
+ * applies per entry.
+ */
 function intoEntries(all: readonly PendingCommand[], entryBytes: number): PendingCommand[][] {
   const entries: PendingCommand[][] = [];
   let keys = Infinity;

@@ -29,7 +29,7 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
   do {
     await work;
     await context.overlay.flush();
-    // A range deletion or snapshot install may have begun meanwhile, and its partial state must not be saved.
+    // Exclusive work, such as a range deletion, may have begun meanwhile, and its partial state must not be saved.
     work = region.exclusive;
   } while (work !== undefined);
   // A partly executed range deletion may be sent. The next entry completes it, and committing that entry may need the

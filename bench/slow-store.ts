@@ -16,7 +16,7 @@ const VICTIM = "store-0";
 const REGIONS = 12;
 const KEYS = 1_000;
 const CALLS_PER_SECOND = 25;
-const SECONDS = { warmUp: 5, healthy: 10, detection: 15 } as const;
+const SECONDS = { warmUp: 10, healthy: 10, detection: 15 } as const;
 
 type Calls = Readonly<Record<string, (key: string) => Promise<unknown>>>;
 /** Returns what must be undone before the cluster stops. */
@@ -39,11 +39,15 @@ function starve(cluster: KeyspaceCluster): () => void {
   return () => clearInterval(timer);
 }
 
+function slowLink(cluster: KeyspaceCluster): undefined {
+  cluster.delay(VICTIM, 50);
+}
+
 const FAULTS = new Map<string, Fault>([
   ["disk", (_, pid) => slowSyncs(pid, 200)],
   ["hung-disk", (_, pid) => slowSyncs(pid, 3_600_000)],
   ["cpu", starve],
-  ["link", (cluster) => void cluster.delay(VICTIM, 50)],
+  ["link", slowLink],
   ["quota", (_, pid) => limitCpu(pid, 0.03, 100)],
 ]);
 
@@ -91,7 +95,9 @@ async function measure(cluster: KeyspaceCluster, faultName: string, fault: Fault
   await cluster.create(DEFAULT_KEYSPACE);
   await cluster.moveLeader(DEFAULT_KEYSPACE, VICTIM);
   const calls = await callsOf(cluster);
-  await load(calls, SECONDS.warmUp);
+  // At the measured rate, the JIT compiler would still be at work during the healthy run.
+  const callAll = () => Promise.all(Object.values(calls).map((call) => call(keyOf(randomInt(KEYS)))));
+  await generateLoad({ outstanding: 2, seconds: SECONDS.warmUp }, { call: callAll });
   const healthy = await load(calls, SECONDS.healthy);
   const undo = fault(cluster, cluster.pids.get(VICTIM) ?? NaN);
   const [measured, first, later] = await Promise.all([

@@ -42,6 +42,7 @@ describe("the decision on slow stores", () => {
     ["spares a store that loads snapshots", [{ ...SLOW, stats: { applyingSnapCount: 1 } }, {}, {}], ",,"],
     ["marks a disk that hangs in a snapshot", [{ syncMs: 9_000, stats: { applyingSnapCount: 1 } }, {}, {}], "disk,,"],
     ["does not take older stores for fast ones", [SLOW, { isOlder: true }, { isOlder: true }], ",,"],
+    ["does not take unanswered pings for fast ones", [60, 60, 0, 0, 0].map((roundTripMs) => ({ roundTripMs })), ",,,,"],
     ["compares the upgraded stores", [SLOW, {}, { isOlder: true }], "disk,,"],
   ];
   for (const [name, reports, marks] of cases) it(name, () => assert.equal(detector()(10, ...reports), marks));

@@ -6,7 +6,7 @@ import type { StoreView } from "./store.js";
 const OUTLIER_FACTOR = 5;
 const MIN_MS = { cpu: 20, disk: 10, network: 20 } as const;
 /** Hysteresis: a marked store remains an outlier down to this share of the threshold. */
-const RECOVERY_RATIO = 0.5;
+const RECOVERY_RATIO = 0.8;
 /** Below these, a store's own load explains no delay. */
 const BUSY = { cpuPercent: 15, bytesPerSecond: 8 << 20 } as const;
 const CONFIRM_MS = 6_000;
@@ -116,12 +116,13 @@ function sampleOf(store: Observed, nowMs: number): Sample | undefined {
 
 /** The lower median of each value, so that one of two stores can be an outlier. */
 function medianOf(samples: readonly Sample[]): Omit<Sample, "snapshots"> {
-  const median = (name: keyof Sample): number =>
-    samples.map((sample) => sample[name]).sort((a, b) => a - b)[(samples.length - 1) >> 1] ?? 0;
+  const median = (name: keyof Sample, among = samples): number =>
+    among.map((sample) => sample[name]).sort((a, b) => a - b)[(among.length - 1) >> 1] ?? 0;
+  const answered = samples.filter(({ roundTripMs }) => roundTripMs > 0);
   return {
     syncMs: median("syncMs"),
     loopLagMs: median("loopLagMs"),
-    roundTripMs: median("roundTripMs"),
+    roundTripMs: median("roundTripMs", answered),
     cpuPercent: median("cpuPercent"),
     bytesPerSecond: median("bytesPerSecond"),
   };

@@ -44,8 +44,9 @@ export class NetworkProbe {
     if (targets.join() !== this.#lastTargets) this.#calls.close();
     this.#lastTargets = targets.join();
     void Promise.all(targets.map((storeId) => this.#ping(storeId))).then((results) => {
-      const times = results.filter((ms) => ms !== undefined);
-      this.#lastMs = times.length < MIN_ANSWERS ? 0 : Math.min(...times);
+      const answers = results.filter((answer) => answer !== undefined).sort((a, b) => a.ms - b.ms);
+      const fastest = answers.length < MIN_ANSWERS ? undefined : answers[0];
+      this.#lastMs = fastest === undefined ? 0 : Math.max(1, withoutLoopLag(fastest.ms, fastest.loopLagMs));
     });
     return this.#lastMs;
   }
@@ -54,12 +55,12 @@ export class NetworkProbe {
     this.#calls.close();
   }
 
-  #ping(storeId: number): Promise<number | undefined> {
+  #ping(storeId: number): Promise<{ ms: number; loopLagMs: number } | undefined> {
     const { clock } = this.#env;
     return this.#calls.tryCall(storeId, async (channel) => {
       const sentMs = clock.monotonicMs();
       const { loopLagMs } = await channel.unary(LatencyMethods.Ping, {}, TIMEOUT);
-      return withoutLoopLag(clock.monotonicMs() - sentMs, loopLagMs);
+      return { ms: clock.monotonicMs() - sentMs, loopLagMs };
     });
   }
 }

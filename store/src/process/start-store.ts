@@ -145,8 +145,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const joined = client?.start();
     if (claimed.isNew) await joined;
     const stopLevelPoll = fakePd && startFeatureLevelPoll({ net, scheduler, engine, clusterId, stores: fakePd.stores });
-    const retention = { keepMs: config["kept.ms"], reserveBytes: config["disk.reserveBytes"] };
-    closers.keep(await deleteStaleDataLater({ directories, scheduler, logger, ...retention }));
+    closers.keep(await deleteStaleDataLater({ directories, scheduler, logger, ...retentionOf(config) }));
     const stop = async (graceMs: number): Promise<void> => {
       await etcd.close(graceMs > 0);
       client?.close();
@@ -386,6 +385,10 @@ function createPdClient(
   const client = new PdClient({ ...options, ...listeners, env, addresses, learners, timestamps, measure });
   latency.start((measured) => client.reportLatency(measured));
   return client;
+}
+
+function retentionOf(config: StoreConfig) {
+  return { keepMs: config["kept.ms"], reserveBytes: config["disk.reserveBytes"] };
 }
 
 /** One directory on each volume that the store may have. */

@@ -18,7 +18,7 @@ import { killAll, until } from "../harness/process.js";
 
 const SCHEMATHESIS = process.env["SCHEMATHESIS"] ?? "";
 const here = (path: string) => fileURLToPath(new URL(path, import.meta.url));
-const example = (extension: string) => here(`../../examples/http/tour.${extension}`);
+const example = (file: string) => here(`../../examples/http/${file}`);
 const exec = promisify(execFile);
 
 type Rows = readonly { readonly key: string; readonly value: string }[];
@@ -72,12 +72,13 @@ describe("the HTTP API of a cluster", function () {
 
   it("serves the examples and a paged list through two splits and two killed gateways (needs Go)", async function () {
     if (!hasGo()) this.skip();
-    for (const extension of ["sh", "py", "go"])
-      assert.ok(readFileSync(example(extension), "utf8").trimEnd().split("\n").length < 30);
+    for (const file of ["tour.sh", "tour.py", "update.go", "watch.go"])
+      assert.ok(readFileSync(example(file), "utf8").trimEnd().split("\n").length < 30);
     // The flags of .ci/install, whose builds have compiled the standard library.
-    await exec("go", ["build", "-gcflags=all=-dwarf=false", "-o", join(folder, "tour"), example("go")], {
-      env: { ...process.env, CGO_ENABLED: "0" },
-    });
+    for (const name of ["update", "watch"])
+      await exec("go", ["build", "-gcflags=all=-dwarf=false", "-o", join(folder, name), example(`${name}.go`)], {
+        env: { ...process.env, CGO_ENABLED: "0" },
+      });
     let gateway = await launchGateway(pd);
     const balancer = createServer((socket) =>
       pipeline(socket, connect(Number(new URL(gateway.url).port), "127.0.0.1"), socket, () => undefined),
@@ -91,10 +92,11 @@ describe("the HTTP API of a cluster", function () {
     const runExamples = async () => {
       await kv.put("demo/visitors", "me");
       const outputs = [
-        runExample("bash", example("sh"), url),
-        runExample("python3", example("py"), url),
-        runExample(join(folder, "tour"), url),
+        runExample("bash", example("tour.sh"), url),
+        runExample("python3", example("tour.py"), url),
+        runExample(join(folder, "watch"), url),
       ];
+      await exec(join(folder, "update"), [url]);
       await until("all examples watch", async () => outputs.every((events) => events.length > 0), 60_000);
       assert.deepEqual(
         String(await kv.get("demo/visitors"))

@@ -40,7 +40,10 @@ export interface AgentOptions extends BackupOptions {
   readonly schedule: Schedule;
   /** Without it, nothing is deleted. */
   readonly retentionMs?: number | undefined;
-  /** Whether each base copies unchanged regions too, so that it needs no object whose lock ends before its own. */
+  /**
+   * Whether each base copies unchanged regions too, so that it never depends on an older object whose Object Lock
+   * expires sooner.
+   */
   readonly hasFullBases?: boolean | undefined;
   /** How often new objects are read back. Defaults to 6 hours. */
   readonly verifyIntervalMs?: number | undefined;

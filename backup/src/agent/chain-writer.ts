@@ -167,7 +167,7 @@ export class ChainWriter {
     const ranges = state?.ranges ?? new RangeMap({ keepsChanges: false });
     const reusable = this.#state === undefined ? this.#ifUsable(reuse?.(), cut) : undefined;
     const previous = parent ?? reusable?.last ?? (await newestManifest(repository, cut.clusterId));
-    // The region with the highest revision may be in a gap.
+    // With gaps, the cluster may only seem to be behind: the region with the highest revision may be in one.
     if (previous !== undefined && isBehind(cut, previous))
       throw cut.gaps.length > 0 ? gapsError(cut.gaps) : behindError(previous);
     const restoredFrom = await this.#originOf(cut, previous);
@@ -192,7 +192,7 @@ export class ChainWriter {
       return objectRef(name, content);
     });
     const { updates, gaps } = await copyRegions(cut, plans, { packer, uploads: this.#uploads, onProgress });
-    // A full copy may be reused after its manifest has expired.
+    // Full copies are never inlined, because a later chain may reuse them after this manifest is deleted.
     const inline = packer.finish({ mayInline: !updates.some(({ isFullCopy }) => isFullCopy) });
     const revisions = cut.regions.map(({ revision }) => revision);
     const body = {

@@ -14,7 +14,7 @@ export async function newestManifest(repository: Repository, clusterId: number):
   const { store } = repository;
   const ids = await listHeads(store, `${clusterId}-`);
   const heads = await mapConcurrently(ids, (id) => store.get(headName(id)));
-  // A chain goes on growing while the base of the next one is copied.
+  // Consider the last two chains, because one keeps growing while the base of the next is copied.
   const recent = [...new Set(ids.map(({ chain }) => chain))].filter((chain) => !parseChain(chain).isOnce).slice(-2);
   const growing = ids.filter(({ chain }) => recent.includes(chain));
   const tails = await mapConcurrently(growing, async (id) => (await findLastEntry(store, id)) ?? []);
@@ -43,7 +43,7 @@ export function behindError({ clusterId, timeMs }: Manifest): RheaError {
 
 /** Undefined unless the cluster was restored from another cluster's point in this repository. */
 export async function findOrigin(repository: Repository, cut: Cut): Promise<Origin | undefined> {
-  // A point's id ends as its segment's does.
+  // A point's id has the same random suffix as its segment's id.
   const suffix = /Z-[0-9a-f]{8}/.exec(cut.restoredFrom ?? "")?.[0];
   if (suffix === undefined) return undefined;
   const head = (await listHeads(repository.store)).find(({ segment }) => segment.endsWith(suffix));

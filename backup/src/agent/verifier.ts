@@ -26,7 +26,7 @@ export class Verifier {
     for (const chain of new Set([...unlisted].flatMap((name) => chainOfData(name) ?? [])))
       for await (const { name } of store.list(`data/${chain}/`)) unlisted.delete(name);
     for (const name of unlisted) verified.data.delete(name);
-    // Only the manifests from the base on can tell whether the point needs what is lost.
+    // Something is missing, so check again from the base to learn whether this point depends on it.
     if (unlisted.size > 0 || chains.some(({ damage }) => damage.length > 0)) verified.manifest = undefined;
     const counts = await checkPoint(this.#repository, chains, entry, verified);
     for (const [name, chain] of verified.data) if (chain !== entry.chain) verified.data.delete(name);

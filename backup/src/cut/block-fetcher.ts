@@ -1,3 +1,4 @@
+/** Reads row blocks from the stores, and detects a store that dies during a read. */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { BackupMethods, type ReadCutRequestInit, type ReadCutResponse } from "@rhea/proto";
 import type { StoreConnection } from "./store-connections.js";

@@ -16,7 +16,7 @@ const HOLD_DECAY_RATIO = 0.9;
 const PROBE_TIMEOUT_MS = { first: 500, longest: 2_000 } as const;
 const RELEASE_TIMEOUT_MS = 1_000;
 const RETRY_STEP_MS = 25;
-/** Between attempts, writes flow this many times as long as they were paused. */
+/** The wait before a retry, as a multiple of the time for which writes were paused. */
 const RETRY_PER_PAUSE_RATIO = 2;
 
 type CutEnvironment = Pick<Environment, "net" | "clock" | "scheduler" | "rng">;

@@ -71,7 +71,7 @@ export async function* replayChain<State>(
   }
 }
 
-/** A missing manifest hides the way to the base, but the points before it are intact. */
+/** The last point before a missing manifest in the segment of `end`. Later points cannot be traced back to the base. */
 function beforeMissingManifest({ entries }: Chain, end: ManifestEntry): ManifestEntry | undefined {
   const own = entries.filter(({ segment, index }) => segment === end.segment && index <= end.index);
   return own[own.findIndex(({ index }, at) => index !== at) - 1];

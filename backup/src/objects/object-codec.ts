@@ -27,7 +27,7 @@ export interface ObjectCodecOptions {
 
 const CRC_BYTES = 4;
 const TAG_BYTES = 16;
-/** Constant, because each object has a key of its own. */
+/** A constant nonce is safe, because each object is encrypted with its own derived key. */
 const NONCE = Buffer.alloc(12);
 const SAMPLES = 8;
 const SAMPLE_BYTES = 4096;

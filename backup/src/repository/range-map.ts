@@ -1,4 +1,16 @@
-/** Maps each key range to its archived blocks, by replaying the manifests of a backup chain (a base backup and its increments). */
+/**
+ * Maps each key range to its archived blocks, by replaying the manifests of a backup chain (a base backup and its increments).
+ *
+ * For example, with a split at "m" after the first increment:
+ *
+ *     manifest      update                 map afterwards
+ *     base          [a, z) full copy C1    [a, z): C1
+ *     increment 1   [a, z) changes D1      [a, z): C1 D1
+ *     increment 2   [m, z) changes D2      [a, m): C1 D1   [m, z): C1 D1 D2
+ *     increment 3   [a, m) full copy C2    [a, m): C2      [m, z): C1 D1 D2
+ *
+ * Restoring [m, z) reads C1, D1 and D2 in that order, and skips their rows below "m".
+ */
 import { firstWhere, overlaps, type KeyRange } from "@rhea/common";
 import type { RangeState } from "../cut/cut.js";
 import { corruptObject } from "../objects/object-header.js";

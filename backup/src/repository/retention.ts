@@ -1,4 +1,16 @@
-/** Deletes one cluster's expired chains (a base backup and its increments). It can be interrupted, and can run concurrently with other agents. */
+/**
+ * Deletes one cluster's expired chains (a base backup and its increments). It can be interrupted, and can run concurrently with other agents.
+ *
+ * For example, on day 20 with a retention of 7 days, every time since day 13 must stay restorable:
+ *
+ *     chain   points on days   outcome
+ *     A       1 to 6           deleted, except data objects that a retained base reuses
+ *     B       6 to 12          kept: a restore to day 13 uses its last point (the anchor)
+ *     C       14 to 20         kept: it has points within the window
+ *     D       2 (`--once`)     kept: a complete one-off backup never expires
+ *
+ * Chains are deleted whole, because each increment depends on all earlier ones.
+ */
 import { RheaError } from "@rhea/common";
 import { isRefusal, type ObjectStore } from "../objects/object-store.js";
 import { entriesOf, listChains, listCommitted, type Chain } from "./catalog.js";
@@ -54,7 +66,7 @@ export async function applyRetention(
     const { baseSegment, startMs } = parseChain(chain);
     return activeChains.includes(chain) || isRecent(baseSegment, startMs);
   };
-  // This point serves the start of the window. If the window is empty, it is the newest complete point.
+  // The point that a restore to the start of the retention window would use. It is kept however old it is.
   const anchor = entriesOf(chains).findLast(({ isComplete, timeMs }) => isComplete && timeMs <= nowMs - retentionMs);
   const isRetained = ({ name, isOnce, entries }: Chain): boolean =>
     name === anchor?.chain ||

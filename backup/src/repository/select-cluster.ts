@@ -44,7 +44,9 @@ function endMs({ entries, last }: ClusterPoints): number {
   return (entries.findLast(({ isComplete }) => isComplete) ?? last).timeMs;
 }
 
-/** With what its manifests say about it. Both fields are undefined if those are unreadable. */
+/**
+ * A cluster's points, with its name and origin from its manifests. Both are undefined if the manifests are unreadable.
+ */
 export interface ArchivedCluster extends ClusterPoints {
   readonly name: string | undefined;
   readonly origin: Origin | undefined;
@@ -90,8 +92,9 @@ function lineagesOf(clusters: readonly ArchivedCluster[]): ArchivedCluster[][] {
 }
 
 /**
- * The last cluster with points for the time, unless that is a guess. Several lineages count as one deployment that was
- * created again if they never archived at once, their names agree, and the last cluster is named or was restored.
+ * The most recent cluster with points for the requested time, or undefined if the choice is ambiguous. Several lineages
+ * count as one deployment that was created again if they never archived concurrently, their names agree, and the last
+ * cluster is named or was restored.
  */
 function currentCluster(
   clusters: readonly ArchivedCluster[],

@@ -51,7 +51,7 @@ export function renamed(scope: RestoreScope, row: MaterializedRow): Materialized
   throw new RheaError("KEY_TOO_LARGE", `${what}, and 1 to ${LIMITS.keyBytes} are allowed: choose another --to-prefix`);
 }
 
-/** A TTL that has only run down since the point is no difference. */
+/** Whether a live row equals the archived one. A TTL that has merely counted down since the point is still equal. */
 function isSame(archived: MaterializedRow, live: MaterializedRow, ageMs: number): boolean {
   if (!archived.value.equals(live.value)) return false;
   if (archived.ttlMs === undefined || live.ttlMs === undefined) return archived.ttlMs === live.ttlMs;

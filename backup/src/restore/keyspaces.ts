@@ -101,8 +101,9 @@ function checkAuthOff(context: PlanContext, { name, live }: Candidate, latest: r
 }
 
 /**
- * The default margin grows with every millisecond, and a keyspace that is replaced atomically adds none. So a restore
- * also lands above earlier restores that were never archived.
+ * The first revision that a restored keyspace serves. The default margin grows with elapsed time, and an atomic
+ * replacement adds no margin to the live revision. So the result also exceeds that of earlier restores that were never
+ * archived.
  */
 function firstRevision(context: PlanContext, { name, live }: Candidate, served: readonly Incarnation[]): number {
   const { request, nowMs } = context;

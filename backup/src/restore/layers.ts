@@ -1,4 +1,15 @@
-/** Sorted rows in layers, where a newer layer hides the older ones, as in an LSM tree. Keys are engine keys, and no range has an empty end. */
+/**
+ * Sorted rows in layers, where a newer layer hides the older ones, as in an LSM tree. Keys are engine keys, and no range has an empty end.
+ *
+ * For example, a full copy overlaid with its increments:
+ *
+ *     older    a=1   b=1   c=1   d=1   e=1
+ *     newer    a=2         c=2         delete e    and the deleted range [b, d)
+ *     result   a=2         c=2   d=1   delete e
+ *
+ * A deleted range hides only rows of older layers, so b goes and the newer c stays. Deletes and deleted ranges remain
+ * in the result, because it may in turn be laid over an older layer.
+ */
 import { firstWhere, type RowChange, type KeyRange } from "@rhea/common";
 
 export type KeyChange = Exclude<RowChange, { kind: "deleteRange" }>;

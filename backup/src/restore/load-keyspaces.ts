@@ -22,7 +22,8 @@ export async function restoreKeyspaces(
     const { load, placeholder } = step;
     if (placeholder !== undefined) {
       const live = await createForLoading(dependencies, step, placeholder);
-      // Clients and later restores recognize an unfinished rollback by its having replaced a keyspace.
+      // Replace the placeholder once, because clients and later restores recognize an unfinished rollback by
+      // `replaced`.
       if (live.replaced === null && placeholder.isAtomic)
         await createForLoading(dependencies, { ...step, live }, placeholder);
       continue;
@@ -33,7 +34,8 @@ export async function restoreKeyspaces(
     }
     const info = await createForLoading(dependencies, step, load);
     await fill(dependencies, info, load).catch(async (error: unknown) => {
-      // Any other must stay closed: it holds its predecessor's revision, or a client would create it again, empty.
+      // After a failed load, delete only a keyspace that is entirely new. A replacement must stay closed because it
+      // holds its predecessor's revision, and `default` because a client would create it again, empty.
       const isRemovable = step.live === undefined && info.replaced === null && info.name !== DEFAULT_KEYSPACE;
       if (isRemovable) await Promise.allSettled([dependencies.client.admin.keyspaces.delete(info)]);
       throw error;
@@ -43,7 +45,7 @@ export async function restoreKeyspaces(
   for (const { info, revision } of loaded) await dependencies.client.admin.keyspaces.open(info, revision);
 }
 
-/** What has the step's name now. Throws if the plan did not allow for losing that. */
+/** Looks up the keyspace that now has the step's name. Throws if the plan did not allow for losing its data. */
 async function describeExisting({ client }: RestoreDependencies, step: KeyspaceStep) {
   const live = await client.admin.keyspaces.describe(step.name);
   if (live === undefined) return undefined;

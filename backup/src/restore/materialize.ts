@@ -70,7 +70,7 @@ export async function materializePoint(
   const { range: wanted = ALL_KEYS, namespaces = Object.values(NAMESPACE) } = options;
   if (!namespaces.includes(NAMESPACE.values)) return materializeRows(repository, point, wanted, namespaces, options);
   const materialized = await materializeRows(repository, point, wanted, [...namespaces, INTENTS, TXN_RECORDS], options);
-  // A primary key is above its intents, so it can lie beyond the end of the range.
+  // A transaction's record is at its primary key, which is its highest key, so it can lie beyond the requested range.
   async function* recordsIn(range: KeyRange): Batches<MaterializedRow> {
     const isMaterialized = wanted.end === "" || range.end <= wanted.end;
     const source = isMaterialized ? materialized : await materializeRows(repository, point, range, [TXN_RECORDS], {});

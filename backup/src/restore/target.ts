@@ -71,7 +71,7 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
   });
 }
 
-/** Adds the ways out to an error that a lost quorum would cause. */
+/** Adds recovery advice to an error that a lost quorum would cause. */
 function withQuorumAdvice(cause: unknown): RheaError {
   const error = RheaError.from(cause);
   if (!error.retryable && error.code !== "DEADLINE_EXCEEDED") return error;

@@ -89,7 +89,7 @@ export type {
   StoreInfo,
   SurveyedStore,
 } from "@rhea/proto";
-// The parts of those.
+// The message types that appear in the API above.
 export type {
   AddOperationResponse,
   FollowerReads,

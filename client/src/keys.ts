@@ -46,7 +46,7 @@ function toBytes(input: Key | Value, what: string): Buffer {
   if (typeof input === "string") {
     const ascii = input.length <= SHORT_TEXT ? asciiBytes(input) : undefined;
     if (ascii !== undefined) return ascii;
-    // Halves of surrogate pairs would all become U+FFFD: different strings, the same bytes.
+    // Lone surrogates are refused: all encode as U+FFFD, so different strings would give the same bytes.
     if (input.isWellFormed()) return Buffer.from(input);
     throw new RheaError("INVALID_ARGUMENT", `${what}: half of a surrogate pair, which UTF-8 cannot encode: pass bytes`);
   }
@@ -115,7 +115,10 @@ export function lastKeyBelow(end: string): string {
   return (head + String.fromCharCode(last - 1)).padEnd(LIMITS.keyBytes, "\xff");
 }
 
-/** Returns the least key above `key` (Latin-1), or undefined where there is none: a longest key has none that begins with it. */
+/**
+ * Returns the smallest valid key above `key` (Latin-1), or undefined if there is none. A key of maximum length cannot
+ * be extended, so its successor is the end of its prefix.
+ */
 export function keyAfter(key: string): string | undefined {
   return key.length < LIMITS.keyBytes ? `${key}\0` : prefixEnd(key);
 }

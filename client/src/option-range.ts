@@ -1,7 +1,7 @@
 /** The range checks of options. Both throw INVALID_ARGUMENT. */
 import { mismatch } from "./arguments/checks.js";
 
-/** For times that callers compute, and that may so have a fraction. */
+/** Accepts fractions, which computed durations often have. */
 export function numberOption(value: unknown, name: string, min: number, max: number): number {
   if (typeof value === "number" && value >= min && value <= max) return value;
   return refuse(value, name, `a number in ${min}..${max}`);

@@ -112,8 +112,8 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** Tells PD that a store's disk is gone: the store counts as dead from now on. */
   reportDiskLost(storeId: number, options: ChangeOptions & { readonly reason: string }): Promise<StoreInfo>;
   /**
-   * Moves leaders off a store and keeps them off for `ttlMs` (default 60,000, at most 3,600,000); must be renewed, about every third of it: a new
-   * leader of PD knows nothing of it until then. `release` ends it at once.
+   * Moves leaders off a store and keeps them off for `ttlMs` (default 60,000, at most 3,600,000). Renew it about every
+   * third of that time, because a new PD leader learns of it only from a renewal. `release` ends it at once.
    */
   evictLeaders(
     storeId: number,

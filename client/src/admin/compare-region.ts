@@ -22,7 +22,7 @@ export interface RegionComparison {
   readonly verdict: "equal" | "replaced" | "disputed";
   /** The log index at which they were compared. */
   readonly index: number;
-  /** Rows and their bytes, sessions of clients among them. */
+  /** The number and size of the rows, including client sessions. */
   readonly rows: number;
   readonly bytes: number;
   readonly replicas: readonly ComparedReplica[];

@@ -39,8 +39,8 @@ export interface GuestRequest {
 export interface GuestAdmin {
   guests(options?: CallOptions): Promise<GuestCluster[]>;
   /**
-   * Admits a cluster; of one that is admitted it replaces name and CAs. Rejects with OPERATION_REFUSED where a member of PD is too old, PD has 100 guests,
-   * or the id was removed.
+   * Admits a cluster, or replaces the name and CAs of one that is already admitted. Rejects with OPERATION_REFUSED
+   * where a member of PD is too old, PD has 100 guests, or the id was removed.
    */
   addGuest(guest: GuestRequest, options?: CallOptions): Promise<void>;
   /** Deletes a guest cluster's metadata; its id is never served again. `force`: although its stores are running. Rejects with NOT_FOUND, OPERATION_REFUSED. */

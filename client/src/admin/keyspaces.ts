@@ -22,7 +22,7 @@ import type { CallOptions } from "../options.js";
 import type { PdClient } from "./pd-client.js";
 import { checkWeights } from "./weights.js";
 
-/** Names a keyspace, and no later one of the same name. A {@link KeyspaceInfo} will do. */
+/** Identifies one keyspace, as distinct from a later one of the same name. A {@link KeyspaceInfo} is accepted too. */
 export interface KeyspaceRef {
   readonly name: string;
   readonly id: number;
@@ -84,7 +84,7 @@ export interface KeyspaceAdmin {
   open(keyspace: KeyspaceRef, revision: number, options?: CallOptions): Promise<KeyspaceInfo>;
 }
 
-/** Timeout per store. The default 10 s of a call then reach a third store. */
+/** The timeout per store. It lets a call try three stores within its default 10 s. */
 const ATTEMPT_MS = 4_000;
 const PAUSE_MS = 200;
 const REGIONS_PER_PAGE = 10_000;

@@ -84,7 +84,7 @@ export class PdClient {
         if (isWrongEndpoint(error)) foreignServers.set(address, error);
         else if (!this.#isRetryable(error)) throw error;
         if (this.#addresses.every((one) => foreignServers.has(one))) throw this.#noPdError(path, foreignServers);
-        // An attempt that our own deadline cut short says less than the one before it.
+        // If the call's own deadline cut this attempt short, keep the previous error, which is more informative.
         if (last === undefined || error.code !== "DEADLINE_EXCEEDED" || remainingMs >= ATTEMPT_TIMEOUT_MS) last = error;
         const isHint = this.#follow(error, address);
         const leftMs = deadlineMs - clock.monotonicMs();

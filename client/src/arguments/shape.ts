@@ -41,7 +41,10 @@ function isTypo(given: string, name: string): boolean {
   return name.length >= MIN_TYPO_LENGTH && (a.slice(1) === b || a === b.slice(1) || a.slice(1) === b.slice(1));
 }
 
-/** The refusal of `given` (normalized) if it stands for the field. It is harmless where the field is given as well. */
+/**
+ * Returns a refusal if the normalized name `given` is an alias or misspelling of the field. It does not apply if the
+ * field is given as well.
+ */
 function misnaming(given: string, name: string, field: Field): UnsupportedOption[] {
   const stem = name.replace(/(?:Ms|Bytes)$/, "");
   const matches = (other: string): boolean =>

@@ -5,7 +5,7 @@ import type { ReadOptions, WriteOptions } from "../options.js";
 import type { Version } from "../version.js";
 import type { Sequence, SingleKeyCalls } from "./single-key.js";
 
-/** One operation of a batch: a call's name with its arguments. Its own `ttlMs` goes before that of the batch. */
+/** One operation of a batch: a call's name with its arguments. Its own `ttlMs` overrides that of the batch. */
 export type BatchOperation =
   | { readonly type: "get"; readonly key: Key }
   | { readonly type: "containsKey"; readonly key: Key }

@@ -17,7 +17,7 @@ export interface ProcedureCall {
   readonly args?: string | undefined;
 }
 
-/** The call for procedures of the client. */
+/** The client's call for procedures. */
 export interface ExecuteCalls {
   /**
    * Runs a procedure atomically, at most once, and resolves with what it returns (docs/guides/procedures.md). Rejects with PROCEDURE_FAILED if it throws or

@@ -1,18 +1,20 @@
 /**
- * Calls that touch several regions: divided by region, sent in parallel, put together again. When a region splits while its part is on the
- * way, only that part is divided again.
+ * Runs a call on several regions: divides it into one part per region, and sends the parts in parallel. If a region
+ * splits while its part is in flight, only that part is divided again.
  *
- * Exactly once. Each part is a command of its own with a seq of its own, taken when the part is first sent. When a part has to be divided
- * after it was sent, there are two cases:
- * - Every attempt so far was refused for certain (an epoch error before the log or at apply). Nothing of it can appear any more: the new
- *   parts take fresh seqs.
- * - Some attempt may have been applied (its stream broke, it timed out). Then the whole part was applied before the region split, or nothing of
- *   it was and never will be as a whole, since the old epoch is refused from the split on. Session tables belong to key ranges and a split
- *   copies them: if it was applied, the table of every range it touched knows its seq; if not, none does. So the new parts keep the seq. Each
- *   goes to a region of its own and is recognised, or applied once, there. They must not fall back to fresh seqs: a part applied before the
- *   split would be applied again, over what other clients wrote meanwhile. (Two parts of one seq can meet in one region only if it merged
- *   again; the merged region keeps the two ranges' tables apart while one of the seqs is outstanding.)
- * The seq stays outstanding until its last part has an answer.
+ * Writes stay exactly-once. Each part is a command with its own sequence number (seq), assigned when it is first sent.
+ * For example, a part with the keys a and x is sent as seq 7, and its region splits at "m":
+ *
+ *     earlier attempts                         new parts
+ *     all refused (an epoch error)             {a} as seq 8, {x} as seq 9
+ *     one may have been applied (a timeout)    {a} as seq 7, {x} as seq 7
+ *
+ * In the second case, the part was either applied whole before the split, or never will be, because its epoch is
+ * outdated. A split copies the session table, so both regions recognize seq 7 as a duplicate, or both apply it once.
+ * Fresh seqs could apply the part twice, and overwrite what other clients wrote in between.
+ *
+ * A seq stays outstanding until its last part has a response. If the two regions merge again meanwhile, the merged
+ * region keeps their session tables apart.
  */
 import { RheaError, coversRange } from "@rhea/common";
 import type { KvResult } from "@rhea/proto";

@@ -37,7 +37,7 @@ export interface CompareAndPutEntry {
   readonly ttlMs?: number | undefined;
 }
 
-/** The calls on several keys of the client. */
+/** The client's multi-key calls. */
 export interface MultiKeyCalls {
   /** Values in the order of `keys`, undefined where a key is absent. By default all are of one instant. */
   multiGet(keys: readonly Key[], options?: ConsistentReadOptions): Promise<(Buffer | undefined)[]>;

@@ -25,7 +25,7 @@ export function scanInParallel(
 ): Promise<void> {
   const waiting = [range];
   let inFlight = 0;
-  /** Leaves what lies beyond the first region waiting. */
+  /** Returns the portion of a part that lies in its first region, and queues the rest. */
   const firstRegionOf = (part: Range): Range => {
     const route = router.get(part.start);
     // The page's own lookup joins this one, and is what retries and reports a failure.

@@ -10,7 +10,7 @@ const NAMED = 5;
 export interface WriteTarget {
   /** The key's position in the list; 0 for a range. */
   readonly index: number;
-  /** The key; of a range the first one. */
+  /** The key, or the start of the range. */
   readonly key: Buffer;
   /** For a range: its end, exclusive; empty is the end of the keyspace. Absent for a key. */
   readonly end?: Buffer;
@@ -31,7 +31,7 @@ export interface RegionFailure {
   readonly regionId: number;
   /** How many of the call's keys (or ranges) this part had. */
   readonly count: number;
-  /** Whether this part may have been written anyway: wholly then, a region writes its part at once. */
+  /** Whether this part may have been written despite the error. A part is written entirely or not at all. */
   readonly maybeApplied: boolean;
   readonly error: RheaError;
 }

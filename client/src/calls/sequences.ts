@@ -16,7 +16,7 @@ export interface SequenceEntry {
 /** Which sequences to list: those with a prefix, or those in [start, end). Default: all. `timeoutMs` is the time for one page. */
 export interface SequencesOptions extends KeyRange, CallOptions {}
 
-/** The call that lists sequences of the client. */
+/** The client's call for listing sequences. */
 export interface SequenceCalls {
   /**
    * Lists, in key order, the sequences that were used since their last reset. Each page is linearizable; the whole list is not a snapshot.

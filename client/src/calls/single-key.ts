@@ -66,7 +66,7 @@ interface WriteInput {
   readonly step?: number;
 }
 
-/** The calls on one key of the client. */
+/** The client's single-key calls. */
 export interface SingleKeyCalls {
   /** Returns the value, undefined if the key is absent. */
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
@@ -88,7 +88,7 @@ export interface SingleKeyCalls {
    * VALUE_TOO_LARGE, and changes nothing, if the result would be over 6 MiB.
    */
   merge(key: Key, value: Value, options?: WriteOptions): Promise<void>;
-  /** Writes only if the key is absent. Returns the value that stood there, undefined if the write took place. */
+  /** Writes only if the key is absent. Returns the existing value, undefined if the write took place. */
   putIfAbsent(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;
   /** Writes and returns the previous value, undefined if there was none. */
   getAndPut(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;

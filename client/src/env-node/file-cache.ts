@@ -10,7 +10,10 @@ const MAX_BYTES = 64 << 10;
 const MAX_FILES = 100;
 const OURS = /^stores-[0-9a-f]{32}\.json/;
 
-/** One file for each way to name a cluster. Nothing here throws: a client works without its cache. */
+/**
+ * Uses one file per combination of `pd`, `stores` and `clusterId`. Nothing here throws: a client works without its
+ * cache.
+ */
 export function fileCache(directory: string, { pd = [], stores = [], clusterId = 0 }: ConnectOptions): StoreCache {
   const named = JSON.stringify([[...pd].sort(), [...stores].sort(), clusterId]);
   const path = join(directory, `stores-${createHash("sha256").update(named).digest("hex").slice(0, 32)}.json`);
@@ -28,7 +31,8 @@ export function fileCache(directory: string, { pd = [], stores = [], clusterId =
     write(text) {
       try {
         mkdirSync(directory, { recursive: true, mode: 0o700 });
-        // Several processes may write at once. What a crash leaves of a file reads as none.
+        // Write and rename, because several processes may write at once. A file truncated by a crash reads as an empty
+        // cache.
         const temporary = `${path}.${randomUUID()}`;
         writeFileSync(temporary, text, { mode: 0o600, flag: "wx" });
         renameSync(temporary, path);

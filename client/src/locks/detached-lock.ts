@@ -1,4 +1,7 @@
-/** A grant that no `Lock` holds. Its handle is the acquirer and claim by which the stores know it. */
+/**
+ * Renews and releases a lock by its handle, without a `Lock` object. The handle encodes the acquirer id and claim
+ * number by which the stores know the grant.
+ */
 import { RheaError } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";

@@ -67,7 +67,7 @@ export class HeldLease {
     this.#end("released");
   }
 
-  /** `why`: a clause. */
+  /** Ends the lease as lost. `why` completes the error message. */
   lose(why: string): void {
     const message = `lock ${this.#options.name()} with token ${this.fencingToken} is lost: ${why}`;
     this.#end(new RheaError("LOCK_LOST", message, { cause: this.#failure }));

@@ -45,7 +45,7 @@ interface Attempt {
   readonly untilMs: number;
   /** What to do next: send the command, or wait until that is worth it. */
   next: "claim" | "wait";
-  /** A store may hold the lock for us, although we do not count on it. */
+  /** The lock may have been granted, although this acquirer does not treat it as held. */
   isInDoubt: boolean;
 }
 
@@ -62,7 +62,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   readonly #name: () => string;
   /** The sequence number of the newest lock command (`claim` on the wire). Invariant: while the lock is held, that of the grant. */
   #claim = 0;
-  /** The newest; it may be over. */
+  /** The most recent lease, which may have ended. */
   #hold: HeldLease | undefined;
   #depth = 0;
   #isAcquiring = false;

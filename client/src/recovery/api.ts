@@ -36,7 +36,10 @@ export interface RecoveredRegion {
   readonly keptStoreId: number;
   /** The last log entry of that replica. */
   readonly lastIndex: number;
-  /** The region time of its last applied write, which is Unix ms minus the region's downtime; 0 if there is none. */
+  /**
+   * The time of that replica's last applied write, in ms; 0 if there is none. It comes from the region's clock, which
+   * stops while the region is down, so the write may be more recent than this Unix time suggests.
+   */
   readonly lastWriteMs: number;
 }
 

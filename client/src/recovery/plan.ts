@@ -1,4 +1,16 @@
-/** Chooses the replicas that a forced recovery keeps. Pure. docs/internals/recovery.md explains the rules. */
+/**
+ * Chooses the replicas that a forced recovery keeps. Pure. docs/internals/recovery.md explains the rules.
+ *
+ * For example, stores 1 and 2 survive, and 3 and 4 are lost. Store 1 has not applied the split of region 10 at "g":
+ *
+ *     region             voters on   surviving replicas          plan
+ *     10 ["", "p") v2    1, 3, 4     store 1                     reset on store 1, trimmed to ["", "g")
+ *     30 ["g", "p") v3   2, 3, 4     store 2                     reset on store 2
+ *     20 ["p", "") v2    1, 2, 3     stores 1 and 2 (a quorum)   left alone
+ *
+ * Region 30 gets the keys that both claim, because its version is higher. If a region to reset has several surviving
+ * replicas, the one with the highest last term, then last index, is kept, and the others are discarded.
+ */
 import { PeerRole, type Peer, type ReplicaReport } from "@rhea/proto";
 
 /** Latin-1 keys. Unlike in a `KeyRange`, no upper bound is {@link END}, so that ends sort like any other key. */

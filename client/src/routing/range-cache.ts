@@ -3,7 +3,8 @@ import { createOrderedMap, coversRange } from "@rhea/common";
 import { covers, isNewer, type Route } from "./route.js";
 
 /**
- * Start key -> region. Invariants: no two entries overlap; a region id stands there at most once; knowledge never goes back to an older epoch.
+ * Start key -> region. Invariants: no two entries overlap; each region id appears at most once; an entry is never
+ * replaced by an older epoch.
  */
 export class RangeCache {
   readonly #tree = createOrderedMap<Route>();

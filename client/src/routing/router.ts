@@ -176,7 +176,7 @@ export class Router {
         timer?.cancel();
         const place = queried++;
         if (place >= order.length) return;
-        // At first contact the preferred source says which cluster is meant.
+        // The first lookup is not hedged, so that the preferred source determines the cluster id.
         const shouldHedge = queried < order.length && this.#addresses.size > 0;
         if (shouldHedge) timer = this.#scheduler.setTimer(HEDGE_DELAY_MS, next);
         void this.#query(order[place] ?? 0, key, count).then((failure) => {

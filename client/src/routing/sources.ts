@@ -66,7 +66,7 @@ export class StoreRoutes implements RouteSource {
         try {
           if (addresses.length > 0 && !this.#isClosed) return await search(addresses, clusterId);
         } catch (cause) {
-          // A hint may be wrong, so its failure hides no other, and is never final.
+          // A hint may be wrong, so its error is made retryable, and never replaces the error of a known store.
           if (first.length === 0) error = new RheaError("UNAVAILABLE", RheaError.from(cause).message, { cause });
         }
       }

@@ -75,7 +75,7 @@ export class ReplicaReads {
     }));
     let best: (Distance & { readonly connection: StoreConnection }) | undefined;
     for (const one of all) if (best === undefined || isNearer(one, best)) best = one;
-    // Where labels decide, no other store is even connected.
+    // Only replicas with the best label match are considered, so no connection is opened to the others.
     const equals = all.filter(({ shared }) => shared === best?.shared);
     if (equals.length > 1) for (const { connection } of equals) connection.measure(now);
     return best?.connection;

@@ -7,7 +7,7 @@ import type { Environment, TimerHandle } from "@rhea/common";
 
 /** Fewer outstanding operations never wait. */
 const MIN_OUTSTANDING = 64;
-/** So many queued operations are worth a round at once. */
+/** A queue of this many operations is sent without waiting. */
 const FULL_BATCH = 512;
 /** The wait ends when this share of the outstanding operations is queued. */
 const QUEUED_RATIO = 3 / 4;
@@ -17,7 +17,7 @@ const STALLED_MS = 200;
 
 export interface BatchedConnection {
   readonly queuedCount: number;
-  /** Without long polls. */
+  /** Operations in flight, not counting long polls. */
   readonly inflightCount: number;
   readonly averageLatencyMs: number;
   readonly lastReceivedMs: number;

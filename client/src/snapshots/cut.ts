@@ -1,4 +1,7 @@
-/** Takes a cut: a stamp from every region of a read, such that all held at one instant (docs/internals/snapshots.md). */
+/**
+ * Takes a cut: one stamp (a record of a region's state) from every region of a read, such that all those states existed
+ * at the same instant. See docs/internals/snapshots.md.
+ */
 import { EMPTY_BYTES, fromLatin1, intersection } from "@rhea/common";
 import { LIMITS, ReadCut, ReadKind, SnapshotStep, toBytes, type ReadCutPartInit, type ReadInit } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
@@ -64,7 +67,7 @@ async function stampRange(call: ReadCall, range: Range, pin: boolean, parts: Par
   const stampFirst = async (wanted: Range): Promise<Range | undefined> => {
     const readFor = (_: unknown, route: Route): ReadInit => {
       const { start, end } = intersection(wanted, route);
-      // An older store takes it for a scan.
+      // An older store ignores `snapshot` and runs the scan, so keep it minimal.
       return {
         kind: ReadKind.READ_SCAN,
         key: fromLatin1(start),

@@ -36,7 +36,7 @@ export function ignoreTransient(thrown: unknown): undefined {
   return undefined;
 }
 
-/** Whether every part still is as its stamp says. If so, they all were at the moment of this call. */
+/** Whether every part still matches its stamp. If so, all the stamped states existed together when this call began. */
 export async function areUnchanged(call: ReadCall, parts: readonly Part[]): Promise<boolean> {
   const validate = (part: Part): Promise<Response> => {
     const { keys, stamp, start, end } = part;
@@ -53,7 +53,7 @@ export async function areUnchanged(call: ReadCall, parts: readonly Part[]): Prom
   return responses?.every(({ result }) => result.exists) ?? false;
 }
 
-/** Whether parts that were read at different moments are also the state at one. */
+/** Whether parts that were read at different moments together form the state of a single instant. */
 export async function areOneInstant(call: ReadCall, parts: readonly Part[]): Promise<boolean> {
   return parts.length <= 1 || areUnchanged(call, parts);
 }

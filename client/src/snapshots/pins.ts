@@ -12,11 +12,11 @@ const RECONNECT = { attempts: 3, pauseMs: 200 } as const;
 /** The parts whose store has failed a read, and which are therefore read from their leaders first. */
 const unreachable = new WeakSet<Part>();
 
-/** A failure is left to the lease. */
+/** Failures are ignored, because an unreleased pin expires with its lease. */
 export const releasePins = (ctx: CallContext, parts: readonly Part[]): Promise<void> =>
   sendToStores(ctx, parts, SnapshotStep.SNAPSHOT_RELEASE, RELEASE_TIMEOUT_MS);
 
-/** A failure is left to the next renewal. */
+/** Failures are ignored, because the next renewal tries again. */
 export const renewPins = (ctx: CallContext, parts: readonly Part[], timeoutMs: number): Promise<void> =>
   sendToStores(ctx, parts, SnapshotStep.SNAPSHOT_RENEW, timeoutMs);
 
@@ -48,7 +48,10 @@ interface Readers<T> {
   current(): Promise<readonly [result: T, parts: readonly (Part | undefined)[]]>;
 }
 
-/** Reads from a part's pin. If that is lost, the current state serves while it is the same. Throws SNAPSHOT_EXPIRED. */
+/**
+ * Reads from a part's pin. If the pin is lost, reads the current state instead, provided that it has not changed.
+ * Throws SNAPSHOT_EXPIRED.
+ */
 export async function readPinned<T>(call: ReadCall, part: Part, readers: Readers<T>): Promise<T> {
   const { stamp } = part;
   let cause: RheaError | undefined;

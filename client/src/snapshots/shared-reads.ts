@@ -1,6 +1,6 @@
 /**
- * Lets concurrent calls for the same keys share one read of several regions. Its instant comes after its first round,
- * so it is also within every call that began before that round ended.
+ * Lets concurrent calls for the same keys share one read of several regions. This is linearizable: the read takes
+ * effect after its first round, and calls can join only until that round ends.
  */
 import type { KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";

@@ -7,7 +7,9 @@ import type { CallOptions } from "../options.js";
 import { Operation } from "../sending/operation.js";
 import type { Deadline } from "./deadline.js";
 
-/** Each costs a request. A conflict on a further key replaces the last of them. */
+/**
+ * The maximum number of reserved keys, since each costs a request. A conflict on a further key replaces the last one.
+ */
 const MAX_KEYS = 16;
 /** Outlasts a long poll for another of the transaction's keys. */
 const MIN_LEASE_MS = 2 * RESERVATION_LIMITS.pollMs;

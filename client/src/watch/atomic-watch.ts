@@ -27,7 +27,7 @@ export class RunningAtomicWatch implements AtomicWatch {
   readonly #reader: BatchReader;
   readonly #events = this.#deliver((events) => events);
   readonly #batches = this.#deliver((events) => [events]);
-  /** Whichever of the two is being iterated. */
+  /** The generator being iterated: either events or batches. */
   #inUse: AsyncGenerator | undefined;
   #ending: RheaError | "closed" | undefined;
   readonly #onAbort = (): void => this.#end(false);
@@ -73,7 +73,7 @@ export class RunningAtomicWatch implements AtomicWatch {
       throw new RheaError("INVALID_ARGUMENT", "watch: iterate over its events or over its batches, not both");
     return {
       next: () => items.next(),
-      // A generator would first wait for the item that it has been asked for.
+      // Close first, because a generator's `return` waits for a pending `next`.
       return: () => {
         this.close();
         return items.return();

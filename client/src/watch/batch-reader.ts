@@ -43,7 +43,7 @@ export class BatchReader {
   readonly #options: BatchOptions;
   readonly #requests: PageRequests;
   readonly #stop = new AbortController();
-  /** Invariant: between commits it moves only over stretches without a change. */
+  /** Invariant: only `commit` moves the position past a change. */
   #position: Part[];
   /** Long polls by range. They outlive a batch, because a cancelled poll would stay parked on its store. */
   readonly #polls = new Map<string, Part>();

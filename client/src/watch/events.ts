@@ -14,7 +14,10 @@ export interface WatchEventBase {
   readonly isPreviousOmitted?: true;
 }
 
-/** A change of one key. `expire`: its time to live was over. A delete of an absent key is no change, but for the limit at `isPreviousOmitted`. */
+/**
+ * A change of one key. `expire` means that its TTL ran out. Deleting an absent key produces no event, except beyond the
+ * limit described at `isPreviousOmitted`.
+ */
 export type WatchEvent =
   | (WatchEventBase & {
       readonly kind: "put";

@@ -1,6 +1,16 @@
 /**
  * The resume position of a watch, and its encoding as a token. Each region has its own change log, so there is one log position (mark) per subrange.
  * Pure.
+ *
+ * For example, a watch of [a, z) across a split and a merge. `@n` is the step of the mark to read from next:
+ *
+ *     the watch starts in one region            [a, z)@10
+ *     the region splits at "m"                  [a, z)@10              both halves are polled from 10
+ *     the right half delivers a page            [a, m)@10  [m, z)@16   advance
+ *     the left half delivers a page             [a, m)@12  [m, z)@16   advance
+ *     they merge, and both polls reach step 20  [a, z)@20              coalesce
+ *
+ * A mark stays valid throughout, because a region inherits the revision and change logs of its ancestors.
  */
 import { RheaError, fromLatin1, intersection, overlaps, toLatin1 } from "@rhea/common";
 import { WatchPosition, type ChangeMark } from "@rhea/proto";

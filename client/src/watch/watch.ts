@@ -80,7 +80,7 @@ export class RunningWatch implements Watch {
   [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
     return {
       next: () => this.#events.next(),
-      // A generator would first wait for the event that it has been asked for.
+      // Close first, because a generator's `return` waits for a pending `next`.
       return: () => {
         this.close();
         return this.#events.return();

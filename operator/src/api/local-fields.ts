@@ -1,3 +1,4 @@
+/** Adapts a RheaCluster's spec to local processes, on which its Kubernetes-only fields have no effect. */
 import { valueAt, type RheaCluster } from "@rhea/resources";
 import { resolveCluster, type DesiredCluster } from "./resolve.js";
 

@@ -70,7 +70,7 @@ export interface DesiredAutoscale {
 
 /** How keyspaces are served. */
 export interface DesiredEtcd extends Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain"> {
-  /** For the stores' certificates, beside those of the Service. */
+  /** Extra DNS names for the stores' certificates, in addition to those of the Service. */
   readonly dnsNames: readonly string[];
   /** Absent: all namespaces. */
   readonly clientNamespaceLabels: Readonly<Record<string, string>> | undefined;
@@ -83,7 +83,7 @@ export interface DesiredGateway extends Pick<GatewaySpec, "certificateSecret"> {
   readonly replicas: number;
   readonly pod: DesiredPod;
   readonly serviceType: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** For its certificate, beside those of the Service. */
+  /** Extra DNS names for the gateway's certificate, in addition to those of the Service. */
   readonly dnsNames: readonly string[];
 }
 
@@ -119,7 +119,7 @@ export interface DesiredCluster {
   readonly merge: Required<MergeSpec>;
   /** Store labels that identify failure domains, widest first. */
   readonly locationLabels: readonly string[];
-  /** One of them, or empty. */
+  /** The location label at which voters must be separated; empty for none. */
   readonly isolationLevel: string;
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
@@ -134,7 +134,7 @@ export interface DesiredCluster {
   readonly suspend: boolean;
   readonly deletionPolicy: "Retain" | "Delete";
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
-  /** As PD keeps them. */
+  /** The users, without the fields that PD does not store. */
   readonly users: readonly Omit<UserSpec, "secretNamespaces" | "serviceAccounts">[];
   readonly gateway?: DesiredGateway;
   /** Absent: no keyspace is served. */

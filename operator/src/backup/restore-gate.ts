@@ -17,13 +17,16 @@ export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "me
  */
 export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete";
 
-/** With any of these, a second restore would miss the backups taken since the first. */
+/**
+ * The fields of `restoreFrom` that select a fixed source. If one stays set, a second restore would miss the backups
+ * taken since the first.
+ */
 const PINNING_FIELDS = ["source", "sourceClusterId", "time", "id"] as const;
 const PINNING_ADVICE = "; so that a later restore takes this cluster's newest backup, remove ";
 /** The reasons of a Restored condition that need a person. */
 const STALLED_REASONS = ["RestoreFailed", "RestoreIncomplete", "AwaitingRestore", "BackupsExist", "CheckFailed"];
 
-/** Without a view, the last Restored condition decides. */
+/** Derives the gate's state from PD's view or, without a view, from the last Restored condition. */
 export function gateOf(
   spec: RheaClusterSpec,
   conditions: readonly BackupCondition[] = [],

@@ -9,7 +9,7 @@ export interface SecretContent {
 
 /** A CA with its chain. */
 export interface Authority {
-  /** The issuer first; above it intermediate ones and roots, if it is not its own root. */
+  /** The signing certificate, followed by its intermediates and roots unless it is self-signed. */
   readonly certificates: readonly string[];
   /** Describes the issuer's certificate. */
   readonly info: CertificateInfo;

@@ -8,7 +8,7 @@ import { ANNOTATIONS, type LeafAction } from "./leaf.js";
 import type { CertificateAction } from "./plan-certificates.js";
 import { verificationError } from "./verify.js";
 
-/** A Secret's new contents. Data and annotations of others in it stay theirs. */
+/** A Secret's new contents. Entries and annotations that others added are preserved. */
 export interface SecretWrite {
   readonly name: string;
   readonly data: Readonly<Record<string, string>>;

@@ -35,7 +35,7 @@ async function newKey(): Promise<{ pair: webcrypto.CryptoKeyPair; keyPem: string
   return { pair, keyPem: KeyObject.from(pair.privateKey).export({ type: "pkcs8", format: "pem" }).toString() };
 }
 
-/** Names may hold anything; quotes and backslashes would end the text form. */
+/** Removes quotes and backslashes, which would break the quoted distinguished name. */
 function commonNameOf(name: string): string {
   return `CN="${name.replace(/[\\"]/g, "")}"`;
 }
@@ -46,7 +46,7 @@ const CURVES: Readonly<Record<string, { readonly namedCurve: string; readonly ha
   secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
 };
 
-/** How an authority's key signs; a given one may be RSA or of another curve. */
+/** The signature algorithm for a CA's key. A user-provided key may be RSA, or use another curve. */
 function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject) {
   if (type === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
   const curve = CURVES[details?.namedCurve ?? ""];
@@ -96,7 +96,7 @@ export interface CertificateRequest {
   readonly commonName: string;
   readonly dnsNames: readonly string[];
   readonly ipAddresses?: readonly string[] | undefined;
-  /** Names its owner's cluster and role: `callerUri` of common. */
+  /** The URI SAN that names the holder's cluster and role. See `callerUri` in @rhea/common. */
   readonly uri: string;
   readonly usages: Usage;
 }

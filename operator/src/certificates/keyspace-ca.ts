@@ -43,7 +43,10 @@ export function readKeyspaceCa(
   };
 }
 
-/** Says whether a client's certificate can stay. `due`: it works, and is to be renewed. `other`: it is no certificate of this CA with its key. */
+/**
+ * Says whether a client's certificate can stay. `due`: it works, and is to be renewed. `other`: it was not issued by
+ * this CA, or does not match its key.
+ */
 export function checkKeyspaceLeaf(
   { certPem, keyPem }: KeyPair,
   ca: KeyspaceCa,
@@ -65,7 +68,7 @@ export function issueForKeyspace(ca: KeyPair, validMs: number, nowMs: number, rn
   return issue({ ca, commonName: "root", dnsNames: [], usages: "client", validMs, nowMs, rng });
 }
 
-/** Writes the same certificates always as the same text: some clients restart when it changes. */
+/** Sorts and deduplicates a PEM bundle, because some clients restart whenever its text changes. */
 export function trustBundle(pem: string): string {
   return [...new Set(splitPem(pem))].sort().join("");
 }

@@ -20,7 +20,7 @@ export interface LeafAction {
   readonly kind: "write-leaf";
   readonly name: string;
   readonly reason: string;
-  /** All of the Secret's data that is ours, but for what is to be issued. */
+  /** The entries that the operator manages, except a certificate and key that are yet to be issued. */
   readonly data: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   /** Absent: the certificate stays, and only other entries change. */
@@ -46,7 +46,7 @@ function isSameSet(one: readonly string[], other: readonly string[]): boolean {
   return [...new Set(one)].sort().join(",") === [...new Set(other)].sort().join(",");
 }
 
-/** When it is to be renewed. One that already lasts as long as its authority gains nothing by it. */
+/** When a certificate is due for renewal. Infinity if it expires with its CA, since a new one would last no longer. */
 export function renewalTimeMs(info: CertificateInfo, active: Authority, renewBeforeRatio: number): number {
   if (info.notAfterMs >= active.info.notAfterMs - 1_000) return Infinity;
   return info.notAfterMs - (info.notAfterMs - info.notBeforeMs) * renewBeforeRatio;

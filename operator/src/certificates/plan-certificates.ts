@@ -1,21 +1,26 @@
 /**
- * Decides what must be issued next: pure, from the Secrets as they are. All state is in the Secrets themselves, so an operator that is killed
- * between any two writes resumes from their state.
+ * Plans the next writes to a cluster's CA and certificate Secrets. Pure. All state is in the Secrets, so an operator
+ * that is killed between two writes resumes where it stopped.
  *
- * A new authority comes in by three writes to the authority's Secret, each after every certificate Secret has followed the one before:
+ * A CA rotation takes three writes to the CA's Secret. After each, the leaf Secrets are updated to match. For example,
+ * from CA A to CA B with the default policy:
  *
- * | the authority's Secret holds | name | certificates are issued by | their ca.crt holds | continues |
- * |---|---|---|---|---|
- * | nothing, and no Secret trusts any CA | absent | nobody | - | `create`, at once |
- * | nothing, but Secrets trust a CA (it was deleted) | absent | nobody | as found | `distribute`: a new CA beside the one found, whose key is lost |
- * | ca | steady | ca | ca | `distribute`, when a new CA is wanted: by age, by annotation, the given CA is another, the key is gone |
- * | ca, next-ca | distributing | ca (if its key is there) | ca, next-ca | `activate`, once all ca.crt are so for `propagationMs`; next-ca is exchanged if another one is wanted meanwhile |
- * | ca, old-ca | replacing | ca | ca, old-ca | `drop`, once all are issued by ca for `overlapMs` (at least `propagationMs`) |
- * | ca, next-ca, old-ca | distributing | ca (if its key is there) | all three | `activate`, as above |
- * | what cannot be read or does not fit | damaged | nobody | as found | blocked |
+ *     time     write        phase          CA's Secret       leaves signed by   leaves trust
+ *                           steady         ca=A              A                  A
+ *     0        distribute   distributing   ca=A, next-ca=B   A                  A, B
+ *     2 min    activate     replacing      ca=B, old-ca=A    B                  A, B
+ *     62 min   drop         steady         ca=B              B                  B
  *
- * `activate` makes ca an old-ca and next-ca the ca; `drop` removes old-ca. So at every moment each certificate in use is signed by a CA that is
- * in everybody's file, also in those that kubelet has not refreshed yet. An authority that has expired is no reason to wait: nothing verifies.
+ * `activate` waits `propagationMs` after the last leaf got B. `drop` waits `overlapMs` (at least `propagationMs`) after
+ * the last leaf was reissued. So every certificate in use is trusted everywhere, even in pods whose files the kubelet
+ * has not refreshed yet.
+ *
+ * A rotation starts when the CA nears its expiry or loses its key, on the `rotate-ca` annotation, or when the user
+ * provides another CA. The special cases are:
+ * - No CA Secret: `create` makes one. If leaves still trust the deleted CA, a rotation starts from that CA instead.
+ * - The active CA has expired: `activate` does not wait for propagation, because nothing verifies anyway.
+ * - The user provides another CA during a rotation: it becomes next-ca, and any old-ca stays trusted.
+ * - The CA Secret is unreadable or inconsistent: the phase is `damaged`, and nothing is written.
  */
 import type { Authority } from "./authority.js";
 import { bundle, isSameAuthority, isSameBundle, readAuthority, readCertificates, readUserCa } from "./authority.js";
@@ -28,7 +33,7 @@ export interface CaAction {
   readonly step: "create" | "distribute" | "activate" | "drop";
   readonly name: string;
   readonly reason: string;
-  /** All of the Secret's data, but for what is to be made. */
+  /** The Secret's entries, except those of a CA that is yet to be generated. */
   readonly data: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
   /** The authority to make, by the prefix of its keys in the data. */
@@ -38,7 +43,7 @@ export interface CaAction {
 /** One write. */
 export type CertificateAction = CaAction | LeafAction;
 
-/** When the authority expires, and the first of the certificates; Unix milliseconds. Undefined where there is none. */
+/** When the CA expires, and when the first leaf certificate does, in Unix ms. Undefined if there is none. */
 export interface Expiries {
   readonly caExpiresMs: number | undefined;
   readonly nextExpiryMs: number | undefined;
@@ -183,7 +188,7 @@ function rotationAnnotations({ ca, rotateCa }: CertificateInput): Readonly<Recor
 
 function bootstrapCa(input: CertificateInput, userCa: UserCa): CaAction {
   const common = { kind: "write-ca", name: input.caName, annotations: rotationAnnotations(input) } as const;
-  // Another cluster's CA must never pass for one of this.
+  // Skip bundles that include another cluster's CAs, which must never be adopted as this cluster's.
   const own = input.wanted.filter(({ extraCas }) => extraCas === undefined);
   const found = bundle(...own.map(({ name }) => parseOrEmpty(input.leaves.get(name)?.data["ca.crt"])));
   const [first, ...others] = found;

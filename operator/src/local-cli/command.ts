@@ -1,3 +1,4 @@
+/** The command line of `rhea` and `npm start`. */
 import { RheaError } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";

@@ -1,3 +1,4 @@
+/** Derives a RheaCluster's status conditions from the plan and the cluster's health. */
 import type { Condition } from "@rhea/resources";
 import { describeStep, type Action, type Blocked } from "./action.js";
 

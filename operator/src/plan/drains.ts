@@ -1,3 +1,4 @@
+/** The part of the plan that starts, cancels and completes the drains of stores. */
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { spreadLossByReplacement } from "./spread.js";
 import {

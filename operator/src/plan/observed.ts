@@ -41,7 +41,7 @@ export type ProcessState =
       readonly failures: number;
       /** Since when it has been failing. */
       readonly failingSinceMs: number;
-      /** As for a running process: what it would be started with differs from what is wanted. */
+      /** Describes the changed settings that require a restart, if any. */
       readonly outdated?: string;
       /** The kubelet restarts it, so the plan intervenes only if its settings are outdated. Default false. */
       readonly restartsByItself?: boolean;
@@ -177,7 +177,7 @@ export interface PdRegion {
   readonly isFullyReplicated: boolean;
   /** It accepts only deletes, because too many of its voters are low on space. */
   readonly isDiskFull?: true;
-  /** How it breaks the isolation level, or is kept from its repair by it; empty or absent if neither. */
+  /** How the region violates the isolation level, or why that level blocks its repair. Empty or absent otherwise. */
   readonly isolationProblem?: string;
 }
 
@@ -190,7 +190,7 @@ export interface PdOperation {
   readonly isRunning: boolean;
   readonly succeeded: boolean;
   readonly finishedMsAgo: number;
-  /** The store that loses a peer by it; 0 if none does. */
+  /** The store from which the operation removes a peer; 0 if there is none. */
   readonly fromStoreId: number;
   /** Why it was made. */
   readonly reason: string;

@@ -112,7 +112,7 @@ export interface PdQuorum {
   readonly voters: number;
   readonly healthy: number;
   readonly needed: number;
-  /** The three numbers in words. */
+  /** The counts as a phrase for status messages. */
   readonly text: string;
 }
 

@@ -1,3 +1,4 @@
+/** The planner's entry point, which combines the parts of the plan. */
 import type { DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
 import { EMPTY_PLAN, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";

@@ -43,7 +43,10 @@ export function evaluatePressure(reports: readonly (PdPressure | undefined)[], a
   return worst ?? { isHigh: false, minStores: Math.max(0, ...signals.map(({ minStores }) => minStores)) };
 }
 
-/** While half of the stores keep up, PD has somewhere to move load. */
+/**
+ * Asks for another store only if more than half of the stores exceed the target with load that can be divided. Until
+ * then, PD can move load to the others.
+ */
 function evaluateQueueing(stores: readonly PdPressure[], targetMs: number): Pressure {
   const slow = stores.filter(({ queueDelayMs }) => queueDelayMs > targetMs);
   const busy = stores.reduce((sum, { busyPercent }) => sum + busyPercent, 0);

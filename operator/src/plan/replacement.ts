@@ -1,3 +1,4 @@
+/** The part of the plan that moves replicas off dead stores, and deletes stores that are removed. */
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
 import { isMember, isServing, neverRegistered, type Context, type ClassifiedStore } from "./store-health.js";
@@ -199,7 +200,7 @@ function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView)
     if (!neverRegistered(store, context)) return protectUnknownStore(store);
     return deleteUnregistered(store, `dead: ${health.why}`);
   }
-  // Until PD knows of the loss it may put peers there, which a view from before that does not show.
+  // Wait for a view in which PD knows of the loss. Until then PD may add peers that this view does not show.
   if (health.isDiskLost && !pd.diskLost) return EMPTY_PLAN;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;
   if (left > 0 || pd.regionCount > 0) return EMPTY_PLAN;

@@ -1,3 +1,16 @@
+/**
+ * The part of the plan that restarts processes with outdated settings. For example, after an image change, and once PD
+ * is updated, successive reconciles handle one store like this:
+ *
+ *     observed                                  planned
+ *     outdated, no eviction lease               evictLeaders for 60 s
+ *     outdated, lease, 12 leaders               wait (at most 30 s)
+ *     outdated, lease, no leaders               restartProcess
+ *     up to date, lease, peers catching up      wait, and renew the lease if under 20 s are left
+ *     up to date, lease, all fully replicated   releaseLeaders; the next store follows
+ *
+ * The lease also marks the store in progress, so the operator keeps no rollout state of its own.
+ */
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { isResponsive, isMember, isServing, type Context } from "./store-health.js";
 import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-state.js";
@@ -87,7 +100,10 @@ function rollStores(context: Context): PlanPart {
   return joinParts(renew(current), reportStall(current, remaining));
 }
 
-/** A store can serve in a pod whose sidecar fails. If that reached every pod, Services would have no endpoints. */
+/**
+ * Blocks the rollout while an updated pod is not ready. Its store may serve although a sidecar fails, but if that
+ * spread to every pod, Services would have no endpoints.
+ */
 function unreadyPod(members: readonly RegisteredStore[], next: RegisteredStore, now: number): PlanPart | undefined {
   if (isPodUnready(next.record.process)) return undefined;
   for (const { name, process } of members.map(({ record }) => record)) {

@@ -1,3 +1,4 @@
+/** Chooses which store a scale-in removes. */
 import { soleInDomain } from "./isolation.js";
 import type { Context, ClassifiedStore } from "./store-health.js";
 import type { Host, PdStore } from "./observed.js";

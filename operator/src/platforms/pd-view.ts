@@ -1,3 +1,4 @@
+/** Converts the responses of PD's admin API into the planner's `PdView`, for both platforms. */
 import type { Admin } from "@rhea/client";
 import {
   CLUSTER_SETTINGS,
@@ -16,7 +17,7 @@ import type { PdOperation, PdRegion, PdStore, PdView } from "../plan/index.js";
 /** How many finished operations are asked for: enough to see the failures of the last seconds. */
 const OPERATIONS = 200;
 
-/** Regions asked for at once. Users choose the bounds of regions, 8 KiB for each, and a page must fit into a message of 16 MiB. */
+/** Regions per page. A region's two boundary keys can take 8 KiB, and a page must fit into a 16 MiB message. */
 const REGION_PAGE = 1_000;
 
 const STATES: Readonly<Record<StoreState, PdStore["state"]>> = {

@@ -94,7 +94,7 @@ function isObserved(write: Write, view: InformerView<KubeObject>): boolean {
     const isAnother = uid !== undefined && cached?.uid !== uid;
     return cached === undefined || isAnother || cached.deletionTimestamp !== undefined;
   }
-  // The version of the whole cache settles it too: the object may have been deleted by another since.
+  // The cache's own resource version counts too, because another client may have deleted the object since.
   return [cached?.resourceVersion, view.resourceVersion].some(
     (version) => version !== undefined && isAtLeast(version, resourceVersion),
   );

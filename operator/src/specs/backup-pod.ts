@@ -93,7 +93,8 @@ function containerOf({ cluster, desired, image, job }: BackupPodInput): Containe
     env: [
       { name: "RHEA_DUAL_STACK", value: "true" },
       { name: "RHEA_CLUSTER_FILE", value: "/etc/rhea/client/cluster.json" },
-      // A guest starts without a check of the destination, so its backups must not supersede those of its name.
+      // A guest cluster starts without checking the destination, so it gets no name: its backups must not supersede
+      // those of an earlier cluster of that name.
       ...(cluster.pdCluster === undefined ? [{ name: "RHEA_CLUSTER_NAME", value: cluster.name }] : []),
       ...(credentialsSecret === undefined ? [] : credentials(credentialsSecret)),
       ...(caSecret === undefined ? [] : [{ name: "NODE_EXTRA_CA_CERTS", value: "/etc/rhea/s3-ca/ca.crt" }]),

@@ -61,7 +61,10 @@ export const REQUESTED_CLASS_ANNOTATION = "rheakv.io/requested-class";
 export const DEFAULT_CLASS = "(default)";
 /** Annotation of a store's claims: it began with a volume for its log, so without that its data are lost. */
 export const LOG_VOLUME_ANNOTATION = "rheakv.io/log-volume";
-/** Annotation of volume claims: the cluster whose data they hold. On a RheaCluster a user names the id that it is to begin with. */
+/**
+ * Annotation of volume claims: the id of the cluster whose data they hold. Users set it on a RheaCluster to choose its
+ * initial id.
+ */
 export const CLUSTER_ID_ANNOTATION = "rheakv.io/cluster-id";
 /** Annotation of Services: the lowest ordinal that was never assigned. */
 export const NEXT_ORDINAL_ANNOTATION = "rheakv.io/next-ordinal";
@@ -127,7 +130,7 @@ export function etcdServiceName(cluster: Named): string {
   return `${cluster.name}-etcd`;
 }
 
-/** Returns its DNS name. */
+/** Returns the DNS name of the etcd Service. */
 export function etcdHost(cluster: NamespacedName): string {
   return `${etcdServiceName(cluster)}.${cluster.namespace}.svc`;
 }
@@ -161,12 +164,12 @@ export function tlsSecretName(member: string): string {
   return `${member}-tls`;
 }
 
-/** Returns the name of what applications mount: certificate authority, certificate, key, addresses. */
+/** Returns the name of the Secret that applications mount, with the CA, a certificate, its key and the addresses. */
 export function clientSecretName(cluster: Named): string {
   return `${cluster.name}-client`;
 }
 
-/** Returns the name of the same for one of `spec.users`. */
+/** Returns the name of the client Secret for one of `spec.users`. */
 export function userSecretName(cluster: Named, user: string): string {
   return `${cluster.name}-user-${user}`;
 }

@@ -11,7 +11,10 @@ import { MANAGED_BY, MANAGER } from "./identity.js";
 
 /** Label of a keyspace's Secrets: its name. */
 export const KEYSPACE_LABEL = "rheakv.io/keyspace";
-/** Label of a keyspace's Secrets: its cluster. Not the cluster's own label, which would make them the cluster's to write. */
+/**
+ * Label of a keyspace's Secrets: the cluster's name. It differs from the usual cluster label, so that the cluster's
+ * reconciler does not manage these Secrets.
+ */
 export const KEYSPACE_CLUSTER_LABEL = "rheakv.io/keyspace-cluster";
 /** Label of a keyspace's Secrets, only outside its cluster's namespace: that namespace. */
 export const KEYSPACE_CLUSTER_NAMESPACE_LABEL = "rheakv.io/keyspace-cluster-namespace";

@@ -1,9 +1,12 @@
+/** Builds the NetworkPolicies of a cluster, its backup pods and its gateway. */
 import type { DesiredCluster, DesiredEtcd } from "../api/index.js";
 import type { NetworkPolicy } from "../kube/index.js";
 import { etcdPorts } from "./etcd-ports.js";
 import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Workload } from "./identity.js";
 
-/** The second one is OpenShift's. Where the resolver runs differs from cluster to cluster. */
+/**
+ * OpenShift's DNS uses 5353. The policy selects DNS by port, because the resolver's location varies between clusters.
+ */
 const DNS_PORTS = [53, 5353];
 /** A policy cannot select the API server, and sees its port behind the Service. The last two are minikube's and MicroK8s'. */
 const API_SERVER_PORTS = [443, 6443, 8443, 16443];

@@ -13,7 +13,7 @@ export interface PdPodInput extends PodInput {
   readonly isInitialised: boolean;
   /** A new cluster starts closed to clients, if its image can do that. */
   readonly awaitsRestore?: boolean;
-  /** The spec has `restoreFrom`, so an image that cannot must not start a new cluster. */
+  /** The spec has `restoreFrom`, so an image that cannot start closed must not start a new cluster at all. */
   readonly requiresRestore?: boolean;
   /** Names of the other members. */
   readonly others: readonly string[];
@@ -31,7 +31,8 @@ export function buildPdPod(input: PdPodInput): Pod {
   const join = [...others.map((other) => memberAddress(cluster, "pd", other)), serviceAddress(cluster, "pd")];
   const { configMap, paths = [] } = desired.plugins;
   const plugins = configMap === undefined ? paths : [...paths, PLUGINS_DIRECTORY];
-  // An older image ignores the variable and refuses the flag: an existing cluster keeps running, and a new one does not start empty.
+  // An older image ignores RHEA_AWAIT_RESTORE, but refuses this flag. Passing the flag only to a new cluster keeps it
+  // from starting empty, while an existing cluster keeps running.
   const awaitRestore = input.requiresRestore === true && !hasServed ? true : undefined;
   const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins, awaitRestore };
   const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";

@@ -53,7 +53,9 @@ export const TLS_FILES = {
   "tls.keyFile": `${PATHS.tls}/tls.key`,
 };
 
-/** The log's directory. Like the data's it lies below the volume's root: a new file system is not an empty directory. */
+/**
+ * The log's directory. Like the data directory, it is below the volume's root, because a new file system is not empty.
+ */
 export const LOG_DIRECTORY = `${PATHS.log}/log`;
 
 /** Where a store finds the ConfigMap of procedures. */
@@ -74,7 +76,7 @@ export interface PodInput {
 
 interface PodOptions extends PodInput {
   readonly component: Component;
-  /** Those that only this component has. */
+  /** The settings that are specific to this component. */
   readonly settings: ProcessSettings;
   readonly hasLogVolume: boolean;
   /** For a store: the name of a ConfigMap. */
@@ -203,7 +205,8 @@ function containerOf(options: PodOptions, { resources }: DesiredPod): Container 
         ? []
         : [fromField("RHEA_INITIAL_STATE", `metadata.annotations['${INITIAL_STATE_ANNOTATION}']`)]),
       ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
-      // Not as flags, which an earlier version would refuse. Given [::], it would fail on a kernel without IPv6.
+      // These are variables, because an earlier version would refuse unknown flags. Passing [::] as the address would
+      // make that version fail on a kernel without IPv6.
       { name: "RHEA_DUAL_STACK", value: "true" },
       ...(options.awaitsRestore === true ? [{ name: "RHEA_AWAIT_RESTORE", value: "true" }] : []),
       ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),

@@ -42,7 +42,10 @@ export function buildService(
   };
 }
 
-/** Builds the service of keyspaces, over the stores that are ready. The pods' port goes by name, which leaves out those that do not have it yet. */
+/**
+ * Builds the etcd Service, which selects the ready stores. Target ports are named, so pods that do not have a port yet
+ * get no traffic for it.
+ */
 export function buildEtcdService(cluster: ClusterIdentity, etcd: DesiredEtcd | undefined): Service {
   const { type = "ClusterIP", metadata } = etcd?.service ?? {};
   return {

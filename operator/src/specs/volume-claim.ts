@@ -1,3 +1,4 @@
+/** Builds the PersistentVolumeClaims of stores and PD members. */
 import type { MetadataSpec, DesiredStorage } from "../api/index.js";
 import type { ObjectMeta, PersistentVolumeClaim } from "../kube/index.js";
 import {

@@ -29,7 +29,10 @@ export function boundClaims(
     .sort((a, b) => quantityBytes(grantedSize(a)) - quantityBytes(grantedSize(b)));
 }
 
-/** The CRD's rules read these. They take the smallest claim, so that a size which only some claims reached can be taken back. */
+/**
+ * Computes `status.minVolumeSizes`, below which the CRD's rules refuse a size. Each is that of the smallest claim, so
+ * that an expansion which only some claims completed can be reverted.
+ */
 export function minVolumeSizes(objects: ClusterObjects): RheaClusterStatus["minVolumeSizes"] {
   const { desired, claims } = objects;
   if (desired.mode === "Paused" && claims.pd.size + claims.store.size === 0) return undefined;

@@ -1,3 +1,4 @@
+/** Decides which certificates a cluster needs, with their names, roles and usages. */
 import { callerUri } from "@rhea/common";
 import { routeDnsNames } from "../../api/index.js";
 import type { DesiredLeaf } from "../../certificates/index.js";

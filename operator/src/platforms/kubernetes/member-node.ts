@@ -1,3 +1,4 @@
+/** Maps a store or PD member to its Kubernetes node, which the planner calls a host. */
 import type { Node, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import type { Host } from "../../plan/index.js";
 import type { Caches } from "./deps.js";

@@ -16,8 +16,8 @@ export interface MemberVolume {
 }
 
 /**
- * Whether a store has a volume for its log. One that has served finds its log where it began: a RheaCluster that was replaced by one with another
- * `stores.logStorage` neither lacks a volume nor has one too many.
+ * Whether a store has a separate log volume. A store that has served keeps its original layout, even if its RheaCluster
+ * was recreated with a different `stores.logStorage`.
  */
 export function hasLogVolume({ claims, pods, desired }: ClusterObjects, name: string): boolean {
   const log = claimName(name, "log");
@@ -25,7 +25,7 @@ export function hasLogVolume({ claims, pods, desired }: ClusterObjects, name: st
   const annotations = claims.store.get(claimName(name, "data"))?.metadata?.annotations;
   if (annotations?.[LOG_VOLUME_ANNOTATION] === "true") return true;
   if (annotations?.[INITIALISED_ANNOTATION] !== "true") return desired.logStorage !== undefined;
-  // It predates the annotation. If this guess is wrong, the store finds no log and refuses to serve.
+  // The claim may predate the annotation. If this guess is wrong, the store finds no log and refuses to serve.
   const mounted = pods.store.get(name)?.spec?.volumes ?? [];
   return mounted.some(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName === log);
 }

@@ -90,7 +90,7 @@ function imageProblem(pod: Pod): Problem | undefined {
   const waiting = status?.state?.waiting;
   if (waiting?.reason === undefined || !IMAGE_REASONS.has(waiting.reason)) return undefined;
   const image = rheaContainer(pod)?.image ?? "";
-  // The kubelet's message alternates between the error and the back-off: the words here stay the same.
+  // Use a fixed text, because the kubelet's message alternates between the error and the back-off.
   return {
     cause: "image",
     why: `the image ${image} cannot be pulled: load it onto the nodes, set imagePullSecrets, or correct spec.image or spec.version`,

@@ -123,7 +123,10 @@ async function replaceLostCluster(context: ReconcileContext): Promise<{ readonly
   return { requeueAfterMs: BUSY_MS };
 }
 
-/** A watch can be silent for minutes. Other actions keep the cluster serving, but `suspend` does not, so the API server must confirm it. */
+/**
+ * Whether a suspension was planned from an outdated spec. The cache can lag by minutes and suspending stops the
+ * cluster, so the generation is confirmed with the API server.
+ */
 async function isSuspendOutdated(
   { kube }: PlatformDeps,
   { desired, identity: { namespace, name } }: ClusterObjects,

@@ -1,3 +1,4 @@
+/** What the reconciler remembers about a cluster between reconciles. */
 import type { Admin } from "@rhea/client";
 import type { AgentReport, LastPoint } from "../../backup/index.js";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";

@@ -155,7 +155,7 @@ function isInitialised(
   name: string,
   pod: Pod | undefined,
 ): boolean {
-  // Any of its volumes: of a member that is being deleted the log may be all that is left.
+  // Check all its claims, because a partly deleted member may have only its log claim left.
   const claims = claimsOf(objects, component, name);
   if (claims.some(({ metadata }) => metadata?.annotations?.[INITIALISED_ANNOTATION] === "true")) return true;
   if (component === "store") {

@@ -16,7 +16,8 @@ export async function syncLabels(
   logger: Logger,
 ): Promise<readonly Blocked[]> {
   if (view === undefined || view.ageMs > MAX_VIEW_AGE_MS) return [];
-  // A store knows its host by itself. Any label but these two is the node's label of that name.
+  // A store sets "host" itself. "zone" comes from the node's topology label, and any other from the node label of the
+  // same name.
   const names = [...new Set(["zone", ...labelNames(view.config.locationLabels ?? "")])].filter((one) => one !== "host");
   for (const { name, process, host } of stores) {
     const known = view.stores.find((store) => store.name === name && store.state !== "tombstone");

@@ -58,7 +58,7 @@ export async function syncMembers(
         const extra = metadataPatch(extraClaimMetadata(storage.metadata), claim.metadata);
         const resize = resizeOf(claim, storage.size, caches.storageclasses.store);
         if (resize.kind === "impossible") others.push({ object: name, reason: resize.why });
-        // One after the other: a quota may refuse the size.
+        // Patch the metadata before the size, and separately, because a quota may refuse the size.
         if (metadata !== undefined) unpersisted.push(...(await patch({ metadata })));
         else {
           const size = "patch" in resize ? resize.patch : undefined;

@@ -1,3 +1,4 @@
+/** Applies the RheaData documents of a local cluster's file. */
 import { RheaError, silentLogger } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import {

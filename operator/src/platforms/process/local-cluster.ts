@@ -1,3 +1,4 @@
+/** Starts a cluster of local processes, and runs its reconcile loop. */
 import { dirname, resolve } from "node:path";
 import { InvariantError, RheaError, writeError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";

@@ -57,7 +57,7 @@ export class LocalGateway {
         return;
       }
     }
-    // By then PD and the stores have their ports.
+    // Wait for a running store, because PD and the stores have their ports only by then.
     if (!platform.state.stores.some(({ name }) => platform.supervisor.state(name).kind === "running")) return;
     this.#hasAnswered = false;
     await platform.startGateway(desired);

@@ -1,3 +1,4 @@
+/** Builds a local cluster's status from the plan and the state of its processes. */
 import type { Condition, StoreStatus } from "../../api/index.js";
 import { describeBlocked, type Plan, type ProcessState } from "../../plan/index.js";
 import { isReady, withTimes } from "../conditions.js";

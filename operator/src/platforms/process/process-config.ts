@@ -46,7 +46,7 @@ export function pdConfig(
 ): string {
   const { name, initialised } = entry;
   const others = pdAddresses({ pds: state.pds.filter((other) => other.name !== name) });
-  // A store gets its identity from PD, also while no operator is there to see it.
+  // Check for identity files too, because a store may have registered while no operator was running.
   const hasServed =
     [...state.pds, ...state.stores].some((other) => other.initialised) ||
     state.stores.some((store) => existsSync(join(layout.storeDir(store.name), "data", "identity.json")));

@@ -1,3 +1,4 @@
+/** Reads and writes state.json, in which the local operator records its members, their ports and the spec. */
 import { mkdirSync, readFileSync } from "node:fs";
 import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
@@ -7,7 +8,7 @@ import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { ProcessIdentity } from "./process-identity.js";
 
-/** 1 had one PD member, under the key `pd`. */
+/** The version of the state file's format. Format 1 had a single PD member, under the key `pd`. */
 const FORMAT = 2;
 /** The id that all clusters had before ids were random. */
 export const SHARED_CLUSTER_ID = 1;
@@ -136,7 +137,7 @@ function parse(text: string, layout: Layout): Unchecked {
   throw corrupt(layout, "has no format number");
 }
 
-/** Reads a state of format 1 as one of this format. */
+/** Upgrades a state of format 1 to the current format. */
 function withMembers(state: Unchecked): Unchecked {
   if (state.format !== 1) return state;
   const { pd, ...rest } = state;

@@ -1,3 +1,4 @@
+/** Renders a local cluster's status table and usage hints for the terminal. */
 import { relative } from "node:path";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import { CHECKOUT_COMMANDS, quote, rheactlCommand, startCommand } from "./command-names.js";
@@ -5,7 +6,7 @@ import type { LocalStatus, ProcessRow } from "./local-status.js";
 import { localAddress } from "./ports.js";
 
 const HEADINGS = ["NAME", "STATE", "PID", "ADDRESS", "STATUS", "REGIONS", "LEADERS", "ETCD", "DATA", "LOG"] as const;
-/** The columns of paths: where lines are narrow they stand in a table of their own. */
+/** The index of the first path column. On a narrow terminal, the paths get a separate table. */
 const FIRST_PATH = HEADINGS.indexOf("DATA");
 /** Any store serves every keyspace, and three fit in a line. */
 const ENDPOINTS_SHOWN = 3;
@@ -117,7 +118,7 @@ function renderProcesses(rows: readonly (readonly string[])[], columns: number):
   const whole = renderTable(rows);
   if (fits(whole)) return whole;
   const paths = rows.map((row) => [row[0] ?? "", ...row.slice(FIRST_PATH)]);
-  // The hints name etcd's addresses too, so that column is the one to go.
+  // If the table is too wide, drop the ETCD column, whose addresses also appear in the hints.
   const first = fits(upTo(FIRST_PATH)) ? upTo(FIRST_PATH) : upTo(HEADINGS.indexOf("ETCD"));
   return [...first, "", ...renderTable(paths)];
 }

@@ -1,3 +1,4 @@
+/** Runs the operating system processes of a local cluster, and tracks their exits. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, renameSync, statSync } from "node:fs";

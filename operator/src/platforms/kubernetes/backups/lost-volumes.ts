@@ -35,7 +35,10 @@ export async function needsNewCluster(context: ReconcileContext): Promise<boolea
   );
 }
 
-/** The caches may lag, and lack claims without labels, such as those that a user is restoring from snapshots. */
+/**
+ * Confirms the cached state with the API server. The caches may lag, and lack claims without labels, such as those that
+ * a user is restoring from snapshots.
+ */
 async function isCacheCurrent({ deps: { kube }, objects }: ReconcileContext): Promise<boolean> {
   const { identity, claims, object } = objects;
   const { namespace } = identity;

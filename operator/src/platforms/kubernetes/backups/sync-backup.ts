@@ -143,7 +143,7 @@ async function pollAgent(
       deps.logger.log("debug", "the backup agent is not responding", { ip, error: RheaError.from(error).message });
       return undefined;
     });
-  // A first time, and an error that begins or ends, are shown at once.
+  // Publish at once if the report gains or loses a field, such as its first restorable time or an error.
   const hasChanged =
     report !== undefined &&
     (last?.published === undefined || Object.keys(report).join() !== Object.keys(last.published).join());

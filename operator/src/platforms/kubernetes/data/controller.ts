@@ -8,7 +8,7 @@ import { reconcileData } from "./reconcile.js";
 import { DATA } from "./status.js";
 import type { TargetDeps } from "./target.js";
 
-/** They mostly wait, some of them for a cluster without a quorum. */
+/** Workers mostly wait for I/O, and a cluster without a quorum can occupy several for a long time. */
 const WORKERS = 16;
 
 /** Adds RheaData to a controller of clusters. Nothing else waits for its CRD. */

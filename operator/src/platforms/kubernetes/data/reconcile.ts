@@ -22,7 +22,7 @@ import { findTarget, type Target, type TargetDeps } from "./target.js";
 /** Sources are polled: a watch would need to list Secrets, or a connection for each. */
 const RESYNC_MS = 10_000;
 const WAITING_MS = 2_000;
-/** A deleted object does not wait for these to pass. */
+/** Problems that do not resolve by themselves, so the deletion of a RheaData does not wait for them. */
 const PERMANENT: readonly Problem["reason"][] = [
   "ClusterNotFound",
   "ClusterNotWatched",

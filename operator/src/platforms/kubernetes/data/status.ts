@@ -54,7 +54,7 @@ export function dataStatus(object: RheaDataObject, result: DataPlan | Problem, n
   const { status = {} } = object;
   const before = status.conditions?.find(({ type }) => type === "Ready");
   const { reason, message: latest } = result.kind === "refused" ? result : summaryOf(result);
-  // Errors name durations and whichever store was tried.
+  // Compare without numbers, because the same error recurs with other durations and stores.
   const isRepeated = reason === "SyncFailed" && withoutNumbers(before?.message ?? "") === withoutNumbers(latest);
   const message = isRepeated ? (before?.message ?? "") : latest;
   const next = { ...status, ...healthStatus(object, { state: REASONS[reason], reason, message }, now) };

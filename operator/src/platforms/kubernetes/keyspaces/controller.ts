@@ -10,7 +10,7 @@ import { Connections } from "./connections.js";
 import { KEYSPACES } from "./observed.js";
 import { reconcileKeyspace, type ClusterSource } from "./reconcile.js";
 
-/** They mostly wait, and some may wait long for a keyspace without a quorum. */
+/** Workers mostly wait for I/O, and keyspaces without a quorum can occupy several for a long time. */
 const WORKERS = 16;
 
 interface WatchedNamespace extends ClusterSource {
@@ -85,7 +85,10 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
   };
 }
 
-/** Names the cluster whose keyspaces a change concerns. A cluster's status changes every few seconds, and concerns none. */
+/**
+ * Returns the cluster whose keyspaces must be reconciled after a change, if any. Status updates are ignored, because
+ * they come every few seconds and affect no keyspace.
+ */
 function changedCluster(
   resource: Resource<KubeObject>,
   { kind, object, previous }: Change<KubeObject>,

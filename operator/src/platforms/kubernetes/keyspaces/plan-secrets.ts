@@ -28,8 +28,8 @@ function leafOf(observed: ObservedKeyspace) {
 }
 
 /**
- * The CAs that the keyspace is to trust. None once the CA's Secret is deleted, so the lock-out does not wait for a new one. Undefined where that
- * Secret cannot be read or is not ours: that is no reason to lock anybody out.
+ * The CAs that the keyspace should trust. Empty once the CA's Secret is deleted, which revokes access at once.
+ * Undefined if that Secret is unreadable or foreign, which must not lock clients out.
  */
 export function wantedCas(observed: ObservedKeyspace): readonly Uint8Array[] | undefined {
   const { kind } = secretState(observed, "issuer");

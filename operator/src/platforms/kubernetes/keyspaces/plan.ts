@@ -52,7 +52,10 @@ function planLiveObject(observed: ObservedKeyspace): Step | Readiness {
   return next.kind === "readiness" ? (planRenewals(observed, cluster) ?? next) : next;
 }
 
-/** Revokes the access that a namespace had while it was allowed. The keyspace's owner shows that it had any: a tenant can edit the object. */
+/**
+ * Revokes the access of a namespace that is no longer allowed. Whether it had access is read from the keyspace's owner,
+ * not from the RheaKeyspace, which a tenant can edit.
+ */
 function planRevocation({ object, lookup }: ObservedKeyspace, refusal: string): Step | Readiness | undefined {
   if (lookup.kind === "unknown")
     return hasFinalizer(object)
@@ -187,7 +190,7 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
     return planRevocation(observed, refusal) ?? { kind: "removeFinalizer", warning };
   }
   const { info } = lookup;
-  // The annotation is no proof: it comes along with a copied manifest.
+  // The id annotation does not prove ownership, because a copied manifest has it too.
   const isOurs = info.id === object.status?.id || info.owner === ownerText(object);
   if (!isOurs || info.state === KeyspaceState.KEYSPACE_DELETING) return { kind: "removeFinalizer" };
   if (
@@ -200,7 +203,10 @@ function planDeletion(observed: ObservedKeyspace): Step | Readiness {
   return revoke(info);
 }
 
-/** With `secretName`, clients would not notice that a renamed object has led them to another keyspace. */
+/**
+ * Warns that the keys stay behind. With `secretName`, clients would not notice that a renamed object has led them to
+ * another keyspace.
+ */
 function renameWarning({ spec: { secretName } }: RheaKeyspaceObject, { name, keys }: KeyspaceInfo): string | undefined {
   if (secretName === undefined || keys === 0) return undefined;
   return `keyspace ${name} keeps its ${keys} keys for a RheaKeyspace of the same name; one of another name that takes over Secret ${secretName} does not get them`;

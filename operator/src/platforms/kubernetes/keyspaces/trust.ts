@@ -18,7 +18,7 @@ export function trustOfKeyspaces(
     if (metadata.namespace !== identity.namespace || metadata.labels?.[KEYSPACE_CLUSTER_LABEL] !== identity.name)
       continue;
     if (metadata.labels[KEYSPACE_CLUSTER_NAMESPACE_LABEL] !== undefined) continue;
-    // Nobody keeps an orphan, or one that is being deleted, up to date.
+    // Skip orphaned and terminating Secrets, which will never get the new CA.
     const owner = metadata.ownerReferences?.find(({ kind }) => kind === KEYSPACE_KIND);
     if (owner === undefined || metadata.deletionTimestamp !== undefined || data["tls.crt"] === undefined) continue;
     const encoded = data["ca.crt"] ?? "";

@@ -1,4 +1,4 @@
-/** Caches and a client in memory, for the tests beside it. What is written stands in the caches at once. */
+/** In-memory caches and a Kubernetes client for the platform's tests. Writes appear in the caches at once. */
 import assert from "node:assert/strict";
 import { RheaError, silentLogger } from "@rhea/common";
 import type { RheaClusterSpec } from "../../../api/index.js";

@@ -41,7 +41,7 @@ interface Run {
 }
 
 export class LocalJobs {
-  /** Those of the cluster file. */
+  /** The Secrets of the cluster file. */
   secrets: SecretTexts = new Map();
   clusterName: string | undefined;
   readonly #options: Options;

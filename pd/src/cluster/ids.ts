@@ -1,4 +1,7 @@
-/** Ids come from one sequence. Invariant: an id is allocated only below an `end` that is durable; after a restart the next id is that end. */
+/**
+ * The in-memory window of PD's one id sequence. Invariant: an id is allocated only below a durable `end`. After a
+ * restart, allocation continues at that end, so no id is used twice.
+ */
 
 /** The part of the sequence that may be allocated now. */
 export class IdWindow {

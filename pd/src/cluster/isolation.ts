@@ -24,7 +24,9 @@ function shareDomain(one: StoreView, other: StoreView, settings: ClusterSettings
   return false;
 }
 
-/** The store of a voter that stays, and is in the same domain as `store`. */
+/**
+ * Finds a store in the same failure domain as `store` that has another voter of the region. Leaving voters are ignored.
+ */
 export function voterInSameDomain(
   region: RegionDescriptor,
   store: StoreView,
@@ -56,7 +58,10 @@ export function isolationRefusal(
   return other && `in ${level} ${value} with the voter on store ${other.storeId}, which the isolation level forbids`;
 }
 
-/** Why the stores that stay cannot hold a region's voters apart; empty if they can, or no isolation level is set. */
+/**
+ * Explains why the remaining stores span too few failure domains for a region's voters. Empty if they span enough, or
+ * no isolation level is set.
+ */
 export function domainShortage({ stores, settings }: ClusterView, nowMs: number): string {
   const { isolationLevel: level, replicas } = settings;
   if (level === "") return "";
@@ -77,7 +82,10 @@ export function domainShortage({ stores, settings }: ClusterView, nowMs: number)
   );
 }
 
-/** How a region breaks the isolation level, or is kept from its repair by it; empty if neither. `lacksVoter`: it lacks a live voter. */
+/**
+ * Describes how a region violates the isolation level, or why that level blocks its repair. Empty if neither is the
+ * case. `lacksVoter` says that the region is short of a live voter.
+ */
 export function isolationProblem(
   region: RegionDescriptor,
   lacksVoter: boolean,
@@ -89,7 +97,7 @@ export function isolationProblem(
   for (const { storeId } of votersOf(region)) {
     const store = view.stores.get(storeId);
     const other = store && voterInSameDomain(region, store, [], view);
-    // For a moment, a voter and the one that replaces it stand side by side.
+    // During a move, a voter and its replacement may briefly share a domain.
     if (other === undefined || votersOf(region).length > view.settings.replicas) continue;
     const shared = `the voters on stores ${storeId} and ${other.storeId} share ${level} ${other.labels[level] ?? ""}`;
     return [shared, domainShortage(view, nowMs)].filter((text) => text !== "").join("; ");

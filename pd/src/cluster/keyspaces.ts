@@ -10,7 +10,7 @@ import type { ClusterSettings } from "./settings.js";
 /** Minimum idle time before a merge, whatever `mergeAfterMs` is: enough for a new keyspace's first rows to be reported. */
 const MIN_IDLE_MS = 15_000;
 
-/** The name of the keyspace whose range this is, if it is one's. */
+/** The name of the keyspace that has exactly this range, if any. */
 export function keyspaceOf({ startKey, endKey }: KeyRange): string | undefined {
   return keyspaceAt(startKey, endKey);
 }

@@ -2,7 +2,9 @@
 import type { ClusterView } from "./cluster.js";
 import { isVoter, type RegionDescriptor, type RegionPeer } from "./region.js";
 
-/** Below this feature level a member of PD may take over that removes every learner. */
+/**
+ * The feature level that read replicas need. Below it, an older PD member could become leader and remove every learner.
+ */
 export const LEARNERS_LEVEL = 5;
 
 export function learnersOf(region: RegionDescriptor): readonly RegionPeer[] {

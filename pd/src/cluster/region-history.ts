@@ -3,7 +3,10 @@ import { descriptorOf, rangeCovers, rangesOverlap, type RegionDescriptor } from 
 
 /** The size limit of each map. */
 const MAX_ENTRIES = 10_000;
-/** A region has load above these rates. They lie far below any at which a region is split, so that two together stay below that too. */
+/**
+ * A region counts as idle up to these rates. They are far below the threshold of a load split, so merging two idle
+ * regions cannot trigger one.
+ */
 const LOAD = { keysPerS: 10, bytesPerS: 100 * 1024 } as const;
 /** Rates are computed over at least this interval, because a report triggered by a change may cover only a few ms. */
 const MIN_INTERVAL_MS = 5_000;
@@ -20,7 +23,7 @@ export function hasLoad({ keysRead, keysWritten, bytesRead, bytesWritten, interv
 export type HistoryView = Pick<RegionHistory, "mergedInto" | "manualSplitAtMs">;
 
 export class RegionHistory {
-  /** By the id of a region that was pushed out of the map: the one that did it, as it was then. */
+  /** Maps the id of an evicted region to the descriptor that evicted it. */
   readonly #successors = new Map<number, { readonly by: RegionDescriptor; readonly coversRange: boolean }>();
   /** Split key -> monotonic ms. */
   readonly #manualSplits = new Map<string, number>();

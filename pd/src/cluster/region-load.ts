@@ -70,7 +70,7 @@ export class RegionLoadTable implements RegionLoadView {
     const oldWeight = decay(entry, nowMs - intervalMs) * (1 - weight);
     entry.read = entry.read * oldWeight + read * weight;
     entry.write = entry.write * oldWeight + write * weight;
-    // A report of a step covers a few ms, which may well be without a request.
+    // A report triggered by an operation step covers only a few ms, so low load in it does not mean a pause.
     const hasPaused = (isLow && intervalMs >= 1000) || nowMs - entry.atMs > 2 * REPORT_TIMEOUT_MS;
     if (hasPaused || entry.version !== version || entry.read + entry.write < hotLoad / 2) entry.sinceMs = nowMs;
     entry.atMs = nowMs;

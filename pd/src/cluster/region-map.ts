@@ -1,4 +1,16 @@
-/** All regions, ordered by start key. Invariants: ranges never overlap; a region's confVer and version never fall. */
+/**
+ * PD's region tree: all regions, ordered by start key. Invariants: ranges never overlap; a region's confVer and version
+ * never fall.
+ *
+ * Leaders report independently, so reports arrive in any order. Splits and merges raise the version, so the higher
+ * version wins where ranges overlap. For example, region 2 splits at "m" and its child reports first:
+ *
+ *     put                  outcome            map afterwards
+ *     region 2 [a, z) v1   stored             2 [a, z)
+ *     region 7 [m, z) v2   stored, evicts 2   7 [m, z), and a hole at [a, m)
+ *     region 2 [a, z) v1   stale              unchanged (a delayed report)
+ *     region 2 [a, m) v2   stored             2 [a, m), 7 [m, z)
+ */
 import { createOrderedMap, type OrderedMap } from "@rhea/common";
 import type { StoreStats } from "@rhea/proto";
 import { hasLoad, RegionHistory, type HistoryView } from "./region-history.js";
@@ -35,7 +47,7 @@ export const UNREPORTED: RegionReportFields = {
   reportedAtMs: -1,
 };
 
-/** What the regions of one store add up to. */
+/** Totals over the regions of one store. */
 export interface StoreUsage {
   /** Regions with a peer here, learners included. */
   readonly regionIds: ReadonlySet<number>;
@@ -85,7 +97,7 @@ export interface RegionsView {
   usage(storeId: number): StoreUsage;
   /** Counts the peers removed from the store. Store statistics from before the last removal are outdated. */
   peerRemovals(storeId: number): number;
-  /** How many regions a leader has reported since this PD leads. */
+  /** How many regions have been reported since this PD member became leader. */
   readonly reportedCount: number;
   classify(descriptor: RegionDescriptor): Classification;
   /** The first range, if any, that no region covers. */

@@ -37,17 +37,22 @@ export interface RegionView extends RegionDescriptor {
   readonly bytesRead: number;
   readonly keysWritten: number;
   readonly keysRead: number;
-  /** The time in which those four were counted; 0: not known. */
+  /** The interval that the read and write counters cover; 0 if unknown. */
   readonly intervalMs: number;
   /** The other region of a merge that is neither committed nor rolled back; 0: none. */
   readonly mergingWith: number;
-  /** Monotonic ms of the last report; -1: none since this PD leads. */
+  /** Monotonic ms of the last report; -1: none since this PD member became leader. */
   readonly reportedAtMs: number;
   /** Monotonic ms since which it is idle (no load and no split); -1: not reported since. /debug/cluster shows this field by name. */
   readonly quietSinceMs: number;
-  /** Monotonic ms since which it has had its range and its leader, so that size and load could be measured; -1: not reported since. */
+  /**
+   * Since when the region has kept its raft term and gained no keys by a merge, in monotonic ms; -1 until the next
+   * report. The leader needs some time after either change to measure size and load.
+   */
   readonly steadySinceMs: number;
-  /** Its version when it last gave keys away, or became known. Merges raise the version too. */
+  /**
+   * The region's version after its last split, or when PD first saw it. Unlike `version`, a merge does not raise it.
+   */
   readonly splitVersion: number;
 }
 

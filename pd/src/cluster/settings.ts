@@ -18,9 +18,12 @@ type Table = typeof CLUSTER_SETTINGS;
 
 /** Everything that decides about scheduling: a value for each row of {@link CLUSTER_SETTINGS}, and these. */
 export interface ClusterSettings extends ConfigOf<Table> {
-  /** Least level that all processes log; empty (default): each its own. */
+  /** The minimum log level of all processes. Empty (the default) lets each use its own. */
   readonly logLevel: string;
-  /** What certificates of role `client` may reach. Default none: they reach no key. */
+  /**
+   * The users and their grants, for certificates of role `client`. By default there are none, so such certificates can
+   * access no key.
+   */
   readonly users: readonly User[];
 }
 
@@ -75,7 +78,7 @@ export function mergeSettings(base: ClusterSettings, update: Partial<ClusterConf
   return merged;
 }
 
-/** Each label is worth ten of the next, and the sums must stay exact. */
+/** Placement scores weigh each label ten times as much as the next. This limit keeps their sums exact. */
 const MAX_LABELS = 6;
 
 function checkLocation({ locationLabels, isolationLevel }: ClusterSettings): void {
@@ -93,7 +96,7 @@ function refuse(field: string, value: string | number | boolean, allowed: string
   throw new RheaError("INVALID_ARGUMENT", `cluster config: ${field} is ${value}, allowed: ${allowed}`);
 }
 
-/** Raises times that are too short to the least that is allowed: an earlier version allowed less. */
+/** Raises timeouts to the allowed minimum, because an earlier version accepted shorter ones. */
 export function clampTimeouts<T extends Pick<ClusterConfig, "disconnectedAfterMs" | "maxDownTimeMs">>(written: T): T {
   const raised = (ms: number | null) => (ms === null ? null : Math.max(ms, MIN_DISCONNECTED_MS));
   const { disconnectedAfterMs, maxDownTimeMs } = written;

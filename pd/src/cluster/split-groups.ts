@@ -31,7 +31,10 @@ export class SplitGroupTable implements SplitGroupsView {
     return this.#splitGroups.filter(({ isScattered, lastSplitMs }) => !isScattered && nowMs - lastSplitMs < GROUP_MS);
   }
 
-  /** Notes a split if `newer` is a part of `older`: whoever asked for it, and whichever piece reports first. */
+  /**
+   * Records a split if `newer` is a proper subrange of `older`. This detects every split, whichever of its regions
+   * reports first.
+   */
   record(older: KeyRange, newer: KeyRange, nowMs: number): void {
     if (!rangeCovers(older, newer) || rangeCovers(newer, older)) return;
     // Keyspaces (virtual etcd clusters) have their own balancers, which should not wait for empty regions to be scattered.

@@ -17,7 +17,7 @@ export interface StoreIdentity {
   readonly address: string;
   readonly statusAddress: string;
   readonly raftAddress: string;
-  /** Where it serves keyspaces; empty: nowhere. */
+  /** The URL of the store's etcd API; empty if it has none. */
   readonly etcdUrl: string;
   readonly uuid: string;
   readonly incarnation: number;
@@ -34,7 +34,7 @@ export type StoreLifecycle = "up" | "draining" | "tombstone";
 export interface StoreView extends StoreIdentity {
   /** What counts for placement: {@link StoreView.setLabels} over {@link StoreView.ownLabels}. */
   readonly labels: Readonly<Record<string, string>>;
-  /** As the store registered with them. */
+  /** The labels that the store registered with. */
   readonly ownLabels: Readonly<Record<string, string>>;
   /** Overrides set through SetStoreLabels. */
   readonly setLabels: Readonly<Record<string, string>>;
@@ -55,7 +55,7 @@ export interface StoreView extends StoreIdentity {
   readonly departuresAtStats: number;
   /** Peers that have failed or are marked corrupt, by region id. */
   readonly faults: ReadonlyMap<number, { readonly peerId: number; readonly code: string; readonly message: string }>;
-  /** Monotonic ms at which the lease under which leaders leave this store ends; 0: none. */
+  /** When the store's leader eviction expires, in monotonic ms; 0 if there is none. */
   readonly evictLeadersUntilMs: number;
   /** Its last probe results, and when they arrived (monotonic ms). */
   readonly probes: { readonly latency: StoreLatency; readonly atMs: number } | undefined;

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { User } from "@rhea/proto";
 
-/** The same limits as those of `spec.users`; with them the list fits a message many times. */
+/** The same limits as those of `spec.users`; they keep the list far below the message size limit. */
 const MAX_USERS = 200;
 const MAX_GRANTS = 16;
 const MAX_PREFIX_BYTES = 1_024;

@@ -62,7 +62,7 @@ export const PD_CONFIG = {
   ...AUDIT_CONFIG,
   ...MEMBER_CONFIG,
   ...SETTING_KEYS,
-  // In a file it is a list.
+  // The configuration file takes a list, whereas the cluster setting is a comma-separated string.
   "schedule.locationLabels": {
     type: "strings",
     default: labelNames(DEFAULT_SETTINGS.locationLabels),

@@ -5,7 +5,9 @@ import { pathToFileURL } from "node:url";
 import type { Logger } from "@rhea/common";
 import { makePlugins, type Plugins } from "../plugins/index.js";
 
-/** A folder stands for its `.mjs` files; one without any is left in, and fails as a file would. Throws INVALID_CONFIG. */
+/**
+ * Loads the plugins. A folder expands to its `.mjs` files, and a folder without any is an error. Throws INVALID_CONFIG.
+ */
 export function loadPlugins(paths: readonly string[], logger: Logger): Promise<Plugins> {
   const files = paths.flatMap((path) => {
     const names = isFolder(path) ? readdirSync(path).filter((name) => name.endsWith(".mjs")) : [];

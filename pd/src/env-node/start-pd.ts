@@ -68,7 +68,10 @@ export function memberConfigOf(config: PdConfig, logger: Logger): MemberConfig {
   };
 }
 
-/** Turns configuration into settings; what cannot be is INVALID_CONFIG. Times that an earlier version took are raised: PD must start after an upgrade. */
+/**
+ * Converts the configuration to cluster settings, or throws INVALID_CONFIG. Timeouts that only an earlier version
+ * accepted are raised to the minimum, so that PD still starts after an upgrade.
+ */
 function settingsOf(config: PdConfig, logger: Logger): ClusterSettings {
   const given = { ...settingsFrom(({ key }) => config[key]), locationLabels: config["schedule.locationLabels"].join() };
   const { maxDownTimeMs, disconnectedAfterMs } = given;

@@ -27,7 +27,7 @@ export function statusPages(
   };
 }
 
-/** Bounds of regions are keys of users. */
+/** Region boundaries are user keys, so they are left out. */
 const withoutKeys = (name: string, value: unknown): unknown => (name.endsWith("Key") ? undefined : value);
 
 function readinessOf(member: Pd | undefined): Readiness {

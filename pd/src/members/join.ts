@@ -5,7 +5,7 @@ import { memberFromProto, type MemberView } from "./member.js";
 
 const CALL_MS = 3_000;
 const PAUSE_MS = 250;
-/** Attempts without a response between two lines of the log. */
+/** A log line is written once per this many unanswered attempts. */
 const LOG_EVERY = 40;
 
 /** What a joining member knows. */
@@ -17,7 +17,7 @@ export interface JoinOptions extends Pick<Environment, "net" | "scheduler" | "lo
   readonly request: Omit<AddMemberRequestInit, "header">;
 }
 
-/** What a member has become. */
+/** The result of joining: the member's ids, and PD's members. */
 export interface Joined {
   readonly clusterId: number;
   readonly memberId: number;
@@ -25,9 +25,9 @@ export interface Joined {
 }
 
 /**
- * Asks until the leader answers; for ever, since a cluster may need any time to come up, and another one may have its address meanwhile.
- * Repeating it with the same uuid gives the same id. Throws what the leader refuses with: DISK_LOST, STALE_IDENTITY, OPERATION_REFUSED,
- * VERSION_UNSUPPORTED.
+ * Retries without a deadline until PD's leader answers, because PD may take any time to start, and another cluster may
+ * have its address meanwhile. Repeating it with the same uuid gives the same id. Throws what the leader refuses with:
+ * DISK_LOST, STALE_IDENTITY, OPERATION_REFUSED, VERSION_UNSUPPORTED.
  */
 export async function joinMembers(options: JoinOptions): Promise<Joined> {
   const { addresses, scheduler, logger } = options;

@@ -13,7 +13,7 @@ export interface GroupProgress extends GroupPeer {
   readonly silentMs: number;
 }
 
-/** The group. Changes throw NOT_LEADER, CONF_CHANGE_BUSY, TRANSFER_FAILED. */
+/** Access to PD's raft group. Changes throw NOT_LEADER, CONF_CHANGE_BUSY, TRANSFER_FAILED. */
 export interface MemberGroup {
   /** Whether this member has the group's state: false for a new one until its first snapshot. */
   readonly isLoaded: boolean;

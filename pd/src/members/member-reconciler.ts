@@ -58,7 +58,7 @@ export class MemberReconciler {
       .sort((a, b) => a.memberId - b.memberId);
   }
 
-  /** The same for the wire, with what the leader sees of them. */
+  /** The present members in protobuf form, with their health as the leader sees it. */
   list(): PdMemberInit[] {
     const { group, self } = this.#options;
     const progress = new Map(group.progress().map((peer) => [peer.memberId, peer]));
@@ -78,8 +78,9 @@ export class MemberReconciler {
   }
 
   /**
-   * Gives a new member its id, or a known one (same uuid) the same id again. Throws DISK_LOST for a name whose identity is elsewhere,
-   * STALE_IDENTITY for a removed identity, OPERATION_REFUSED when there are enough, VERSION_UNSUPPORTED.
+   * Gives a new member its id, or a known one (same uuid) the same id again. Throws DISK_LOST if the name is registered
+   * with another uuid, STALE_IDENTITY for a removed identity, OPERATION_REFUSED at the member limit,
+   * VERSION_UNSUPPORTED.
    */
   add(request: Omit<MemberWithUuid, "memberId" | "incarnation">): Promise<number> {
     this.#requireLevel(request.name, request.featureLevel);

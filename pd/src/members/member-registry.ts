@@ -55,7 +55,7 @@ export class MemberRegistry {
     return member === undefined || member.state === "removed" || member.address === "" ? undefined : member.address;
   }
 
-  /** Where a member's raft is. */
+  /** The address of a member's raft port. */
   resolveRaft(memberId: number): string | undefined {
     const address = this.resolve(memberId);
     const { raftAddress = "" } = this.#members.get(memberId) ?? {};

@@ -20,7 +20,7 @@ export function isRecentlyActive({ silentMs }: GroupProgress): boolean {
   return silentMs < ACTIVE_TIMEOUT_MS;
 }
 
-/** Why the voters that are left without a member could not continue, with the numbers; undefined if they can. */
+/** Explains why removing a member would leave no live quorum. Undefined if the removal is safe. */
 export function removalRefusal(memberId: number, progress: readonly GroupProgress[]): string | undefined {
   if (!progress.some((peer) => peer.memberId === memberId && peer.isVoter)) return undefined;
   const rest = progress.filter((peer) => peer.isVoter && peer.memberId !== memberId);

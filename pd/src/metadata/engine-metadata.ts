@@ -31,14 +31,16 @@ export interface EngineMetadataOptions {
   readonly logDirectory: string;
   readonly snapshotDirectory: string;
   /**
-   * What is expected on the disk. `first`: nothing, or what a first start that was interrupted left; the region is made. `joining`: nothing or
-   * a beginning; a leader sends the region. `known`: the region; its absence is CORRUPTION, or STALE_IDENTITY if this member was removed.
+   * What the disk should contain:
+   * - `first`: nothing, or the remains of an interrupted first start. The metadata region is created.
+   * - `joining`: nothing, or the remains of an interrupted join. The leader sends the region.
+   * - `known`: the region. Its absence is CORRUPTION, or STALE_IDENTITY if this member was removed.
    */
   readonly expect: "first" | "joining" | "known";
   readonly raft?: NonNullable<StoreEngineOptions["raft"]> | undefined;
   /** `host:port` of another member. */
   readonly resolve: (memberId: number) => string | undefined;
-  /** That of its raft; default: the same. */
+  /** `host:port` of another member's raft port. Default: the result of `resolve`. */
   readonly resolveRaft?: (memberId: number) => string | undefined;
   /** The name that its certificate must have. */
   readonly storeName?: (memberId: number) => string | undefined;
@@ -74,7 +76,8 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
     ...options,
     storeId: memberId,
     staleDiskCheck: "members",
-    // PD's records are small, and every way out of a full cluster needs some: restarting, adding and draining stores.
+    // PD may use the disk reserve: its records are small, and freeing a full cluster (by restarting, adding or draining
+    // stores) needs them.
     writesIntoReserve: true,
     initialRegions: expect === "first" ? [wholeKeyspace(memberId)] : [],
     resolveStore: options.resolveRaft ?? options.resolve,

@@ -51,7 +51,7 @@ export class IdAllocator {
     return this.#window.next;
   }
 
-  /** Makes `end` the least id that is allocated from now on, here and by later sources. */
+  /** Durably skips all ids below `end`, also for later leaders. Does nothing if the window already reaches that far. */
   async endAt(end: number): Promise<void> {
     await this.#refilling;
     if (end <= this.#window.end) return;
@@ -83,7 +83,10 @@ export class IdAllocator {
   }
 }
 
-/** A rebuild takes the highest id from the stores. Beyond 2^53 ids would repeat, and further up a refill would add nothing and be written for ever. */
+/**
+ * Refuses an end beyond 2^53 - 1, which a rebuild could take from a store's report. Ids would repeat there, and a
+ * refill could loop forever because adding a block no longer changes the number.
+ */
 function requireExact(end: number): void {
   if (Number.isSafeInteger(end)) return;
   throw new RheaError(

@@ -10,7 +10,7 @@ export const FIRST_MEMBER = 1;
 export interface MemberIdentity {
   /** 0 for a joining member that does not know its cluster yet. */
   readonly clusterId: number;
-  /** 0: asked for and not known yet. */
+  /** 0 until PD's leader has assigned an id. */
   readonly memberId: number;
   readonly name: string;
   /** Hexadecimal. */
@@ -26,9 +26,12 @@ interface IdentityFile extends MemberIdentity {
 }
 
 /**
- * Reads the identity and makes its next incarnation durable, or makes a new one. `isExpected`: an empty directory is then a lost disk.
- * `joins`: a new identity has no member id yet, else it is the first member. `clusterId` undefined: that of the directory; a first member draws
- * one. `copyOf`: clusters of which the directory may be a copy; such a copy adopts `clusterId`.
+ * Reads the identity and durably increments its incarnation, or creates a new identity.
+ * - `isExpected`: an empty directory means a lost disk.
+ * - `joins`: a new identity gets its member id later. Otherwise it is the founding member.
+ * - `clusterId`: if undefined, the directory's id is used, or a random one for a founding member.
+ * - `copyOf`: clusters of which the directory may be a copy. Such a copy adopts `clusterId`.
+ *
  * Throws DISK_LOST, CLUSTER_MISMATCH (other cluster or member name), VERSION_UNSUPPORTED, CORRUPTION.
  */
 export async function openMemberIdentity(options: {
@@ -78,7 +81,7 @@ export async function openMemberIdentity(options: {
   return identity;
 }
 
-/** Checks that the file is still that of `identity`; gives the reason if not. For a process that runs. */
+/** Lets a running process check that the identity file still matches `identity`. Returns the reason if it does not. */
 export async function verifyMemberIdentity(
   disk: Disk,
   directory: string,

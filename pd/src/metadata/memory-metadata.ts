@@ -74,7 +74,7 @@ export class MemoryMetadata implements MetadataStore {
   }
 
   async transferLeadership(): Promise<void> {
-    // Nobody else is there.
+    // There is no other member to transfer to.
   }
 
   async close(): Promise<void> {

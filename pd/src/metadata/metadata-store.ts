@@ -15,7 +15,10 @@ export interface MetadataStore {
   readonly leaderAddress: string;
   /** The group of members that keep it. */
   readonly group: MemberGroup;
-  /** Resolves once an entry of this leader's own term is applied: what it reads then is everything. Throws if it no longer leads. */
+  /**
+   * Resolves once an entry of this leader's own term is applied: local reads then see every committed write. Throws if
+   * it no longer leads.
+   */
   confirmLeadership(): Promise<void>;
   /** All records whose key begins with `prefix`, in order, from the applied state of this member. */
   scan(prefix: string): Promise<readonly MetadataEntry[]>;

@@ -38,7 +38,7 @@ const LOSS_KEY = "loss";
 /** The first id that is allocated: 1 is PD's own group. */
 const FIRST_ID = 2;
 
-/** Regions per write: below the message limit by far. */
+/** Regions per write: far below the message size limit. */
 const BATCH = 1000;
 
 const idKey = (kind: "store" | "pins" | "region" | "operation" | "member" | "guest" | "former", id: number) =>
@@ -60,7 +60,7 @@ export interface PersistedState {
   /** PD's members, removed ones too. */
   readonly members: readonly MemberRecord[];
   readonly featureLevel: number;
-  /** That these records were lost once, and how far they are rebuilt; undefined: never. */
+  /** The marker of a metadata loss, with the progress of its rebuild. Undefined if the metadata was never lost. */
   readonly loss: PdLoss | undefined;
 }
 
@@ -129,7 +129,7 @@ export class Records {
     await this.#put([{ key: idKey("member", member.memberId), value }]);
   }
 
-  /** Persists the level; after that PD's own entries may be of it too. */
+  /** Persists the feature level. PD's own log entries may then use that level too. */
   async saveFeatureLevel(level: number): Promise<void> {
     await this.#put([{ key: FEATURE_KEY, value: PdFeatureLevel.encode({ level }).finish() }]);
     await this.#metadata.raiseFeatureLevel(level);
@@ -152,7 +152,7 @@ export class Records {
     return this.#compareAndPut(CLUSTER_KEY, undefined, PdBootstrapRecord.encode(record).finish());
   }
 
-  /** Replaces the record: what was copied belongs to another cluster, what was begun by a PD that knew nothing to none. */
+  /** Overwrites the bootstrap record, after the metadata was copied from another cluster or rebuilt from the stores. */
   async saveBootstrap(record: PdBootstrapRecordInit): Promise<void> {
     await this.#put([{ key: CLUSTER_KEY, value: PdBootstrapRecord.encode(record).finish() }]);
   }

@@ -8,7 +8,7 @@ import type { OperationView } from "../operations/index.js";
 import type { Records } from "./records.js";
 
 const RETRY_MS = 1000;
-/** Regions per batch: below the message limit by far. */
+/** Regions per batch: far below the message size limit. */
 const BATCH = 1000;
 
 export class WriteBehind {
@@ -41,7 +41,10 @@ export class WriteBehind {
     return this.#pins.size > 0;
   }
 
-  /** Written before any operation that is removed after this call: until then PD's next leader would resume that, and pin again. */
+  /**
+   * Queues a store's pinned ranges. They are written before any later removal of an operation, so after a crash the
+   * next leader either finds the pins or resumes the operation that sets them.
+   */
   savePins(storeId: number, ranges: readonly KeyRange[]): void {
     this.#pins.set(storeId, ranges);
     this.#schedule();

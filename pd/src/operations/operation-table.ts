@@ -152,7 +152,7 @@ export class OperationTable {
     const lockedRegionIds = [proposal.regionId, mergeOf(proposal)?.target.regionId ?? 0];
     const conflicting = new Set(lockedRegionIds.flatMap((regionId) => this.#operationOn(regionId) ?? []));
     for (const present of conflicting) {
-      // An in-flight membership change would arrive anyway, and end the merge.
+      // A merge does not replace a membership change: a step in flight would still take effect, and abort the merge.
       const breaksMerge =
         mergeOf(proposal) !== undefined && present.steps.some(({ kind }) => kind !== "transferLeader");
       if (present.priority < proposal.priority && !breaksMerge) continue;
@@ -418,7 +418,10 @@ export class OperationTable {
     if (origin === "checker" || origin === "scheduler") this.#countByKind.set(kind, this.countOf(kind) + change);
   }
 
-  /** Names the children's peers of a split: others may have changed the members since the operation was made, or since it was sent last. */
+  /**
+   * Allocates the peer ids of a split's children. This happens on every send, because the parent's membership may have
+   * changed since.
+   */
   #withChildPeers(step: Step, { peers }: RegionView): Step | undefined {
     if (step.kind !== "split") return step;
     const first = this.#takeIds(peers.length * childrenOf(step).length);

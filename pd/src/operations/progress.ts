@@ -19,7 +19,7 @@ export function progressOf(operation: OperationView, region: RegionView): Progre
     current++;
   const own = steps.slice(0, current + 1).filter((step) => changedMembership(step, region)).length;
   if (current === steps.length) return { kind: "succeeded" };
-  // A split or a merge takes the members as they are when it is sent.
+  // A split or merge tolerates membership changes, because it uses the members at the time it is sent.
   if (steps[current]?.kind !== "split" && steps[current]?.kind !== "merge" && region.confVer - confVer > own) {
     const moved = `${describeRegion(region)} was at confVer ${confVer} and this operation made ${own} changes`;
     return { kind: "overtaken", reason: `the membership changed elsewhere: ${moved}` };

@@ -91,7 +91,10 @@ export function isStepDone(step: Step, region: RegionView, version: number): boo
   }
 }
 
-/** Whether the step's change of membership shows, done or not: each is worth 1 of confVer. */
+/**
+ * Whether the region reflects the step's membership change, even if the step is not done yet. Each such change raises
+ * confVer by 1.
+ */
 export function changedMembership(step: Step, region: RegionDescriptor): boolean {
   switch (step.kind) {
     case "addLearner":

@@ -34,7 +34,7 @@ import { createPd, type Pd } from "../service/index.js";
 export interface MemberConfig extends PortsConfig {
   /** Undefined: that of the directory, of the members that it joins, or a new one. */
   readonly clusterId: number | undefined;
-  /** Clusters of which the directory may be a copy: it goes over to `clusterId`. Default none. */
+  /** Clusters of which the directory may be a copy: such a copy adopts `clusterId`. Default none. */
   readonly copyOf?: readonly number[];
   readonly name: string;
   /** `host:port` to listen on; port 0 picks a free one. */
@@ -70,7 +70,10 @@ export interface MemberDependencies {
   readonly onFatal: (error: RheaError) => void;
   /** Called with the cluster's log level, "" for the process's own, when it changes. */
   readonly onLogLevel: (level: string) => void;
-  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. Absent where there is no TLS. */
+  /**
+   * Throws INVALID_ARGUMENT unless the text is CAs in PEM that do not conflict with those of the host and the other
+   * guests. Absent where there is no TLS.
+   */
   readonly checkAuthorities?: (pem: string, ofGuests: readonly string[]) => void;
 }
 
@@ -111,7 +114,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
       ready,
       close: async () => {
         const coordinators = [member.leading, ...member.guests.map(({ coordinator }) => coordinator)];
-        // They are flushed again at the end, the host's with its error.
+        // Errors are ignored here. Closing flushes again, and reports a failure for the host cluster.
         await Promise.allSettled(coordinators.flatMap((one) => one?.writeBehind.flush() ?? []));
         await metadata.transferLeadership(LEADER_TRANSFER_MS);
         announcer.close();
@@ -121,7 +124,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
   });
 }
 
-/** A locked directory, and whose it is. */
+/** A locked data directory, with the identity of its member. */
 interface LockedDirectory {
   readonly kv: KvEngine;
   readonly identity: MemberIdentity;
@@ -220,7 +223,7 @@ async function serve(
     join: config.join,
     request: () => ({ header: { clusterId }, ...self(), uuid: Buffer.from(uuid, "hex") }),
     onRefused: (error) => {
-      // Later starts know it without asking anybody.
+      // Record the removal locally, so that later starts know of it without contacting another member.
       if (error.code === "STALE_IDENTITY") registry.learn([{ ...self(), state: "removed" }]);
       void registry.flush().then(() => onFatal(error));
     },

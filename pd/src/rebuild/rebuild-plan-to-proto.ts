@@ -3,7 +3,7 @@ import type { PdLossInit, PdSurveyInit } from "@rhea/proto";
 import { regionToProto, storeToPublicProto } from "../cluster/index.js";
 import type { RebuildPlan } from "./rebuild-plan.js";
 
-/** Regions in one answer at most: below the message limit by far. */
+/** The maximum number of regions in a response, which keeps it far below the message size limit. */
 const MAX_REGIONS = 1000;
 
 /** Converts the cluster state that was reconstructed from the stores' reports into the RebuildRecords response. */

@@ -1,6 +1,15 @@
 /**
  * Reconstructs PD's lost metadata from the stores' reports. The resulting plan (`PdSurvey` on the wire) has the stores, the newest regions, gaps, a safe
  * next id, and conflicts for an administrator to resolve. Pure.
+ *
+ * For example, stores 2 and 3 report, and both know of store 4, which is down:
+ *
+ *     store 2 leads   region 10 ["", "g") v3
+ *     store 3 leads   region 10 ["", "p") v2 (a deposed leader), region 20 ["p", "") v2
+ *
+ * The plan takes region 10 at v3 and region 20. No leader reports ["g", "p"), so that range is a gap and the plan
+ * is incomplete. Store 4 is registered again, because most stores know it. If the highest id seen is 33, allocation
+ * resumes at 1,000,033. Had a region 30 ["a", "c") been reported too, its overlap with region 10 would be a conflict.
  */
 import {
   describeRegion,
@@ -16,15 +25,15 @@ import { RegionMap } from "../cluster/region-map.js";
 import type { StoreReport } from "./store-reports.js";
 
 /**
- * Ids are allocated from this far above the highest that anybody has seen: operations leave no trace in stores, and an id may have been allocated
- * and not used yet. Also above those that PD has allocated since it lost its metadata: they say nothing about those of before.
+ * Allocation resumes this far above the highest known id, because stores do not know every allocated id: operation ids
+ * leave no trace, and others may not be in use yet. PD's own next id gets the margin too, since it may be outdated.
  */
 export const ID_MARGIN = 1_000_000;
 
 export interface PlannedStore {
   /** With the highest incarnation that anybody has seen of it. */
   readonly store: StoreIdentity;
-  /** It is connected now; else others know of it. */
+  /** Whether the store is connected. If not, it is known only from other stores or PD's records. */
   readonly hasReported: boolean;
   readonly peers: number;
   readonly leaders: number;
@@ -52,7 +61,7 @@ export interface RebuildPlan {
   readonly learners: number;
   /** The key ranges with manually added learners, for each store that reported them. */
   readonly pins: ReadonlyMap<number, readonly KeyRange[]>;
-  /** In force as far as any store knows. */
+  /** The highest active feature level that any store reports. */
   readonly featureLevel: number;
 }
 
@@ -148,7 +157,7 @@ function planStores(storeReports: readonly StoreReport[], recorded: readonly Sto
 const DUPLICATE_ID =
   "its id was allocated twice and it holds nothing: delete its directory, and it comes back as a new store";
 
-/** The stores that are, or are known, under each id: more than one where it was allocated twice. */
+/** The uuids reported for each store id. An id that was allocated twice has several. */
 function groupUuidsById(storeReports: readonly StoreReport[]): ReadonlyMap<number, ReadonlySet<string>> {
   const uuidsById = new Map<number, Set<string>>();
   for (const { storeId, uuid } of storeReports.flatMap(({ store, knownStores }) => [store, ...knownStores])) {
@@ -158,7 +167,7 @@ function groupUuidsById(storeReports: readonly StoreReport[]): ReadonlyMap<numbe
   return uuidsById;
 }
 
-/** Whether a store knows one that is not here. */
+/** Whether any report lists a store that has not reported itself. */
 function listsDisconnectedStore(storeReports: readonly StoreReport[]): boolean {
   const present = new Set(storeReports.map(({ store }) => store.uuid));
   return storeReports.some(({ knownStores }) => knownStores.some(({ uuid }) => !present.has(uuid)));
@@ -252,7 +261,10 @@ function foreignStores(storeReports: readonly StoreReport[]): string[] {
   return [];
 }
 
-/** Where leaders cover all keys, a region that stores hold and nobody leads lies under one of theirs: it may be the one with the data. */
+/**
+ * Reports leaderless regions as conflicts. It is called when regions with leaders cover all keys, so a leaderless
+ * region overlaps one of them, and may be the one with the real data.
+ */
 function coveredRegions(storeReports: readonly StoreReport[]): string[] {
   const ledIds = new Set(storeReports.flatMap(({ led }) => [...led.keys()]));
   return storeReports.flatMap(({ store, held }) => {
@@ -292,7 +304,8 @@ function highestId(storeReports: readonly StoreReport[], stores: readonly Planne
     for (const { regionId, peerId, confVer } of held) if (confVer > 0) observe(Math.max(regionId, peerId));
     for (const { regionId, peers } of led.values()) for (const { peerId } of peers) observe(Math.max(regionId, peerId));
   }
-  // Any message makes a peer without state, under whatever id it names: those that PD cannot have allocated must not use up the ids.
+  // Any raft message creates an uninitialized peer with the id that it names. Ignore implausibly high ids, which could
+  // exhaust the id space.
   const limit = highest + ID_MARGIN;
   for (const { regionId, peerId } of storeReports.flatMap(({ held }) => held)) {
     const id = Math.max(regionId, peerId);

@@ -24,9 +24,9 @@ import {
   usedRatio,
 } from "./placement.js";
 
-/** Stores on one file system measure it at different moments. */
+/** Disk usage within this ratio counts as equal, because stores on one file system measure it at different moments. */
 const SAME_RATIO = 0.01;
-/** By this share of its size a disk is clearly fuller than another. */
+/** A disk counts as clearly fuller than another if their usage ratios differ by this much. */
 export const USAGE_MARGIN_RATIO = 0.1;
 
 /** The stores that may be given a peer. */

@@ -6,7 +6,7 @@ import { RegionCursors } from "./region-cursors.js";
 /** Regions per store that a scheduler examines in one run. */
 const BATCH_SIZE = 64;
 
-/** The input of every decision. Nothing here may be changed by who reads it. */
+/** The input of every decision. It is read-only. */
 export interface ScheduleContext {
   readonly view: ClusterView;
   /** Monotonic ms. */

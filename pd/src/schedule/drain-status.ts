@@ -56,9 +56,10 @@ export function unknownPeerRisk(
 }
 
 /**
- * Why a store without any listed peer may still be needed for a vote; empty if it is not. A removed peer keeps its vote until a quorum has the removal on disk
- * (docs/internals/data-safety.md). Only its store knows when that is over, so a living one must say, after the last peer has left, that it holds none. An
- * earlier version says nothing of them, and keeps none. `isForced`: a store without a connection is taken to be dead at once.
+ * Why a store without any listed peer may still be needed for a vote; empty if it is not. A removed peer keeps its vote
+ * until a quorum has the removal on disk (docs/internals/data-safety.md). Only its store knows when that has happened,
+ * so a live store must report zero peers after the last removal. Earlier versions neither keep nor report such peers.
+ * `isForced`: a store without a connection is taken to be dead at once.
  */
 export function neededVoteRisk(
   store: StoreView,
@@ -85,7 +86,7 @@ function isEmptyStore(store: StoreView | undefined): boolean {
   return store?.diskLost === true || store?.stats?.isEmpty === true;
 }
 
-/** What keeps a store with regions from losing them. */
+/** Why a draining store's regions cannot be moved off it. */
 function drainBlocker(store: StoreView, view: ClusterView, nowMs: number): string {
   if (view.settings.schedulingPaused) return "scheduling is paused";
   const live = (other: StoreView) => isLiveStore(other, nowMs, view.settings);

@@ -3,7 +3,7 @@ import { MAX_SPLIT_CHILDREN, keyspaceRange } from "@rhea/proto";
 import { describeRegion, type ClusterView, type RegionView } from "../cluster/index.js";
 import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
 
-/** Each has two bounds. */
+/** Each keyspace needs two split keys. */
 const NAMES_PER_SPLIT = MAX_SPLIT_CHILDREN / 2;
 
 export type KeyspacePlacement =
@@ -24,7 +24,10 @@ export function placementOf(name: string, { regions }: ClusterView): KeyspacePla
   return { kind: region.startKey === start && region.endKey === end ? "placed" : "within", region };
 }
 
-/** Splits off some of the keyspaces that lie within a region. They are picked evenly, so that the rest falls into gaps that split side by side. */
+/**
+ * Splits off some of the keyspaces that lie within a region. They are picked evenly, so that the remaining ones land in
+ * different child regions, which can then split in parallel.
+ */
 export function planKeyspaceSplit(region: RegionView, names: readonly string[]): Proposal {
   const sorted = names.toSorted();
   const count = Math.min(sorted.length, NAMES_PER_SPLIT);

@@ -6,7 +6,7 @@ import type { ClusterView, RegionView, StoreView } from "../cluster/index.js";
 import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 
-/** A region below this share of both limits is small: no split by size leaves one. */
+/** A region below this share of both split thresholds counts as small. A split by size never produces one. */
 const SMALL_RATIO = 1 / 4;
 
 /** The split, or the reason against it. The store repeats its report while the region stays hot. */
@@ -28,7 +28,8 @@ export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleC
   )
     return "it is busy";
 
-  // Two regions cost more than one. That pays only if a part can go to a store which then still has less to do than this one has now.
+  // An extra region has a cost, so split only if another store could take half the load and still be less busy than
+  // this store is now.
   const own = Math.max(keysPerSecond, storeLoad(view.stores.get(storeId)));
   const least = minOtherLoad(storeId, context);
   if (least + keysPerSecond / 2 >= own) return `no store serves much less than the ${own} keys/s of store ${storeId}`;

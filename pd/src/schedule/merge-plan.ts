@@ -67,7 +67,8 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
     mergeBlocker(source, target.regionId, view, nowMs) ?? mergeBlocker(target, source.regionId, view, nowMs);
   if (blocker !== undefined) return none(blocker);
   if (isJoint(source) || isJoint(target)) return none("a change of members is under way");
-  // Else a learner that was added manually would be removed, or get keys that nobody wanted there.
+  // Both regions must be pinned on the same stores. Otherwise the merge would remove a manually added learner, or
+  // extend it to other keys.
   const pinned = [...view.pins.storesOf(source), ...view.pins.storesOf(target)];
   const mismatched = pinned.find((storeId) => view.pins.has(storeId, source) !== view.pins.has(storeId, target));
   if (mismatched !== undefined)

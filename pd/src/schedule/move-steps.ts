@@ -37,14 +37,15 @@ export function removePeerStep(peer: RegionPeer): Step {
 /** A learner is replaced after this many failures to catch up or be promoted. */
 const MAX_ADD_FAILURES = 2;
 
-/** Whether a peer is a learner that did not catch up, or become a voter, again and again. */
+/** Whether the peer is a learner that has repeatedly failed to catch up or be promoted. */
 export function isStuckLearner(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
   return !isVoter(peer) && context.addFailures(region.regionId, peer.storeId) >= MAX_ADD_FAILURES;
 }
 
 /**
- * The learner that best becomes a voter where it stands, in the place of `leaving` if given: one that has caught up, then the one that shares least
- * with the voters. A pinned one only if the voter can go nowhere else.
+ * Picks the best learner to promote, replacing `leaving` if given. It prefers one that has caught up, then the one that
+ * shares the fewest failure domains with the voters. A pinned learner is used only if no other store can take the
+ * voter.
  */
 export function usableLearner(
   region: RegionView,
@@ -129,7 +130,10 @@ function prefersNewPeer(
   return placement.kind === "found" && placement.shared < shared;
 }
 
-/** A learner that the setting needs serves until another has caught up, if there is a store for one. Nothing waits for any other learner. */
+/**
+ * Plans to remove a learner. A live one that the `learners` setting requires is replaced first, if a store is free. Any
+ * other is removed at once.
+ */
 function planLearnerRemoval(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
   const { view, nowMs } = context;
   const isNeeded = surplusLearners(region, view) <= 0 && learnersOf(region).length <= view.settings.learners;
@@ -138,7 +142,7 @@ function planLearnerRemoval(region: RegionView, leaving: RegionPeer, context: Sc
   return { kind: "steps", steps: [removePeerStep(leaving)], rationale: `peer ${leaving.peerId} is a learner` };
 }
 
-/** A new peer on the best store takes the place of a peer. */
+/** Plans to replace a peer with a new one on the best store. */
 export function planMove(
   region: RegionView,
   leaving: RegionPeer,

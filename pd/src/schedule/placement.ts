@@ -88,9 +88,15 @@ export function isolationStoreIds(
 }
 
 /**
- * Chooses the store for one more peer of `region`: among those that may have it and have none, one where new peers of it did not fail recently,
- * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then one whose disk is not filling,
- * then one that is not busy, then for a keyspace one with less index memory and load, then the smallest. A voter goes only where the isolation level allows. One on which the region is pinned is the last resort.
+ * Chooses the store for a new peer of `region`. Candidates are the eligible stores without a peer of it; for a voter,
+ * the isolation level must allow them too. A store on which the region is pinned is the last resort. Otherwise the
+ * preferences are, in order:
+ * 1. no recent failure to add a peer of this region;
+ * 2. the fewest failure domains shared with the other peers, ignoring `leavingPeerIds`;
+ * 3. a disk that is not filling;
+ * 4. not busy;
+ * 5. for a keyspace, less index memory and load;
+ * 6. the least data.
  */
 export function chooseStore(
   region: RegionView,
@@ -162,8 +168,9 @@ export function usedRatio({ storeId, stats }: StoreView, context: ScheduleContex
 }
 
 /**
- * How much of its failure domains the store shares with others, summed over them: per other store the labels from the widest (zone) down to
- * the first that differs, each worth ten of the next narrower one. 0: it shares nothing. A label that either store lacks is ignored.
+ * Scores the failure domains that a store shares with other stores; 0 means none. For each other store, labels are
+ * compared from the widest (zone) until one differs. Each match adds a weight ten times that of the next narrower
+ * label. A label that either store lacks is ignored.
  */
 export function sharedDomains(store: StoreView, otherStoreIds: readonly number[], context: ScheduleContext): number {
   const { stores, settings } = context.view;
@@ -189,7 +196,7 @@ export function sharesAnyDomain({ peers }: RegionView, { view }: ScheduleContext
   return false;
 }
 
-/** What a peer shares with the neighbours that it has, or would have in another role. */
+/** The {@link sharedDomains} score of a peer, by default against the stores that its role should be isolated from. */
 export function sharedByPeer(
   region: RegionView,
   peer: RegionPeer,

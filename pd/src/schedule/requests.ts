@@ -34,7 +34,7 @@ import { addPeerSteps, addVoterSteps, planMove, planReplacement, removePeerStep,
 import { changePin, pinChanges, type PinChange } from "./pin-changes.js";
 import { chooseStore, placementRefusal } from "./placement.js";
 
-/** Separate ranges that are pinned on one store at most: they are one record, and a key may have 4 KiB. */
+/** The maximum number of pinned ranges per store. They share one record, and each key may be 4 KiB long. */
 const MAX_PINNED_RANGES = 100;
 
 /** A request; 0 and "" mean absent. */
@@ -55,7 +55,7 @@ export interface OperationRequest {
 
 export type RequestOutcome =
   | { readonly kind: "propose"; readonly proposal: Proposal }
-  /** `pins`: all that is left to do. */
+  /** No operation is needed. The caller only has to apply `pins`. */
   | { readonly kind: "done"; readonly rationale: string; readonly pins?: readonly PinChange[] };
 
 /** Throws OPERATION_REFUSED, NOT_FOUND, INVALID_ARGUMENT or KEY_NOT_IN_REGION. */
@@ -172,7 +172,10 @@ function requireCapacity(region: RegionView, storeId: number, context: ScheduleC
   if (refusal !== undefined) refuse(region, `store ${storeId} can take no peer: ${refusal}`);
 }
 
-/** The peers are as the request wants them; a pin on the store would undo that. */
+/**
+ * The outcome when the peers already match the request. It also unpins the store, or a checker would add a learner
+ * there again.
+ */
 function doneWithoutPin(
   { regionId }: RegionView,
   storeId: number,

@@ -44,7 +44,10 @@ export class StoreLoads {
     return regionLoad === undefined ? 0 : regionLoad.write + (kind === "lead" ? regionLoad.read : 0);
   }
 
-  /** Whether the region has half the load of a hot one: what hovers around the limit is not handed back and forth. */
+  /**
+   * Whether the region has at least half the load of a hot one. The lower threshold keeps a region near the limit from
+   * being moved back and forth.
+   */
   isWarm(kind: LoadKind, region: RegionView): boolean {
     return this.#means[kind] > 0 && this.ofRegion(kind, region) >= this.#context.view.settings.hotRegionLoad / 2;
   }

@@ -11,7 +11,7 @@ const MAX_TEXT_LENGTH = 4_096;
 /** The clusters that a member knows of. */
 export interface ServedClusters {
   readonly hostId: number;
-  /** Undefined: it is not admitted. */
+  /** Resolves to undefined if the cluster is not an admitted guest. */
   guest(clusterId: number): Promise<PdGuestRecord | undefined>;
 }
 
@@ -28,7 +28,7 @@ export async function requireCluster(
 ): Promise<number> {
   const { hostId } = served;
   const named = header?.clusterId ?? 0;
-  // Only a certificate names a cluster.
+  // The caller's cluster id comes from its certificate, so it is 0 without TLS.
   const certified = caller?.clusterId ?? 0;
   const refuse = (why: string) => new RheaError("CLUSTER_MISMATCH", why);
   if (named === 0) throw refuse(`the request names no cluster, this PD serves cluster ${certified || hostId}`);

@@ -14,13 +14,16 @@ import {
 import type { Coordinator } from "./coordinator.js";
 import { Guest, type GuestOptions } from "./guest.js";
 
-/** Each costs a timer, a set of metrics, and its CAs in every handshake. */
+/** Each guest costs a timer, a set of metrics, and its CAs in every handshake. */
 const MAX_GUESTS = 100;
 const MAX_AUTHORITIES_BYTES = 32 << 10;
 const NAME = /^[a-z0-9.-]{0,63}$/;
 
 export interface GuestsOptions extends GuestOptions {
-  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. */
+  /**
+   * Throws INVALID_ARGUMENT unless the text is CAs in PEM that do not conflict with those of the host and the other
+   * guests.
+   */
   readonly checkAuthorities?: ((pem: string, ofGuests: readonly string[]) => void) | undefined;
 }
 
@@ -46,7 +49,7 @@ export class Guests {
     }
   }
 
-  /** Undefined: it is not admitted. */
+  /** Undefined if the cluster is not an admitted guest. */
   recordOf(clusterId: number): PdGuestRecord | undefined {
     return this.#admitted.get(clusterId)?.record;
   }
@@ -161,7 +164,7 @@ export class Guests {
       throw refuse("its name has up to 63 lower-case letters, digits, dots and dashes");
     if (authorities.length > MAX_AUTHORITIES_BYTES)
       throw refuse(`its CAs have ${authorities.length} bytes, ${MAX_AUTHORITIES_BYTES} are allowed`);
-    // Only a certificate names a cluster.
+    // A caller with a cluster id has a certificate, so TLS is on and the guest needs CAs.
     if (caller !== undefined && caller.clusterId !== 0 && authorities === "")
       throw refuse("this PD uses TLS, so give the CA that signs the guest's certificates");
     if (caller?.clusterId === 0 && authorities !== "") throw refuse("this PD does not use TLS, so give no CA");
@@ -206,7 +209,7 @@ function requireStopped({ clusterId, coordinator, problem }: Guest): void {
     throw refuse("may be running, since its stores have had no time to find PD's leader: try again in a minute");
 }
 
-/** A new leader begins without any connection. */
+/** Whether the guest's stores may still be reconnecting, because this leader has only just taken over. */
 function awaitsStores(coordinator: Coordinator): boolean {
   const { cluster, loss, leadingSinceMs } = coordinator;
   if (coordinator.nowMs() - leadingSinceMs > cluster.settings.disconnectedAfterMs) return false;
@@ -217,7 +220,10 @@ function connectedStores({ loss, sessions }: Coordinator): number {
   return loss.isLost ? loss.storeReports.stores().length : sessions.size;
 }
 
-/** A guest that has data begins with lost metadata: else an empty store that comes first would begin a second cluster over it. */
+/**
+ * A guest that has data starts with its metadata marked as lost. Otherwise an empty store that registers first would
+ * bootstrap a second cluster.
+ */
 function lossAtRegistration(
   { guestId, hasData }: AddGuestRequest,
   host: Coordinator,

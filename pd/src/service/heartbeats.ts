@@ -41,7 +41,7 @@ export function serveHeartbeats(
       if (first.featureLevel === 0) coordinator.loss.requireRecords();
       admitted = coordinator.heartbeats.collectReports(identityOf(first), sender);
     } else {
-      // The other way round: it was not registered because the metadata was lost, and would never know that it may rejoin.
+      // The store sent a rebuild report, but the rebuild is over. Make it reconnect, or it would never register.
       if (first.featureLevel !== 0) throw new RheaError("UNAVAILABLE", "PD has its records again: re-register");
       const identity = requireRegistered(identityOf(first), coordinator);
       await coordinator.storeManager.putStore(identity);

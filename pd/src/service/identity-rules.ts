@@ -32,7 +32,7 @@ export function requireAdmissible(identity: StoreIdentity, view: ClusterView, no
 
 /** Throws VERSION_UNSUPPORTED for a store that does not support the active feature level. */
 export function requireLevel({ storeId, name, featureLevel, version }: StoreIdentity, activeLevel: number): void {
-  // Stores that do not say their level are of the first one.
+  // A store that reports no level supports level 1.
   if (Math.max(1, featureLevel) >= activeLevel) return;
   throw new RheaError(
     "VERSION_UNSUPPORTED",
@@ -45,7 +45,7 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEn
   const stale = (why: string) => new RheaError("STALE_IDENTITY", `store ${storeId} (${known.name}): ${why}`);
   if (known.lifecycle === "tombstone") throw stale("it was removed from the cluster for good");
   if (known.uuid !== identity.uuid) throw stale(`uuid ${identity.uuid} is not the registered one`);
-  // The name is what a certificate proves; stores know each other's uuid.
+  // The uuid alone is no proof of identity, because other stores know it. The certificate vouches for the name.
   if (known.name !== identity.name) throw stale(`a store cannot be renamed, and this one is called ${identity.name}`);
   if (identity.incarnation < known.incarnation) {
     throw stale(

@@ -10,7 +10,7 @@ import { planKeyspaceSplit, placementOf } from "../schedule/index.js";
 
 /** A call returns at the first check after this long. Checks run on every tick, so that is within a second. */
 const LONG_POLL_MS = 500;
-/** More calls than this are answered at once, and come again. */
+/** Calls beyond this limit return at once, and their callers retry. */
 const MAX_PENDING = 4096;
 /** A split that a store has refused is not asked of it again for this long, ms. */
 const REFUSED_MS = 5000;
@@ -95,7 +95,8 @@ export class KeyspacePlacer {
       if (placement.kind === "within" && isStable(placement.region))
         wanted.set(placement.region, (wanted.get(placement.region) ?? new Set<string>()).add(call.name));
       if (placement.kind === "placed") {
-        // It may be left from a deleted keyspace: no merge begins now, and one that the stores have not begun ends.
+        // The region may be left over from a deleted keyspace. Resetting its idle time prevents a merge, and cancels
+        // one that the stores have not begun.
         cluster.regions.resetIdleTime(placement.region.regionId, nowMs);
         operations.advance(placement.region, nowMs);
       }
@@ -126,7 +127,10 @@ export class KeyspacePlacer {
   }
 }
 
-/** Else the stores would refuse a split, and a keyspace's first entry might not be taken. */
+/**
+ * Whether the region has a leader and no merge or joint change in progress. Otherwise the stores would refuse a split,
+ * and might refuse a keyspace's first entry.
+ */
 function isStable(region: RegionView): boolean {
   return region.leaderPeerId !== 0 && region.mergingWith === 0 && !isJoint(region);
 }

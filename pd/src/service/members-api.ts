@@ -60,7 +60,10 @@ export function announceMember(
   return { members: registry.all().map(memberToProto) };
 }
 
-/** A PD that has no records cannot say that a member does not belong to it: it may be the one that lost its disk while the others have theirs. */
+/**
+ * Throws CLUSTER_MISMATCH for an unknown member if this PD has no metadata. Such a PD must not tell the member to stop,
+ * because it may itself be the one that lost its disk.
+ */
 function requireAuthority(
   leading: Coordinator,
   announcement: MemberWithUuid,

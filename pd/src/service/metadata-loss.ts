@@ -15,7 +15,7 @@ export interface MetadataLossOptions {
   readonly cluster: Cluster;
   readonly records: Records;
   readonly ids: IdAllocator;
-  /** In force by PD's own records. */
+  /** The active feature level according to PD's own records. */
   readonly featureLevel: () => number;
   /** Raises the configured numbers of voters and learners to at least these. */
   readonly raiseReplicaCounts: (counts: Pick<RebuildPlan, "replicas" | "learners">) => Promise<void>;
@@ -213,13 +213,16 @@ export class MetadataLoss {
     onChanged();
   }
 
-  /** Returns how many stores there are now. One that only PD had in its records and that holds no range is not of this cluster any more, or never was. */
+  /**
+   * Persists the plan's accepted stores, and returns their number. Other recorded stores become tombstones, unless the
+   * plan has gaps.
+   */
   async #replaceStores({ stores, gaps, regions }: RebuildPlan): Promise<number> {
     const { cluster, records } = this.#options;
     const accepted = stores.filter(({ isAccepted }) => isAccepted).map(({ store }) => store);
     for (const store of accepted) {
       cluster.stores.putIdentity(store, 0);
-      // Else it would keep its successor from their address until it counts as down.
+      // Retire a replaced store now, or it would block its successor's address until it counts as down.
       if (hasSuccessor(store, stores)) {
         const hosted = regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === store.storeId));
         cluster.stores.setDesiredState(store.storeId, retireStaleStore(hosted.length));
@@ -229,7 +232,7 @@ export class MetadataLoss {
     }
     const wanted = new Set(accepted.map(({ storeId }) => storeId));
     const others = cluster.stores.all().filter(({ storeId }) => !wanted.has(storeId));
-    // With a gap it may be the one that fills it.
+    // If a range is missing, one of these stores may hold it.
     if (gaps.length === 0) for (const store of others) await records.saveStore({ ...store, lifecycle: "tombstone" });
     return accepted.length;
   }

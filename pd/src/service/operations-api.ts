@@ -45,7 +45,7 @@ export async function addOperation(
   if (outcome.kind === "done") {
     coordinator.config.setPins(outcome.pins ?? []);
     const operation = doneOperation(request, outcome.rationale, coordinator, nowMs);
-    // A pin that this or an earlier call changed must not come back with PD's next leader.
+    // Make pin changes durable before reporting success, or PD's next leader could revert them.
     if (coordinator.writeBehind.hasPins) await coordinator.writeBehind.flush();
     return { operation, alreadyDone: true };
   }
@@ -55,7 +55,7 @@ export async function addOperation(
       details: { regionId: request.regionId },
     });
   }
-  // The learner may be there and have caught up: then its leader has nothing to report.
+  // Advance now: if the learner already exists and has caught up, no region report would follow.
   const region = coordinator.cluster.regions.get(request.regionId);
   if (region !== undefined && outcome.proposal.steps[0]?.kind === "addLearner") operations.advance(region, nowMs);
   coordinator.dispatch(request.regionId);
@@ -84,7 +84,10 @@ function parseSplitKeys({ splitKey, furtherSplitKeys }: AddOperationRequest) {
   return { splitKey: toLatin1(splitKey), furtherSplitKeys: furtherSplitKeys.map((key) => toLatin1(key)) };
 }
 
-/** The finished operation that did it, or one that never had to run. */
+/**
+ * The operation to return for a request that is already satisfied: the one that carried it out, or else a synthetic
+ * one.
+ */
 function doneOperation(
   request: OperationRequest,
   rationale: string,

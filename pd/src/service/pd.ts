@@ -42,7 +42,7 @@ import { raiseTimestamps, takeTimestamps } from "./timestamps-api.js";
 /** How a PD member is set up. */
 export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
   readonly clusterId: number;
-  /** Clusters of which the metadata may be a copy: they go over to this one. Default none. */
+  /** Clusters of which the metadata may be a copy: such a copy adopts this cluster's id. Default none. */
   readonly copyOf?: readonly number[];
   /** This member's current identity and address. */
   readonly self: () => MemberWithUuid;
@@ -64,7 +64,10 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   readonly probeMember?: (address: string) => void;
   /** Called periodically with the guests' CAs, by cluster id. */
   readonly trustGuests?: (authorities: ReadonlyMap<number, string>) => void;
-  /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. Absent where there is no TLS. */
+  /**
+   * Throws INVALID_ARGUMENT unless the text is CAs in PEM that do not conflict with those of the host and the other
+   * guests. Absent where there is no TLS.
+   */
   readonly checkAuthorities?: ((pem: string, ofGuests: readonly string[]) => void) | undefined;
 }
 
@@ -174,7 +177,7 @@ class PdMember implements Pd {
     this.#leading = this.#guests = undefined;
     if (coordinator === undefined) return;
     try {
-      // What a guest could not write, its stores report again.
+      // A guest's failed flush is ignored, because its stores report their regions again.
       await Promise.allSettled((guests?.coordinators() ?? []).map(({ writeBehind }) => writeBehind.flush()));
       await coordinator.writeBehind.flush();
     } finally {
@@ -256,7 +259,7 @@ class PdMember implements Pd {
     return guests.find((guest) => guest.clusterId === clusterId && !guest.removed);
   }
 
-  /** Answers with the guests, after a change of them. */
+  /** Applies `change`, if given, and responds with the list of guests. */
   #onGuests(request: RequestWithHeader, change?: (guests: Guests) => Promise<void>): Promise<GuestsResponseInit> {
     return this.#handleAlways(request, async () => {
       const guests = this.#guests;

@@ -17,7 +17,7 @@ import {
   type ScheduleContext,
 } from "../schedule/index.js";
 
-/** Regions asked about per tick, beside those that report. */
+/** Regions that the patrol checks per tick, in addition to those checked on a heartbeat. */
 const PATROL = 1000;
 /** Regions checked between ticks, whenever capacity may have become free. */
 const PATROL_BETWEEN = 64;
@@ -88,7 +88,7 @@ export class Planner {
     this.#patrol(PATROL_BETWEEN, nowMs);
   }
 
-  /** Asks about regions of stores that should be emptied, some of each. */
+  /** Runs the checkers on a batch of regions from each store that should be emptied. */
   #checkUrgent(nowMs: number): void {
     if (this.#isPaused()) return;
     const { cluster, dispatch } = this.#options;

@@ -110,7 +110,7 @@ export async function drainStore(coordinator: Coordinator, request: StoreRequest
   return announce(store, coordinator);
 }
 
-/** Ends a drain: nothing more leaves, what is half-way is put back by the checkers. Refused once the store is a tombstone. */
+/** Cancels a drain. The checkers clean up half-finished moves. Refused once the store is a tombstone. */
 export async function cancelDrain(coordinator: Coordinator, request: StoreRequest): Promise<StoreResponseInit> {
   const store = requireStore(coordinator, request.storeId);
   const { storeId } = store;

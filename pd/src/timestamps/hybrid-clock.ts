@@ -2,13 +2,22 @@
 import { TIMESTAMP_LIMITS } from "@rhea/proto";
 
 const PER_MS = 2 ** TIMESTAMP_LIMITS.logicalBits;
-/** While it is ahead of the wall clock its time runs at this share of real time, so that the wall clock catches up. */
+/**
+ * While the hybrid clock is ahead of the wall clock, it runs at this share of real time, so that the wall clock catches
+ * up.
+ */
 const CATCH_UP_RATE = 0.5;
-/** Requests can use up milliseconds only so far ahead of its time. Beyond that they wait. */
+/**
+ * How far timestamps may run ahead of the hybrid clock when requests exhaust the logical counter. Further requests
+ * wait.
+ */
 const MAX_AHEAD_MS = 10;
-/** A window ends so far after the wall clock. */
+/** How far the persisted upper bound (the window's end) lies ahead of the wall clock. */
 const WINDOW_MS = 3_000;
-/** Ahead of the wall clock windows are short: each new leader skips the rest of one, and that must not add up. */
+/**
+ * The window while the hybrid clock is ahead of the wall clock. It is short, because each new leader skips the rest of
+ * a window, and repeated failovers must not accumulate drift.
+ */
 const MIN_WINDOW_MS = 500;
 
 /** Consecutive timestamps. They may run over into the next millisecond. */
@@ -17,7 +26,7 @@ export interface TimestampRange {
   readonly logical: number;
 }
 
-/** Invariant: neither its time nor the next timestamp ever falls, and no request moves its time. */
+/** Invariant: neither the clock's time nor the next timestamp ever decreases, and requests do not advance the time. */
 export class HybridClock {
   #timeMs = 0;
   #wallMs = 0;

@@ -8,7 +8,7 @@ import type { MetadataStore } from "../metadata/index.js";
 import { HybridClock, type TimestampRange } from "./hybrid-clock.js";
 
 const KEY = "timestamps";
-/** Requests without a response at most. */
+/** The maximum number of queued requests. */
 const MAX_WAITING = 65_536;
 
 export interface OracleOptions extends Pick<Environment, "clock" | "scheduler"> {
@@ -26,7 +26,10 @@ interface Request {
 
 const encode = (endMs: number): Uint8Array => PdTimestampWindow.encode({ endMs }).finish();
 
-/** Invariants: the record only rises, by compare-and-put; every timestamp allocated lies between two values of it of which this oracle wrote the later. */
+/**
+ * Invariants: the persisted bound only rises, by compare-and-put. Every issued timestamp lies between an earlier bound
+ * and one that this oracle wrote.
+ */
 export class TimestampOracle {
   /** Timestamps allocated, and the rounds that confirmed them. */
   readonly counters = { timestamps: 0, rounds: 0 };
@@ -61,7 +64,10 @@ export class TimestampOracle {
     });
   }
 
-  /** Makes sure, durably, that no timestamp below `endMs` is allocated from now on. For the end of a window that the records may have lost. */
+  /**
+   * Makes sure, durably, that no timestamp below `endMs` is allocated from now on. This restores a bound that PD's
+   * metadata may have lost.
+   */
   async raiseTo(endMs: number): Promise<void> {
     if (endMs > TIMESTAMP_LIMITS.physicalMs) return; // no window of ours
     for (let recorded = await this.#read(); recorded < endMs; recorded = await this.#read())
@@ -76,7 +82,7 @@ export class TimestampOracle {
   #runSoon(): void {
     this.#isRunning = true;
     this.#options.scheduler.nextTurn(() => {
-      // Those that come from here on wait for the next round: this one may have read the record before they were sent.
+      // Later requests wait for the next round, because this round may read the persisted bound before they are sent.
       const requests = this.#waiting;
       this.#waiting = [];
       void this.#round(requests)

@@ -56,7 +56,10 @@ function chooseLearner(
     .sort((a, b) => rank(a) - rank(b) || b.peerId - a.peerId)[0];
 }
 
-/** Whether the peer's store may come (back) any moment, as after a change of PD's leader: until then nobody knows which peer is the least useful. */
+/**
+ * Whether the peer's store is disconnected but still counts as up, as after a PD leader change. Peers cannot be ranked
+ * for removal until it reconnects or times out.
+ */
 function mayReconnect({ storeId }: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
   const store = view.stores.get(storeId);
   return store?.isConnected === false && storeHealth(store, nowMs, view.settings) === "up";

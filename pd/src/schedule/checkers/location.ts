@@ -96,7 +96,9 @@ function bestTarget(region: RegionView, peer: RegionPeer, context: ScheduleConte
   return targets.filter(isEligible).sort((a, b) => a.shared - b.shared)[0];
 }
 
-/** The peers: voters first, of each role those that share most, a leader's after the others. */
+/**
+ * Orders the peers for moving: voters first, then by most shared failure domains, with the leader last among equals.
+ */
 function peersBySharedDomains(
   region: RegionView,
   context: ScheduleContext,

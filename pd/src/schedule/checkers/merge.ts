@@ -8,9 +8,12 @@ import { adjacentRegions, planBestMerge } from "../merge-plan.js";
 import { isHealthyRegion } from "../move-steps.js";
 import { mebibytes } from "../placement.js";
 
-/** The result has at most this share of the limits. The halves of a split have more than all of them together, so they stay apart until a quarter is deleted. */
+/**
+ * A merged region may reach this share of the split thresholds. The halves of a size split together exceed a threshold,
+ * so they merge again only after a quarter of their data is deleted.
+ */
 const FILL_RATIO = 0.75;
-/** This long after a merge or an election a leader has measured and reported size and load, ms. */
+/** The time that a leader needs after a merge or an election to measure and report size and load. */
 const MEASURE_MS = 15_000;
 
 export const mergeChecker: Checker = (region, context) => {
@@ -47,7 +50,10 @@ function isIdle(region: RegionView, context: ScheduleContext): boolean {
   );
 }
 
-/** A region without keys brings its neighbour no nearer to a split, and would else stay for ever between two large ones. */
+/**
+ * Whether the merged region would stay well below the split thresholds. An empty source always fits, or it would remain
+ * forever between two large regions.
+ */
 function fitsTogether(source: RegionView, target: RegionView, { view }: ScheduleContext): boolean {
   return (
     source.approximateKeys === 0 ||

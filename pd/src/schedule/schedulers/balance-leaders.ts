@@ -75,7 +75,7 @@ function mayTransfer(
   );
 }
 
-/** A transfer from above the mean to below it: one that any way to an even cluster needs. */
+/** Finds a single transfer from a store above the mean leader count to one below it. */
 function findDirect(byCount: readonly (readonly [number, number])[], run: RunState): readonly Transfer[] | undefined {
   const { context, counts } = run;
   const { regions } = context.view;
@@ -104,7 +104,10 @@ function findDirect(byCount: readonly (readonly [number, number])[], run: RunSta
 function findChain(byCount: readonly (readonly [number, number])[], run: RunState): readonly Transfer[] | undefined {
   const { context, counts } = run;
   const least = byCount.at(-1)?.[1] ?? 0;
-  /** How each store was reached. What a fuller store reached in vain is no use to the next. */
+  /**
+   * The transfer by which each store was reached. It is shared between levels: a store that was a dead end for a fuller
+   * source is one for the next too.
+   */
   const reached = new Map<number, Transfer | undefined>();
   for (const level of new Set(byCount.map(([, count]) => count))) {
     if (level - least < MIN_DIFFERENCE) return undefined;

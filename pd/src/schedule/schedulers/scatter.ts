@@ -110,7 +110,8 @@ function* spreadLeaders({ context, loads, pieces, plannedLeaders }: RunState): G
   for (const region of pieces) {
     const fromId = region.leaderStoreId;
     if (ledBy(fromId) < 2 || !isSchedulable(region, "scatter-region", context)) continue;
-    // The last step of evenness is not worth a transfer that balancing would have to make up for.
+    // Require a larger difference if the transfer would worsen the total leader counts, which balancing would then have
+    // to correct.
     const isWorthMoving = (toId: number) => ledBy(fromId) - ledBy(toId) >= (total(fromId) > total(toId) ? 2 : 3);
     const [successor] = leaderTargets(region, context)
       .filter(({ storeId }) => isWorthMoving(storeId) && loads.allows("lead", region, fromId, storeId))

@@ -9,7 +9,7 @@ import { MIB, type VirtualStore } from "../virtual-cluster.js";
 import type { VirtualRegion } from "../virtual-region.js";
 import { ScaleSimulation, spread, ZONES, type Size } from "./simulation.js";
 
-/** One event. `least`: no scheduler reaches `isDone` with fewer new peers. */
+/** An event of a scenario. `least` is the minimum number of new peers with which any scheduler could reach `isDone`. */
 interface Event {
   readonly least: number;
   readonly isDone: () => boolean;
@@ -51,7 +51,7 @@ async function join(sim: ScaleSimulation): Promise<Event> {
   const old = sim.liveStores.length;
   const total = 3 * sum(sim.ordered.map(({ size }) => size));
   for (const zone of ZONES.slice(0, 3)) await sim.addStore({ zone });
-  // The least that a new store may end with: the old ones are all as much larger as isEven allows.
+  // The smallest final size of a new store, reached when every old store is larger by the full tolerance of isEven.
   const bytes = Math.min(total / (old / 0.95 + 3), (total - old * 2 * LARGEST) / (old + 3));
   return { least: 3 * minMovesFor(bytes, sim.ordered), isDone: () => isEven(sim) };
 }

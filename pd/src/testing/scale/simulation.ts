@@ -120,7 +120,7 @@ export class ScaleSimulation extends VirtualCluster {
     await this.leading.writeBehind.flush();
     this.regions.delete(regionId);
     first.held.clear();
-    // Stores that begin equal, and can be parted into threes, would stay in those threes for ever.
+    // If the store count is a multiple of three, equal sizes would always place replicas on the same groups of three.
     const headStart = this.stores.size % 3 === 0 ? RUN * 72 * MIB : 0;
     const bytes = new Map(this.liveStores.map((store) => [store, headStart && headStart * this.random.fraction()]));
     const keyOf = (at: number) => (at % count === 0 ? "" : `k${String(at).padStart(15, "0")}`);

@@ -59,7 +59,7 @@ function hasSecret(content: string | Uint8Array): boolean {
   return /kind\W+Secret|stringData/.test(Buffer.from(content).toString().replaceAll("\0", ""));
 }
 
-/** The usual messages quote the offending text, such as a password that starts with an asterisk. */
+/** Parses YAML with error messages that quote no input, since the offending text may be a password. */
 function parseWithoutQuoting(file: string, content: string | Uint8Array): YamlDocument[] {
   try {
     const documents = parseYaml(file, content).flatMap(flattenList);

@@ -10,6 +10,6 @@ export function quantityBytes(quantity: string): number {
 export function quantityValue(quantity: string): number {
   const [, digits, milli] = /^(\d+(?:\.\d+)?)(m)?$/.exec(quantity) ?? [];
   if (digits === undefined) return parseSize(quantity).value ?? Number.NaN;
-  // 700 * 0.001 is more than 0.7.
+  // Divide instead of multiplying: in floating point, 700 * 0.001 is more than 0.7.
   return milli === undefined ? Number(digits) : Number(digits) / 1000;
 }

@@ -151,7 +151,7 @@ function toIssue(error: ErrorObject): YamlIssue {
   }
 }
 
-/** A message names a value; it does not repeat a whole document. */
+/** Truncates a value for an error message. */
 function shorten(text: string): string {
   return text.length <= SHOWN_CHARS ? text : `${text.slice(0, SHOWN_CHARS)}…`;
 }

@@ -1,8 +1,12 @@
+/** Shares store connections among RheaData objects, and requeues an object when its keys drift. */
 import { RheaError, type Logger } from "@rhea/common";
 import { DriftWatch } from "./drift-watch.js";
 import type { DataStore } from "./store.js";
 
-/** Collects the events of one transaction, and limits the rate of corrections against a client that keeps writing. */
+/**
+ * The delay between a changed key and the sync that corrects it. It coalesces the events of one transaction, and limits
+ * the rate of corrections against a client that keeps writing.
+ */
 const DRIFT_DELAY_MS = 200;
 
 export interface StoreAddress {

@@ -4,7 +4,7 @@ import { sourceRefOf, type RheaDataSpec, type SourceObject, type SourceRef } fro
 import { RECORD_PREFIX } from "./records.js";
 import { refusal, type Refusal } from "./refusal.js";
 
-/** Leaves space for the key of its directory's record. */
+/** Leaves room for the prefix that the key of its directory's ownership record adds. */
 const MAX_KEY_BYTES = LIMITS.keyBytes - RECORD_PREFIX.length;
 
 interface Entry {

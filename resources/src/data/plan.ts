@@ -178,7 +178,10 @@ function changeOf(state: State, key: string): Change | undefined {
   };
 }
 
-/** Still has the current sequence number, so that it equals the stored inventory if the desired state is applied. */
+/**
+ * Builds the desired inventory. Its sequence number is not raised yet, so it equals the stored inventory if nothing has
+ * changed.
+ */
 function nextInventory({ applier, desired, inventory, salt: newSalt }: State): Inventory {
   const { sequence = 0, salt = newSalt } = inventory ?? {};
   const entries = [...entriesOf(desired)];

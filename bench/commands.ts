@@ -22,7 +22,7 @@ const { values: flags } = parseArgs({
 const seconds = wholeNumber("seconds", flags.seconds);
 const keys = wholeNumber("keys", flags.keys);
 
-/** Us of CPU for one call. */
+/** CPU time per call, in microseconds. */
 interface Cost {
   readonly all: number;
   readonly client: number;
@@ -54,7 +54,8 @@ async function compare(subject: Subject): Promise<void> {
   const { put, others } = writeCommands(subject.client, keys);
   const rows = chosen(others).map((command) => ({ command, pairs: [] as { put: Cost; own: Cost }[] }));
   const endMs = performance.now() + seconds * 1000;
-  // The first round only warms up. Each command is compared with the puts just before it, which met the same machine.
+  // The first round only warms up. Each command is compared with the puts just before it, which ran under the same
+  // machine load.
   for (let round = 0; round < 2 || performance.now() < endMs; round++) {
     for (const { command, pairs } of rows) {
       if (round >= 2 && performance.now() >= endMs) break;

@@ -11,7 +11,9 @@ import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const PUTS_PER_SECOND = 100;
 const LIMIT_SECONDS = 60;
-/** Load before a kill, at random up to twice that: so that kills fall anywhere between two heartbeats. */
+/**
+ * The minimum time under load before a kill. It is randomized up to double, so kills fall anywhere between heartbeats.
+ */
 const REST_MS = 500;
 
 const { values: flags } = parseArgs({ options: { kills: { type: "string", default: "20" } } });

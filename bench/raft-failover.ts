@@ -8,7 +8,7 @@ import { row, say, sayMachine } from "./report.js";
 const GOAL_MS = 1_200;
 const LIMIT_MS = 30_000;
 const LOOK_MS = 50;
-/** Between two kills, at random up to twice that: so that they fall anywhere between two heartbeats. */
+/** The minimum time between kills. It is randomized up to double, so kills fall anywhere between heartbeats. */
 const REST_MS = 300;
 
 const settings = readSettings();

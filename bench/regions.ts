@@ -10,7 +10,7 @@ import { cpuMicroseconds, residentBytes, withCpu } from "./processes.js";
 import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const GOAL = { percent: 5, mib: 300 } as const;
-/** Children are led where their parents were: so few regions are balanced sooner than many. */
+/** Leaders are first balanced at this many regions, which is quick. Later children start with their parent's leader. */
 const FIRST_REGIONS = 48;
 /** Time for groups to quiesce, and for an idle process to collect its garbage. */
 const SETTLE_MS = 30_000;

@@ -15,7 +15,10 @@ const MIB = 2 ** 20;
 const VALUE_BYTES = MIB / 2;
 const LIMIT_MS = 1_800_000;
 const GOAL = { sentRatio: 1.2, stallMs: 50, growthMiB: 200 } as const;
-/** Runs in each process: the most CPU time that its main thread took between two timers, told and forgotten at a signal. Waiting for a core does not count. */
+/**
+ * A script for each process that tracks its main thread's longest CPU time between two timers, and prints and resets it
+ * on SIGWINCH. Time spent waiting for a core does not count.
+ */
 const STALL_PROBE = `
   import { openSync, readSync } from "node:fs";
   const [file, text] = [openSync("/proc/thread-self/schedstat"), Buffer.alloc(64)];
@@ -65,7 +68,7 @@ async function fill(client: RheaClient): Promise<void> {
   await Promise.all(Array.from({ length: 8 }, write));
 }
 
-/** Begins to watch a process; what this gives prints its figures. */
+/** Starts measuring a process, and returns a function that prints its figures. */
 async function watch(name: string, running: Running): Promise<() => Promise<void>> {
   const stallMs = async (nth: number): Promise<number> => {
     running.kill("SIGWINCH");

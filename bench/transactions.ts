@@ -52,7 +52,7 @@ const VARIANTS: readonly Variant[] = [
   { name: "3 regions", call: transactionOver(3) },
 ];
 
-/** The variants alternate, so that all meet the same machine. Returns their median latencies in ms. */
+/** The variants alternate, so that changes in machine load affect all alike. Returns their median latencies in ms. */
 async function measureLatencies(client: RheaClient, durationSeconds: number): Promise<number[]> {
   const runs = VARIANTS.map(({ call }) => ({ call, samples: [] as number[] }));
   for (const endMs = performance.now() + durationSeconds * 1_000; performance.now() < endMs;) {

@@ -146,7 +146,7 @@ await withCluster(async (subject) => {
   await makeRegions(subject.client.admin, VARIANTS.length);
   const watching = await connect({ pd: subject.cluster.status().pd, timeoutMs: 30_000 });
   try {
-    // First, while the stores' memory says something.
+    // This runs first, before other loads have grown the stores' memory.
     await crowd(subject, watching);
     for (const watchers of [1, IDLE]) await timeToEvent(subject, watching, watchers);
     await costToWriters(subject, watching);

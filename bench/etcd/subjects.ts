@@ -48,7 +48,7 @@ export const RHEA: System = {
   name: "Rhea",
   use: (measure) =>
     withKeyspaceCluster(async (cluster) => {
-      // Or a load that was sent to the leader might end at a follower.
+      // Turn off leader balancing, or the store under load could become a follower during the run.
       await (await cluster.admin()).setClusterConfig({ leaderBalanceLimit: 0, hotReadLimit: 0, hotWriteLimit: 0 });
       await cluster.create(DEFAULT_KEYSPACE);
       const { leader, voters } = await cluster.placementOf(DEFAULT_KEYSPACE);

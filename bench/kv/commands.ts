@@ -17,10 +17,10 @@ type Call = (keyNumber: number) => Promise<unknown>;
 export interface WriteCommand {
   readonly name: string;
   readonly call: Call;
-  /** Around it, for each key; not measured. */
+  /** Unmeasured setup for each key. */
   readonly before?: Call;
   readonly after?: Call;
-  /** Of the keys, for one that is slow; default 1. */
+  /** The fraction of the keys to use, for a slow command. Default 1. */
   readonly share?: number;
 }
 

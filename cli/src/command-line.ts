@@ -31,7 +31,7 @@ function withChildren(command: Command): Command[] {
   return [command, ...command.commands.flatMap(withChildren)];
 }
 
-/** The format that a command line asks for. It is read apart from the rest, because a line that cannot be parsed gets its error in it too. */
+/** Finds the requested output format without parsing the whole command line, so that parse errors use it too. */
 function formatIn(args: readonly string[]): OutputFormat {
   let format: OutputFormat = "table";
   for (const [at, word] of args.entries()) {

@@ -3,7 +3,7 @@ import type { Writable } from "node:stream";
 import { durationText, renderRecord, type OutputFormat } from "./output.js";
 
 const REDRAW_MS = 250;
-/** Without a terminal each report is a line that stays. */
+/** The interval between progress reports without a terminal, where each adds a line of output. */
 const LINE_MS = 2_000;
 const BAR_WIDTH = 20;
 /** An estimate from a shorter time is mostly noise. */

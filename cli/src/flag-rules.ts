@@ -2,7 +2,9 @@
 import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
 
-/** These select what a command works on, so whoever gives two values wants both. */
+/**
+ * Flags that select what a command works on. Two different values are refused, because the user probably wants both.
+ */
 const SELECTORS = new Set(["prefix", "start", "end", "file", "region", "peer", "group"]);
 /** `kubectl rhea` puts these before the user's own flags, which override them. */
 const OVERRIDABLE = new Set(["output", "timeout"]);

@@ -9,7 +9,7 @@ import type * as Yaml from "yaml";
 export const OUTPUT_FORMATS = ["table", "json", "yaml"] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 
-/** Loading it takes longer than most commands run, so only `-o yaml` does. */
+/** Loaded on first use, because importing the YAML library takes longer than most commands run. */
 let yaml: typeof Yaml | undefined;
 
 /** Aligns columns; numbers to the right. The last column is not padded. */

@@ -6,7 +6,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const SAME_INTERRUPT_MS = 1_000;
 const INTERRUPTED_EXIT_CODE = 130;
 
-/** The alternate screen, no cursor, no wrapping; and back. */
+/** Escape sequences that switch to the alternate screen without cursor and line wrapping, and back. */
 const ENTER = "\x1b[?1049h\x1b[?25l\x1b[?7l";
 const LEAVE = "\x1b[?7h\x1b[?25h\x1b[?1049l";
 
@@ -27,7 +27,7 @@ export function onInterrupt(listener: () => void): () => void {
 /** Takes over the terminal of standard output. It is also given back if the process exits meanwhile. */
 export function openScreen(onQuit: () => void): Screen {
   const { stdin, stdout } = process;
-  // Raw already: the prompt of `kubectl rhea shell` reads the keys.
+  // If the terminal is already in raw mode, the prompt of `kubectl rhea shell` is reading the keys.
   const readsKeys = stdin.isTTY && !stdin.isRaw;
   const onKeys = (keys: Buffer): void => {
     if (keys.includes("q") || keys.includes("\x03")) onQuit();

@@ -51,7 +51,7 @@ export async function diff(context: CommandContext, options: Options): Promise<v
 export async function apply(context: CommandContext, options: Options): Promise<void> {
   const render = (name: string, plan: DataPlan) => [`RheaData ${name}: ${describePlan(plan)}`];
   await runJobs(context, options, render, async (all) => {
-    // A document may wait for a key that a later one gives up.
+    // Retry while there is progress, because a document may need a key that a later one releases.
     for (let pending = all, before = Infinity; pending.length < before;) {
       for (const job of pending) job.result = await syncData(syncOptions(job, options.force));
       before = pending.length;

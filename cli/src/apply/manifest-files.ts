@@ -5,7 +5,7 @@ import { RheaError, decodeText } from "@rhea/common";
 import { expandHome, readUserFile } from "@rhea/common/env-node";
 
 export interface ManifestFile {
-  /** For messages: it begins as the user wrote it. */
+  /** The path for messages, starting with the path that the user gave. */
   readonly name: string;
   readonly content: Buffer;
 }
@@ -57,7 +57,7 @@ function isBlank({ name, content }: ManifestFile): boolean {
 function listManifests(folder: string, isRecursive: boolean): string[] {
   const paths = entriesOf(folder).flatMap((entry) => {
     const { name } = entry;
-    // Without its patches and namespace, the other files would write the wrong keys.
+    // A Kustomize folder must be built first: without its patches and namespace, its files would write the wrong keys.
     if (KUSTOMIZATION_NAME.test(name))
       throw new RheaError(
         "INVALID_CONFIG",

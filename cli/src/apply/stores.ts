@@ -76,7 +76,7 @@ function readKeyspaceSecret(directory: string, document: DataDocument) {
   const read = (name: string) => readTextFile(resolve(directory, name));
   try {
     const tls = { ca: read("ca.crt"), cert: read("tls.crt"), key: read("tls.key") };
-    // The issuer selects the keyspace, whatever the document says.
+    // The certificate's issuer selects the keyspace, whatever the document says.
     const issuer = /^CN=(.*)$/m.exec(new X509Certificate(tls.cert).issuer)?.[1] ?? "";
     if (issuer !== document.keyspace)
       throw invalid(document, `is for keyspace ${document.keyspace ?? ""}, but tls.crt is for ${issuer}`);

@@ -13,9 +13,9 @@ import type { CliEnvironment } from "../environment.js";
 /** With one key per in-flight call, conflicts are frequent but the search stays small. */
 const CALLS_PER_CLIENT = 2;
 const OPERATIONS_PER_KEY = 250;
-/** Each doubles the worst case of the search, so a round ends early at this many. */
+/** Each write with an unknown outcome doubles the search's worst case, so a round ends early at this many. */
 const MAX_UNKNOWN_PER_ROUND = 8;
-/** Under a second and 100 MiB. An ordinary round needs a few thousand. */
+/** Keeps a search under a second and 100 MiB. An ordinary round needs a few thousand steps. */
 const MAX_STEPS_PER_KEY = 200_000;
 const PAUSE_AFTER_ERROR_MS = 100;
 
@@ -64,7 +64,7 @@ class Rounds {
   readonly #callers: readonly MixCaller[];
   readonly #beginMs: number;
   readonly #counts: Counts = { reads: 0, writes: 0, failed: 0, unknown: 0 };
-  /** All that were used. */
+  /** The names of all sequences used so far, for cleanup. */
   readonly #sequences: string[] = [];
   #mixes = 0;
   #failure: RheaError | undefined;

@@ -59,7 +59,8 @@ export async function split(
   if (options.key === undefined) throw new RheaError("INVALID_ARGUMENT", "split: specify a region or --key");
   const admin = await context.admin();
   const left = [...new Set(options.key)].map((key) => Buffer.from(key)).sort((a, b) => a.compare(b));
-  // From the greatest key down: a region keeps what is below its splits, so none has to wait for a new region's first report.
+  // Split from the highest key down. The parent keeps the lower keys, so no split has to wait for a new region's first
+  // report to PD.
   for (let last = left.at(-1); last !== undefined; last = left.at(-1)) {
     const found = (await admin.regions({ startKey: last, limit: 1 })).routes[0]?.region;
     if (!found || last.compare(found.startKey) < 0)

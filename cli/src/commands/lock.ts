@@ -54,9 +54,9 @@ async function runWithLock(
       // The process group has already exited.
     }
   };
-  // No time to clean up: that would happen without the lock.
+  // Kill without a grace period, because any cleanup would run without the lock.
   const kill = (): void => send("SIGKILL");
-  // Stopped by Ctrl-Z, we could neither renew the lease nor end the command.
+  // Ignore Ctrl-Z: a suspended rheactl could neither renew the lease nor kill the command.
   const ignoreSuspend = (): void => undefined;
   signal.addEventListener("abort", kill);
   for (const name of FORWARDED_SIGNALS) process.on(name, send);
@@ -64,12 +64,12 @@ async function runWithLock(
   const watchdog = startWatchdog();
   try {
     const variables = { ...env, RHEA_FENCING_TOKEN: String(held.fencingToken) };
-    // A process group of its own, so that what it starts ends with it.
+    // The command gets its own process group, so that its children are killed with it.
     const child = spawn(program, args, { stdio: "inherit", detached: true, env: variables });
     group = child.pid;
     if (group !== undefined) watchdog.write(`${group}\n`);
     const [code, exitSignal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
-    // What it has left in the background would continue without the lock.
+    // Kill the command's background processes, which would otherwise continue without the lock.
     kill();
     return exitSignal === null ? code : 128 + constants.signals[exitSignal];
   } catch (cause) {

@@ -6,14 +6,14 @@ import { interruptible, type CommandContext } from "./context.js";
 
 /** The temporary key range of one run. */
 export interface Scratch {
-  /** Every key of the work begins with it. No key did before. */
+  /** The prefix of all the run's keys. It was unused before the run. */
   readonly prefix: string;
   /** The exclusive end of the prefix's range. */
   readonly end: string;
   /** Ctrl-C: start nothing more. */
   readonly signal: AbortSignal;
   readonly progress: Progress;
-  /** Notes a write that failed. One that may still be applied can outlast the removal. */
+  /** Records a failed write. If its outcome is unknown, it may still be applied after the cleanup. */
   writeFailed(error: RheaError): void;
 }
 

@@ -53,7 +53,7 @@ async function compareAllRegions(context: CommandContext, admin: Admin): Promise
     const goneIds = new Set(gone.map(({ regionId }) => regionId));
     wanted = gone.flatMap(mergeTargetsOf);
     const again = new Set(wanted.map(({ regionId }) => regionId));
-    // That replicas differed stays true, whatever a later comparison finds.
+    // A divergence stays in the findings, even if its region is merged or compared again.
     const isStillValid = ({ regionId, result }: Finding) =>
       result === "replaced" || result === "disputed" || !(goneIds.has(regionId) || again.has(regionId));
     findings = [...findings, ...found].filter(isStillValid);

@@ -63,7 +63,7 @@ export async function watch(context: CommandContext, key: string | undefined, fl
       await printEvents(context, progress, events, limit, flags.base64 === true);
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      // Not by its class: loading the client for that would slow the start of every command.
+      // Detect CompactedError without `instanceof`, because importing the client would slow the start of every command.
       if ("oldest" in error && typeof error.oldest === "string") {
         const { oldest } = error;
         warn(context, `to go on with the oldest changes that are kept: --from ${oldest}`, { oldest });

@@ -31,7 +31,7 @@ const MAX_RESPONSE_BYTES = 64 << 20;
 const LOG_IN = "Auth/Authenticate";
 const ROUNDS = 3;
 const RETRY_DELAY_MS = 300;
-/** All others are OPERATION_REFUSED. */
+/** Error codes by gRPC status. Any other status is OPERATION_REFUSED. */
 const CODES: Partial<Record<status, ErrorCode>> = {
   [status.UNAVAILABLE]: "UNAVAILABLE",
   [status.DEADLINE_EXCEEDED]: "DEADLINE_EXCEEDED",
@@ -117,7 +117,7 @@ export class EtcdClient {
       const stream = client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", identity, identity, metadata, {
         deadline,
       });
-      // Cancelling raises one.
+      // Cancelling the stream emits an error event, which must not end the process.
       stream.on("error", () => undefined);
       stream.write(asBuffer(WatchRequest.encode({ createRequest }).finish()));
       try {

@@ -48,7 +48,7 @@ async function openSource(etcd: EtcdClient, progress: Progress, options: ImportO
   const readAuth = async () => (options.withoutAuth === true ? { users: [], roles: [] } : readAccounts(etcd));
   const accounts = await readAuth();
   progress.show("reading the leases");
-  // After the revision is fixed: a key's lease is then in the list, or gone.
+  // List the leases after fixing the revision, so that every key's lease is either listed or has ended.
   const leases = await unexpiredLeases(etcd, await leaseIds(etcd));
   return {
     keyCount: count,
@@ -83,7 +83,7 @@ async function unexpiredLeases(etcd: EtcdClient, ids: readonly bigint[]): Promis
     const timeToLive = (id: bigint) =>
       etcd.call("Lease/LeaseTimeToLive", LeaseRequest.encode({ id }), LeaseTimeToLiveResponse);
     for (const { id, ttl, grantedTtl } of await Promise.all(ids.slice(at, at + LEASE_CONCURRENCY).map(timeToLive))) {
-      // Not the time that is left: each renewal would give only that, and its holder counts on more.
+      // Import the granted TTL, not the remaining one, because each renewal resets a lease to this value.
       if (ttl >= 0) leases.push({ id, ttlSeconds: grantedTtl });
     }
   }
@@ -112,7 +112,7 @@ async function* keysAt(etcd: EtcdClient, revision: number): AsyncGenerator<KeyVa
   }
 }
 
-/** Undefined if only leases have ended, which they do without any writer. Else what happened, in words. */
+/** Describes the writes to the source between two revisions. Undefined if the only changes were leases ending. */
 async function writesBetween(etcd: EtcdClient, revision: number, newest: number): Promise<string | undefined> {
   // 0 stands for a put, and for the deletion of a key that had no lease.
   const ended = new Set<bigint>();

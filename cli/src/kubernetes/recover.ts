@@ -53,7 +53,7 @@ export async function recoverCluster(
     .finally(() => connection.close());
 }
 
-/** A store that the operator did not create never had a claim. */
+/** Whether a store's data claim is gone. False for a store that the operator did not create, which never had one. */
 async function isClaimMissing(
   { kube }: PluginContext,
   { name, namespace }: FoundCluster,

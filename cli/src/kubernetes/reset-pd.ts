@@ -12,7 +12,7 @@ const START_MS = 300_000;
 const EXIT_DISK_LOST = 7;
 
 export interface ResetPdOptions {
-  /** The missing members are lost, although nothing proves it. */
+  /** The user asserts that the missing members are lost. */
   readonly resetPd?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
@@ -23,7 +23,7 @@ const hasEmptyPd = ({ status }: FoundCluster) => status.pd?.message?.includes("h
 const isReady = ({ status }: Pod) =>
   status?.conditions?.some((each) => each.type === "Ready" && each.status === "True") === true;
 
-/** Does nothing while PD has a leader. Otherwise asks, if most members' disks are known to be lost or `resetPd` says so. */
+/** Resets a leaderless PD after confirmation, if most members' disks are known to be lost or `resetPd` is set. */
 export async function resetPdIfLost(
   context: PluginContext,
   cluster: FoundCluster,

@@ -27,7 +27,7 @@ export interface LoadResult {
   readonly longestPauseMs: number;
 }
 
-/** One call at a time; used again, so that the loop allocates nothing of its own. */
+/** The state of one call in flight. Slots are reused, so that the load loop itself allocates nothing. */
 interface Slot {
   startMs: number;
   readonly onResponse: (response: unknown) => void;

@@ -6,7 +6,7 @@ import type { Reporting } from "../diagnostics.js";
 import { bytesText, renderRecord, renderTable, write } from "../output.js";
 import { withStoppedLog, type StoppedLog } from "./stopped-log.js";
 
-/** Options of both. */
+/** Options shared by `log verify` and `log dump`. */
 export interface LogOptions {
   /** Where the log is, if it is not in the store's directory. */
   readonly logDir?: string | undefined;

@@ -52,7 +52,7 @@ function fit(tables: readonly string[][], rows: number): string[] {
   const heightAt = (maxLines: number): number =>
     tables.reduce((sum, { length }) => sum + Math.min(length, maxLines), 0);
   let maxLines = Math.min(rows, Math.max(0, ...tables.map(({ length }) => length)));
-  // An empty line, the header, one row and the count of the others.
+  // A table needs at least four lines: a blank one, the header, one row and the count of omitted rows.
   while (maxLines > 4 && heightAt(maxLines) > rows) maxLines--;
   maxLines = Math.max(maxLines, 4);
   return tables.flatMap((lines) =>

@@ -1,7 +1,7 @@
 /**
  * Chooses the replicas that a forced recovery keeps. Pure. docs/internals/recovery.md explains the rules.
  *
- * For example, stores 1 and 2 survive, and 3 and 4 are lost. Store 1 has not applied the split of region 10 at "g":
+ * For example, stores 1 and 2 survive, and 3 and 4 are lost. Store 1 never received the split of region 10 at "g":
  *
  *     region             voters on   surviving replicas          plan
  *     10 ["", "p") v2    1, 3, 4     store 1                     reset on store 1, trimmed to ["", "g")

@@ -163,7 +163,7 @@ export interface OperationRow {
   readonly state: string;
   readonly step: string;
   readonly reason: string;
-  /** Since it started or, if it has finished, since then. */
+  /** The time since the operation started or, for a finished one, since it ended. */
   readonly ageMs: number;
   readonly cancel: Command | undefined;
 }
@@ -178,7 +178,7 @@ export interface Activity {
 export interface TenantUsage {
   cpuCores: number;
   memoryBytes: number;
-  /** On the store where it is longest. */
+  /** The longest queueing delay on any store. */
   queueDelayMs: number;
   rejectedPerSecond: number;
 }

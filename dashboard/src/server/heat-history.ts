@@ -6,7 +6,7 @@ import { rangeLabel } from "./key-text.js";
 
 const MAX_COLUMNS = 60;
 const MAX_ROWS = 40;
-/** Regions report their traffic about this often. */
+/** The time that one column of the heat map covers. Regions report their traffic about this often. */
 const COLUMN_MS = 5_000;
 
 type RangeTraffic = Pick<RegionSummary, "start" | "end" | "perSecond">;

@@ -1,3 +1,4 @@
+/** The server's cached view of the cluster, from which the API routes build their responses. */
 import type { Admin, ClusterInfoResponse, Operation, StoreInfo } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import type { OperatorReport, OperatorStatus, Sample, Status, StoreRow } from "../api.js";

@@ -4,7 +4,10 @@ import type { FailureImpact, StoreRow } from "../api.js";
 import { storeRates } from "../cluster/rates.js";
 import type { RegionSummary } from "../cluster/regions.js";
 
-/** PD waits much longer before it changes a store's state, because that starts repairs. A page should show the failure at once. */
+/**
+ * A store is shown as failed after this long without a heartbeat. PD waits much longer, because its decision starts
+ * repairs.
+ */
 const HEARTBEAT_TIMEOUT_MS = 6_000;
 
 export function isLive({ connected, diskLost, lastHeartbeatMsAgo }: StoreInfo): boolean {

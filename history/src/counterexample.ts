@@ -22,7 +22,7 @@ export function describeCounterexample<Op, Result, State>(
   // What returned before another operation was invoked must come before it.
   const earliestReturn = Math.min(...waiting.map(({ returnedAt }) => returnedAt));
   const next = waiting.filter(({ invokedAt }) => invokedAt < earliestReturn);
-  // Old open ones can be many, and say little.
+  // List open operations last, because there can be many and they rarely explain the failure.
   next.sort((a, b) => Number(a.outcome.kind === "open") - Number(b.outcome.kind === "open"));
   const reasonOf = ({ op, outcome }: Operation<Op, Result>): string => {
     if (outcome.kind !== "ok") return "open: may come now or never, does not help";

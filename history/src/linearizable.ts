@@ -1,3 +1,4 @@
+/** The entry point of the linearizability checker: partitions a history by key, and searches each part. */
 import type { Model } from "./model.js";
 import type { History, Operation } from "./record.js";
 import { searchLinearization } from "./search.js";

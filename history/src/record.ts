@@ -1,3 +1,4 @@
+/** Records the invocations and outcomes of client operations, as input for the checkers. */
 import { type Clock, InvariantError } from "@rhea/common";
 
 /**

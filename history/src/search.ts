@@ -1,3 +1,14 @@
+/**
+ * The backtracking search of the linearizability checker. For example, on one register:
+ *
+ *     A  |------------ put 1 ------------|
+ *     B     |-- get: 1 --|
+ *     C                     |-- get: absent --|
+ *
+ * B needs A before it, so the only valid start is A, B. C began after B returned, so it must follow, but the register
+ * then holds 1. The search fails, and reports A, B as the longest valid order. Had C overlapped B, then C, A, B would
+ * be a linearization.
+ */
 import type { Model } from "./model.js";
 import { createPending, type Pending } from "./pending.js";
 import type { Operation } from "./record.js";
@@ -162,7 +173,7 @@ class SearchState<Op, Result, State> {
     return (isOpen ? this.#open : this.#completed)[index] as Operation<Op, Result>;
   }
 
-  /** Whether `op` comes to the same end without the open operation before it. */
+  /** Whether `op` would be valid and reach the same state without the open operation before it. */
   #isUnaffectedBy(
     withoutOpen: Frame<State>["withoutOpen"],
     { op, outcome }: Operation<Op, Result>,

@@ -1,3 +1,4 @@
+/** The mixed random workload of `rheactl check` and the simulator, which records and checks its own history. */
 import { RheaError, type Clock } from "@rhea/common";
 import { checkLinearizable, type CheckLimits, type Verdict } from "../linearizable.js";
 import type { Model } from "../model.js";
@@ -51,7 +52,10 @@ const MAX_LIST_KEYS = 3;
 const BEFORE = "the round before";
 
 interface MixOptions {
-  /** In rising order. Nobody else may use a key from the first to the last. These two are also the names of its sequences and locks. */
+  /**
+   * The workload's keys in ascending order. Nothing else may use their range. The first and last also name the
+   * sequences and locks.
+   */
   readonly keys: readonly string[];
   /** Whether the stores have loaded `MIX_PROCEDURE`. Default: no, and `execute` is left out. */
   readonly hasProcedure?: boolean;
@@ -130,7 +134,7 @@ export class Mix {
 
   /** Reads every key and sequence once more, so that a lost write shows. Ends at the first call that fails. */
   async readBack(caller: MixCaller): Promise<Called> {
-    // The TTL first: a key that has none then cannot go before its value is read.
+    // Read TTLs first, because a key without a TTL cannot expire before its value is read.
     const reads = [
       ...(["ttl", "get"] as const).flatMap((kind) =>
         this.#options.keys.map((key) => () => this.#run(kind, caller, this.#values, callOf({ kind, key }))),

@@ -1,3 +1,4 @@
+/** The sequential model of an append-only list, for the linearizability checker. */
 import type { Model, Step } from "../model.js";
 
 /** An operation on a key that holds a list which only grows. */

@@ -1,3 +1,4 @@
+/** The sequential model of a lock with a lease, for the linearizability checker. */
 import type { Model, Step } from "../model.js";
 
 /** One grant of a lock. `holder` names the call that asked for it. */
@@ -9,7 +10,7 @@ export interface Grant {
 /** An operation on a lock, as an acquirer sees it. */
 export type LockOp =
   | { readonly kind: "lock"; readonly key: string; readonly holder: string }
-  /** The holder counts on its lease at this instant: it is the first one, or was renewed in time. */
+  /** The holder relies on its lease at this instant, because the lease has not run out by its clock. */
   | { readonly kind: "keep"; readonly key: string; readonly token: number }
   | { readonly kind: "unlock"; readonly key: string; readonly token: number }
   | { readonly kind: "owner"; readonly key: string };
@@ -50,7 +51,7 @@ export const lockModel: Model<LockOp, LockResult, Newest> = {
   describeState: show,
 };
 
-/** Undefined: this answer cannot be. */
+/** The lock's state after an operation, or undefined if its result is impossible. */
 function after(newest: Newest, op: LockOp, result: LockResult): Newest | undefined {
   if (op.kind === "keep") return newest.token === op.token && !newest.isOver ? newest : undefined;
   if (op.kind === "unlock") return newest.token === op.token ? { ...newest, isOver: true } : newest;

@@ -1,9 +1,13 @@
+/** The sequential model of a single key, and the client calls that carry out its operations. */
 import { InvariantError } from "@rhea/common";
 import type { Model, Step } from "../model.js";
 
 interface Write {
   readonly key: string;
-  /** Whether the value expires; when, an `expire` says. Without it the key loses its TTL, unless the write is a merge. */
+  /**
+   * Marks the value as expiring; a separate `expire` operation decides when. Without it the key loses its TTL, unless
+   * the write is a merge.
+   */
   readonly ttlMs?: number | undefined;
 }
 

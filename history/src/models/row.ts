@@ -1,3 +1,4 @@
+/** The sequential model of several keys that are read and written atomically. */
 import type { Model, Step } from "../model.js";
 
 /** Values by column; an absent column is not in it. */
@@ -20,7 +21,7 @@ interface State {
   readonly text: string;
 }
 
-/** Models rows: a half-applied write, or a read of two moments, has no place in any order. */
+/** Models atomic rows. A half-applied write, or a read that mixes two states, cannot be linearized. */
 export const rowModel: Model<RowOp, RowResult, State> = {
   name: "row",
   keyOf: (op) => op.key,

@@ -45,7 +45,10 @@ export type TransactionCommand = (
 type Command = TransactionCommand;
 
 const OPENING_BALANCE = 5;
-/** Then the workload moves to new keys, which keeps the lists short and has transactions lock absent keys. */
+/**
+ * After this many appends the workload moves to new keys. That keeps lists short, and makes transactions lock absent
+ * keys.
+ */
 const APPENDS_PER_GENERATION = 60;
 /** No fault explains these errors. */
 const UNEXPECTED_CODES = ["INVALID_ARGUMENT", "INTERNAL", "PROCEDURE_NOT_FOUND"];

@@ -191,7 +191,10 @@ interface Range {
   readonly max?: number;
 }
 
-/** Returns the numbers that their rows do not allow. A sender must ask too: encoding wraps a number that is too large or negative. */
+/**
+ * Returns the numeric settings that are out of range. Clients must check this too, because encoding wraps a number that
+ * is negative or too large.
+ */
 export function numbersOutOfRange(config: ClusterConfigInit) {
   const rows = Object.entries(CLUSTER_SETTINGS) as [ClusterSettingName, Range][];
   return rows.flatMap(([name, { type, min = 0, max = Number.MAX_SAFE_INTEGER }]) => {

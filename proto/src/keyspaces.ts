@@ -7,7 +7,7 @@ const NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 /** The range in which the regions of all keyspaces lie. */
 export const ALL_KEYSPACES = { start: PREFIX, end: `${PREFIX.slice(0, -1)}0` } as const;
 
-/** The one that is served without TLS unless a connection names another. It is created at its first use. */
+/** The keyspace that is served without TLS unless a connection names another. It is created at its first use. */
 export const DEFAULT_KEYSPACE = "default";
 
 /** Inclusive bounds and defaults of a keyspace's settings. */
@@ -28,7 +28,7 @@ export function keyspaceNameProblem(name: string): string | undefined {
   return `${JSON.stringify(name.slice(0, 80))} cannot name a keyspace: use 1 to 63 lower-case letters, digits and inner hyphens`;
 }
 
-/** The range of a keyspace's region, exactly. Those of two names never touch. */
+/** The exact key range of a keyspace's region. The ranges of two keyspaces are never adjacent. */
 export function keyspaceRange(name: string): { readonly start: string; readonly end: string } {
   return { start: `${PREFIX}${name}/`, end: `${PREFIX}${name}0` };
 }

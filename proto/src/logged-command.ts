@@ -9,7 +9,7 @@ const LEVEL_7_FIELDS = { command: 18, inner: 5 };
 const LEVEL_8_FIELDS = { command: 20, inner: 6 };
 /** `Command.txn`, which has more fields at level 8 than the other messages. */
 const TXN_STEP = { field: 20, inner: 8 };
-/** Protobuf lets no message have this number. */
+/** A field number that protobuf reserves, so every decoder skips it. */
 const UNUSED_FIELD = 19_000;
 
 /** Skips the fields that an earlier level skipped. */
@@ -39,7 +39,8 @@ class EarlierReader extends Reader {
     if (this.#depth === 0) this.#isInStep = tag >>> 3 === TXN_STEP.field;
     const known = this.#depth === 0 ? this.#known.command : (this.#isInStep ? TXN_STEP : this.#known).inner;
     const wireType = tag & 7;
-    // No field is a group, so a group is skipped anyway; the numbers at its ends must match.
+    // Group tags (wire types 3 and 4) keep their numbers, which must match at both ends. No field is a group, so they
+    // are skipped anyway.
     return tag >>> 3 <= known || wireType === 3 || wireType === 4 ? tag : UNUSED_FIELD * 8 + wireType;
   }
 }

@@ -48,7 +48,7 @@ function decodeManageRequest(bytes: Uint8Array): pb.ManageKeyspaceRequest {
 
 /** Decoding takes time, and up to a hundred times a message's size in memory. */
 function maxRequestBytes(kind: "unary" | "stream", callers: readonly Role[]): number {
-  // What users may ask outside of their stream has two keys at most; an administrator's longest request lists the users.
+  // A user's unary request has at most two keys. An administrator's largest request is the list of users.
   if (kind === "unary" && callers.includes("client")) return 16 << 10;
   return callers === ADMINS || callers === HOST_ADMINS ? ADMIN_REQUEST_BYTES : 16 << 20;
 }

@@ -15,10 +15,10 @@ import { Reader } from "./wire.js";
 
 /** Shorter messages are decoded at once. */
 const SHORT_BYTES = 4 << 10;
-/** Beside its keys a command or read has fewer fields and numbers than this. */
+/** An upper bound on the fields and packed numbers of a command or read, apart from its keys. */
 const OTHER_FIELDS = 64;
 
-/** Tags of kv.proto: the field's number times 8, and 2 for one with a length. */
+/** Wire tags of kv.proto: the field number times 8, plus 2 for a length-delimited field. */
 const TAG = {
   hello: 10,
   regions: 18,
@@ -61,7 +61,7 @@ class CountingReader extends Reader {
   }
 }
 
-/** Does not count what is nested deeper. */
+/** A reader that counts only top-level submessages. */
 class ShallowReader extends Reader {
   left = 0;
   #depth = 0;
@@ -77,7 +77,9 @@ class ShallowReader extends Reader {
   }
 }
 
-/** Undefined as soon as more than `most` of its own fields are messages. Throws for malformed bytes. */
+/**
+ * Decodes a message, or returns undefined if it has more than `most` top-level submessages. Throws for malformed bytes.
+ */
 export function decodeFewMessages<T>(
   codec: { decode(bytes: Uint8Array): T },
   bytes: Uint8Array,
@@ -153,7 +155,7 @@ function skip(reader: Reader, tag: number): void {
   reader.skipType(tag & 7);
 }
 
-/** Those fields of a message that have more inside, by their numbers: messages, and packed lists. */
+/** The fields of a message that are submessages or packed lists, by field number. */
 export interface Nesting {
   [field: number]: Nesting | "packed";
 }

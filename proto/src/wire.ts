@@ -1,7 +1,7 @@
 /** The reader and writer of the generated codecs: those of protobufjs, with numbers for 64 bits and fast paths for the commonest fields. */
 import protobuf from "protobufjs/minimal.js";
 
-// gRPC brings `long` along, and protobufjs would decode to its objects.
+// gRPC installs the `long` package, which would make protobufjs decode 64-bit integers as Long objects.
 (protobuf.util as { Long: unknown }).Long = null;
 protobuf.configure();
 
@@ -17,7 +17,7 @@ const View = (Buffer as unknown as Record<symbol, unknown>)[Symbol.species] as n
   length: number,
 ) => Buffer;
 
-/** Seven bytes of a varint, which is as much as a number holds exactly. */
+/** The range of a seven-byte varint, the longest that always fits a JavaScript number exactly. */
 const SHORT_VARINT = 2 ** 49;
 
 export class Reader extends protobuf.BufferReader {
@@ -44,7 +44,10 @@ export class Reader extends protobuf.BufferReader {
     this.#depth--;
   }
 
-  /** Skips an unknown field. Its groups count from this depth, as they always have: all versions must refuse the same commands. */
+  /**
+   * Skips an unknown field. Nested groups count towards the recursion limit from the current depth. That must not
+   * change, because all versions must refuse the same commands.
+   */
   skipField(tag: number): void {
     this.skipType(tag & 7, this.#depth, tag >>> 3);
   }
@@ -92,7 +95,7 @@ export class Reader extends protobuf.BufferReader {
       else this.skipField(tag);
     }
     this.leave(end);
-    // Assigned, "__proto__" would be no key.
+    // A plain assignment would not create the key "__proto__".
     Object.defineProperty(map, key, { value, enumerable: true, writable: true, configurable: true });
   }
 

@@ -7,7 +7,7 @@ import type { ClusterSimulation } from "./simulation.js";
 /** Does something and says to what; undefined where it is not possible now. */
 export type Fault = (sim: ClusterSimulation) => string | undefined;
 
-/** Draws a subject for a fault, which answers false if it cannot be done to that one. */
+/** Builds a fault that picks a random subject. The action returns false if it cannot be applied to that subject. */
 function to(
   subjects: (sim: ClusterSimulation) => readonly string[],
   fault: (sim: ClusterSimulation, name: string) => unknown,

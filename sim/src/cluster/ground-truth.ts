@@ -32,7 +32,7 @@ export function hasQuorum({ voters }: Group, counts: (name: string) => boolean):
 
 export class GroundTruth {
   readonly serving = new Set<ServingProcess>();
-  /** The last to take over; it keeps its records when its process ends. */
+  /** The most recent PD leader. Its metadata stays readable here after its process ends. */
   leader: Leader | undefined;
   /** PD's members as its leader saw them last. */
   members: readonly { readonly name: string; readonly isVoter: boolean; readonly isLeaving: boolean }[] = [];

@@ -10,11 +10,14 @@ import { MANAGER, memberOf } from "./names.js";
 import type { ClusterSimulation } from "./simulation.js";
 
 /**
- * What changed less than this ago the operator need not know: heartbeats take 5 s, PD's answers may be 5 s old, caches lag. What it did itself
- * it must know at once.
+ * How long the operator may be unaware of a change: heartbeats take 5 s, PD's view may be 5 s old, and caches lag. It
+ * must know of its own actions at once.
  */
 const MAX_STALENESS_MS = 45_000;
-/** The same for what PD itself knows: its answers may be 5 s old, and a call takes its time. PD refuses such a removal, and such a drain waits for capacity. */
+/**
+ * How long the operator may be unaware of something that PD knows: its view may be 5 s old, and calls take time. Acting
+ * on such a view is safe, because PD refuses an unsafe removal, and a drain waits for capacity.
+ */
 const PD_STALENESS_MS = 10_000;
 
 export class Invariants {
@@ -88,7 +91,7 @@ export class Invariants {
       if (lifecycle === "up") this.#upMs.set(storeId, queue.nowMs);
     const peerIds = new Set(this.#regions.flatMap(({ peers }) => peers.map(({ peerId }) => peerId)));
     for (const peerId of peerIds) if (!this.#peerSinceMs.has(peerId)) this.#peerSinceMs.set(peerId, queue.nowMs);
-    // A new leader's records may have a peer again that is long removed: that counts as a recent change too.
+    // A new PD leader's records may list a long-removed peer again, which counts as a recent change too.
     if (peerIds.size > 0) for (const id of this.#peerSinceMs.keys()) if (!peerIds.has(id)) this.#peerSinceMs.delete(id);
   }
 
@@ -219,7 +222,7 @@ function describe({ title, voters }: Group): string {
   return `${title} (${[...new Set(voters.flat())].join(", ")})`;
 }
 
-/** The first sign of a deletion: the mark, or the end of an object that had none. */
+/** Whether this change begins a deletion: it sets deletionTimestamp, or removes an object that had none. */
 function isDeletion({ type, object, previous }: HistoryEntry): boolean {
   if (previous?.metadata.deletionTimestamp !== undefined) return false;
   return type === "DELETED" || object.metadata.deletionTimestamp !== undefined;

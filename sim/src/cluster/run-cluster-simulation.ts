@@ -25,10 +25,16 @@ const SETTLE_MS = 15 * 60_000;
 const MANUAL_INTERVENTION_MS = 5 * 60_000;
 
 /**
- * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
- * all claims of the running cluster, and suspends it to look into that; `claimsRemoved`: their finalizers too. `learners`: each region has one.
- * `nodeReturns`: a node comes back after its store was replaced beside another. `storeDrained`: one of three stores on three nodes is
- * replaced; `nodeFull`: its node also has no capacity for a while. `twoVolumesLost`: two of five replicas go at once, with `maxReplacements` 1.
+ * The scenarios of cluster simulations:
+ * - `chaos`: all faults. `rollouts` and `losses` emphasize those kinds.
+ * - `idleHour`: nothing happens for an hour.
+ * - `claimsMarked`: a user deletes all claims of the running cluster, and then suspends it.
+ * - `claimsRemoved`: the same, but the claims' finalizers are removed too.
+ * - `learners`: each region has a learner.
+ * - `nodeReturns`: a node comes back after its store was replaced on another store's node.
+ * - `storeDrained`: one of three stores on three nodes is replaced.
+ * - `nodeFull`: the same, but its node has no capacity for a while.
+ * - `twoVolumesLost`: two of five replicas are lost at once, with `maxReplacements` 1.
  */
 export const CLUSTER_SCENARIOS = [
   "chaos",
@@ -45,7 +51,7 @@ export const CLUSTER_SCENARIOS = [
 ] as const;
 export type ClusterScenario = (typeof CLUSTER_SCENARIOS)[number];
 
-/** What is drawn more often than the rest. */
+/** The faults and user actions that each scenario picks more often than the rest. */
 const COMMON: Partial<Record<ClusterScenario, readonly string[]>> = {
   chaos: [
     "scale",
@@ -258,7 +264,10 @@ async function loseNodeForLong(run: ClusterRun): Promise<void> {
   turnOn();
 }
 
-/** What is on a deleted claim goes with its pod: no pod may go before its data have moved, also while the operator has not learned of it. */
+/**
+ * Deletes the claims of a running cluster. A deleted claim's data lasts only as long as its pod, so no pod may be
+ * deleted before its data has moved, even while the operator's cache lags.
+ */
 async function loseClaims(run: ClusterRun, withFinalizers: boolean): Promise<void> {
   const { sim, deployment, until } = run;
   const { server, groundTruth, spec } = sim;

@@ -36,7 +36,7 @@ export class ClusterSimulation {
   readonly kubelets: Kubelets;
   /** An administrator's `rheactl`. */
   readonly admin: Admin;
-  /** What must never happen and did. */
+  /** The invariant violations so far. */
   readonly violations: Error[] = [];
   /** How often each fault or rare case happened. */
   readonly counts: Record<string, number> = {};

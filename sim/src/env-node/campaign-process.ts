@@ -24,7 +24,7 @@ export interface CampaignPart {
   readonly from: number;
   readonly count: number;
   readonly step: number;
-  /** What is common in them; default: by the seed. */
+  /** The profile, focus or scenario to run. By default the seed chooses. */
   readonly profile?: string | undefined;
   /** Default: none. */
   readonly mutant?: Mutant;

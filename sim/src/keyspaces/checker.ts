@@ -103,7 +103,10 @@ function* observationProblems({ recorded, changes }: Replay, observation: Observ
     yield `a watch of ${key}..${end} saw in revisions ${from} to ${to} ${brief(seen)}, not ${brief(expected)}`;
 }
 
-/** All keys of one lease go, not before its time, and nobody uses it afterwards. */
+/**
+ * Whether a revision is a valid end of a lease: it deletes exactly that lease's keys, is not early, and no later write
+ * uses the lease.
+ */
 function isEndOfLease({ recorded, states, changes }: Replay, revision: number): boolean {
   const id = changes[revision]?.[0]?.previous?.lease ?? 0;
   const lease = recorded.leases.get(id);
@@ -118,12 +121,15 @@ function isEndOfLease({ recorded, states, changes }: Replay, revision: number): 
 
 interface Search {
   readonly indeterminate: readonly SentRequest[];
-  /** The revision that each has been given. */
+  /** The revision assigned to each request with an unknown outcome. */
   readonly matches: Map<SentRequest, number>;
   readonly tried: Set<SentRequest>;
 }
 
-/** Gives a revision to a request without an answer. Two deletions may fit the same revision, so one that is taken is asked to take another. */
+/**
+ * Finds a request with an unknown outcome that explains a revision. This is bipartite matching by augmenting paths: a
+ * request that is already matched can be taken if another explains its revision.
+ */
 function matchRequest(replay: Replay, revision: number, search: Search): boolean {
   const { recorded, states, changes } = replay;
   const { indeterminate, matches, tried } = search;

@@ -36,7 +36,7 @@ export class EtcdClients {
   readonly #history: KeyspaceHistory;
   /** Bytes of its large values. */
   readonly #largeValueBytes: number;
-  /** As far as anybody knows, so that many comparisons hold. */
+  /** The last known mod revision of each key, so that many comparisons succeed. */
   readonly #modRevisions = new Map<string, number>();
   readonly #leases: number[] = [];
   #lastNumber = 0;

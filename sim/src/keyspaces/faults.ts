@@ -129,7 +129,7 @@ export function injectMidApply(cluster: KeyspaceCluster, store: SimStore): void 
   const { random, count } = cluster;
   if (!mayTakeDown(cluster)) return;
   const [region] = store.engine?.internals() ?? [];
-  // As any other region may at this moment: the engine gets a batch, and that is all it has at the next start.
+  // Flush mid-entry, as another region could, and then stop the store, so that it restarts with a half-applied entry.
   region?.context.overlay.flush().then(
     () => {
       if (!mayTakeDown(cluster)) return;

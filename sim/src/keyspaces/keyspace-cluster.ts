@@ -25,7 +25,7 @@ export interface KeyspaceCluster extends SmallCluster {
   readonly histories: readonly KeyspaceHistory[];
   /** The etcd endpoints of all incarnations of all stores. */
   readonly ports: readonly SimEtcdPort[];
-  /** The clients'. */
+  /** The clients' scheduler. */
   readonly scheduler: Scheduler;
   phase: Phase;
 }

@@ -12,7 +12,7 @@ const LAST = "last";
 export class NativeClient {
   readonly #cluster: KeyspaceCluster;
   readonly #client: RheaClient;
-  /** In each keyspace's range: the key that its record has among the keyspaces' rows. */
+  /** For each keyspace, a native key with the same bytes as the key of that keyspace's record. */
   readonly #keys: readonly string[];
   /** What the watch has shown of them. */
   readonly #watched = new Map<string, string>();

@@ -85,7 +85,7 @@ export class Contenders {
     for (const { name, lock } of locks) {
       await lock.lock();
       this.#onGrant(one, name, lock);
-      // Whether the cluster learns of it only matters to the next one's wait.
+      // A failed unlock only makes the next holder wait longer.
       await lock.unlock().catch(() => undefined);
     }
   }
@@ -116,7 +116,7 @@ export class Contenders {
     if (before === undefined) return;
     const what = `${to.node} gets ${name} with token ${token}, while ${before.to.node} with token ${before.token}`;
     if (token <= before.token) this.#fail(`${what} had it before`);
-    // Before `isHeld`, which would abort it.
+    // Read the signal before `isHeld`, which would abort it.
     const isUntold = !before.signal.aborted && this.#sim.queue.nowMs > before.to.pausedUntilMs;
     if (!before.signal.aborted) this.#sim.count("takenFromPaused");
     if (before.lock !== lock && before.lock.isHeld) this.#fail(`${what} believes that it holds it`);

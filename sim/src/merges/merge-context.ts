@@ -113,7 +113,10 @@ export async function splitAt(cluster: SmallCluster, splitKey: string): Promise<
   return waitFor(cluster, 2_000, isDone);
 }
 
-/** A step that PD's present leader knows nothing of, as one of an earlier leader that comes late. It has the right epoch: the stores are on their own. */
+/**
+ * Sends a step that PD's current leader does not know, like a delayed one from a former leader. Its epoch is current,
+ * so only the stores' own checks can refuse it.
+ */
 export function sendStepDirectly(cluster: SmallCluster, region: RegionDescriptor, step: OperationStepInit): boolean {
   const [pd, leader] = [pdOf(cluster), leaderOf(cluster, region)];
   const operationId = pd?.ids.take(1);

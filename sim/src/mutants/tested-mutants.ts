@@ -1,7 +1,6 @@
 /** Mutants that simulations meet seldom or never: most are about real processes and folders, about time, or about what an error says. */
 import type { TestedMutant } from "./mutant.js";
 
-/** Most were found from outside once. */
 export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "engineAheadOfLog",

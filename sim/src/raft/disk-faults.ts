@@ -9,7 +9,7 @@ export interface DiskFaultContext extends RaftContext {
   readonly hasHandshake: (store: RaftProcess, other: RaftProcess) => boolean;
 }
 
-/** Frames written after a flipped byte at least: the newest two may be cut silently, as a crash tears them. */
+/** At least this many frames must follow a flipped bit, because recovery may drop the newest two as a torn tail. */
 const FRAMES_AFTER_FLIP = 4;
 /** How long a store with an older image tries to rejoin. */
 const STALE_DISK_MS = 500;
@@ -37,8 +37,8 @@ export function loseDisk({ count }: DiskFaultContext, store: RaftProcess): void 
 }
 
 /**
- * An image is taken, two more incarnations go by, then the image comes back. PD refuses it; where it starts all the same (PD cannot be asked),
- * the other stores must: they have seen the newer incarnation.
+ * Takes a disk image, restarts the store, and then restores the image. PD must refuse the store. If PD is unreachable,
+ * the other stores must, because they have seen the newer incarnation.
  */
 export function rollBackDisk(context: DiskFaultContext, store: RaftProcess): void {
   const { queue, random, later, count } = context;

@@ -1,6 +1,6 @@
 /**
- * Checks histories of growing lists when the final lists are known: they are the order of all appends, so that what the general search of
- * `history/` may have to give up on (many open appends) is decided in one pass.
+ * Checks histories of append-only lists against the final lists, which give the order of all appends. It takes one
+ * pass, whereas the general search in `history/` may give up when many appends have unknown outcomes.
  */
 import type { AppendListOp, AppendListResult, Operation } from "@rhea/history";
 

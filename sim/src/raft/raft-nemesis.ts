@@ -27,7 +27,7 @@ export interface RaftNemesisOptions extends RaftContext {
 
 const POLL_MS = 0.3;
 const MAX_POLLS = 100;
-/** After this long a removal has come through, or its leader is known to be another. */
+/** The time within which a requested voter removal either takes effect or loses its leader. */
 const SHRINKING_MS = 600;
 
 /** Picks faults by weight and does them, with the moves that they share. */
@@ -63,7 +63,7 @@ export class RaftNemesis {
     this.context.partitions.healAll();
     const heal = (): void => {
       for (const store of this.stores()) store.heal();
-      // What a planned restart still takes down comes back by its own plan, or by this.
+      // Heal again later, because an already scheduled restart may still take a store down.
       this.context.later(400, 400, () => {
         if (!this.isActive) heal();
       });
@@ -102,7 +102,7 @@ export class RaftNemesis {
     return this.stores().map(({ node }) => node);
   }
 
-  /** At most a minority is down through faults, but for what hits all. */
+  /** Faults may take down only a minority of the stores, except those that stop the whole cluster. */
   mayTakeDown(): boolean {
     return (
       this.stores().filter((store) => !store.isUp).length < Math.max(1, Math.floor((this.stores().length - 1) / 2)) &&
@@ -162,7 +162,7 @@ export class RaftNemesis {
     if (this.#isHealthy()) fault({ ...this.context, isHealthy: () => this.#isHealthy() }, this.victim());
   }
 
-  /** Two voters of which one is lost can never be repaired, whichever came first. */
+  /** Whether any store is damaged or lost. Groups must not shrink then: two voters with one lost cannot be repaired. */
   isDamaged(): boolean {
     return this.stores().some((store) => store.isDamaged || store.isLost);
   }
@@ -272,7 +272,7 @@ const FAULTS = {
     if (at === undefined) return;
     const peers = at.node.listPeers().filter(({ peerId }) => peerId !== at.node.peerId);
     if (peers.length < 3) return;
-    // A leader that still hears from somebody, and from too few.
+    // Leave the leader connected to only one peer.
     n.partition([at.store.node, `s${random.pick(peers).storeId}`], 150, 500);
     count("minority");
   },

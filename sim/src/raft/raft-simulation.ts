@@ -222,7 +222,7 @@ class RaftSimulation {
     if (!store.leads(groupId) || !this.#nemesis.isActive || !random.chance(0.5)) return;
     count("leaderStruckInJoint");
     if (random.chance(0.5)) {
-      // The new half is on its own with the leader: before the others learn that the change is committed.
+      // Partition the leader with the incoming peers, before the outgoing voters learn that the change is committed.
       const isNew = ({ peerId }: PeerInfo): boolean => !conf.votersOutgoing.includes(peerId);
       this.#nemesis.partition([store.node, ...peers.filter(isNew).map(({ storeId }) => `s${storeId}`)], 150, 500);
       return;
@@ -243,8 +243,7 @@ class RaftSimulation {
     fresh.start();
   }
 
-  /** Checks what goes over the wire: votes and acknowledgements must be durable, and stale incarnations refused. */
-  /** In simulations of snapshots, connections break when a part of one has come. */
+  /** Counts resumed snapshots and, in the `snapshots` profile, breaks some connections mid-transfer. */
   #onSnapshotReply(from: string, to: string, { writtenBytes = 0 }: SnapshotReplyInit): void {
     const { queue, random, net, count } = this.#sim;
     const isFirstResponse = this.#pendingSnapshots.delete(`${to}>${from}`);
@@ -254,6 +253,7 @@ class RaftSimulation {
       queue.plan(0, () => net.reset(from, to));
   }
 
+  /** Checks what goes over the wire: votes and acknowledgements must be durable, and stale incarnations refused. */
   #tap(from: string, to: string, path: string, message: unknown, isResponse: boolean): void {
     if (path === RaftMethods.Snapshot.path) {
       if (isResponse) this.#onSnapshotReply(from, to, message as SnapshotReplyInit);

@@ -105,7 +105,7 @@ function findDuplicate(events: readonly SeenEvent[]): string | undefined {
 function findOrderViolation({ writes, segment, events, causes }: KeyHistory): string | undefined {
   const latestMs = events.map(({ atMs }, at) => Math.min(atMs, causes[at]?.endedMs ?? Infinity));
   for (let at = events.length - 2; at >= 0; at--) latestMs[at] = Math.min(...latestMs.slice(at, at + 2));
-  // An event takes the delete that ends first, which leaves most to those after it.
+  // Match each event to the fitting delete that ends first, which leaves the most choices for later events.
   const deletes = writes.filter(({ kind, outcome }) => kind === "delete" && outcome !== "refused");
   deletes.sort((a, b) => Math.sign(a.endedMs - b.endedMs) || 0);
   let earliestMs = segment.notBeforeMs;
@@ -185,7 +185,7 @@ class Agreement {
     return undefined;
   }
 
-  /** What was said of it before, if that differs. */
+  /** Records an observation, and returns the earlier one of the same subject if they differ. */
   #conflict(subject: string | object, observation: string): string | undefined {
     const before = this.#observed.get(subject) ?? observation;
     this.#observed.set(subject, before);

@@ -24,7 +24,9 @@ const FLAGS = { ample: {}, brief: { "changelog.keep-ms": 1_500 }, small: { "chan
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 const CHAOS_MS = 8_000;
 const WATCHERS = 6;
-/** Fewer may have been in flight since before the last write. */
+/**
+ * Progress notifications that show a watcher has caught up. Fewer could all stem from polls sent before the last write.
+ */
 const MIN_PROGRESS_COUNT = 4;
 
 interface Workloads {

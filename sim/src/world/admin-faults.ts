@@ -84,7 +84,10 @@ export function attempt({ count }: SimCluster, name: string, call: Promise<unkno
   );
 }
 
-/** Returns the leader of the region that is to split. `isBusy`: everybody wants what the region gives away. */
+/**
+ * Returns the leader of the region that is to split. `isBusy`: clients also send a burst of calls to the keys that
+ * split off.
+ */
 function split(cluster: SimCluster, isBusy: boolean): SimStore | undefined {
   const at = randomLeader(cluster);
   const descriptor = at?.store.engine?.region(at.regionId)?.descriptor;

@@ -18,8 +18,8 @@ export const WHOLE_CLUSTER_FAULTS = {
     count("siteRestart");
   },
   /**
-   * A disk comes back as it was one incarnation ago, as from a copy: while another store missed what was acknowledged since, with the whole cluster
-   * or alone, with PD or without.
+   * Rolls a disk back by one incarnation, after another store has missed the writes since. The store restarts alone or
+   * with the whole cluster, and with or without PD.
    */
   oldDisk(cluster) {
     if (!isHealthy(cluster)) return;
@@ -46,7 +46,10 @@ export const WHOLE_CLUSTER_FAULTS = {
       count("oldDisk");
     });
   },
-  /** The files of a running store are copied after PD and another store have died, and come back a moment or seconds later, with those two first. */
+  /**
+   * Copies a running store's files while PD and a second store are down, and restores them later. The store then
+   * restarts with those two, which know nothing newer.
+   */
   copiedDisk(cluster) {
     if (!isHealthy(cluster)) return;
     const { random, stores, members, later, count } = cluster;
@@ -78,7 +81,7 @@ export const WHOLE_CLUSTER_FAULTS = {
     const rebuild = (): void => {
       // The person does not wait for a store that has ended permanently meanwhile.
       const incomplete = before.some(({ isLost }) => isLost) && stores().every(({ mayBeLost }) => !mayBeLost);
-      // Also after a success: one that came before any store had spoken is followed by the next loss.
+      // Repeat an incomplete rebuild even after success: if no store had reported yet, PD will detect the loss again.
       admin.rebuildRecords({ preview: false, incomplete, timeoutMs: 1_000 }).then(
         () => {
           count("rebuilt");
@@ -114,7 +117,7 @@ function isHealthy({ stores, copies }: SimCluster): boolean {
   return stores().every((store) => store.isUp && !store.mayBeLost) && isConverged(stores(), "members", copies) === "";
 }
 
-/** Each with power or without. */
+/** Stops each process by either a kill or a power loss. */
 function stop(random: SimRandom, processes: readonly SimProcess<unknown>[]): void {
   for (const one of processes) {
     if (random.chance(0.5)) one.kill();

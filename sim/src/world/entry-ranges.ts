@@ -1,6 +1,6 @@
 /**
- * An entry names the version that its commands were checked for, so their keys lie in that version's range. Clients notice a breach only when
- * the same command is also sent again; this notices each one.
+ * Checks that the keys of each committed entry lie in the range of the region version that it names. Clients would
+ * notice a violation only if the command were also retried.
  */
 import { InvariantError, isInRange, toLatin1 } from "@rhea/common";
 import { Command, EntryPayload } from "@rhea/proto";

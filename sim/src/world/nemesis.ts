@@ -72,7 +72,7 @@ export class Nemesis {
     this.#figureEight.end();
     partitions.healAll();
     for (const one of [...stores(), ...members]) one.heal();
-    // What a planned restart still takes down comes back by its own plan, or now.
+    // Start everything again later, because an already scheduled restart may still take a process down.
     later(5_000, 5_000, () => {
       for (const one of [...stores(), ...members]) one.start();
     });

@@ -23,7 +23,7 @@ export interface SimStoreOptions extends SimContext {
   procedures?(): readonly Procedure[];
   /** Further flags of the stores, without their dashes. */
   readonly flags?: Readonly<Record<string, number | string>> | undefined;
-  /** What a store gets at this start beside the usual, or in its place. */
+  /** Additions to, or replacements for, a store's usual dependencies at each start. */
   readonly overrides?:
     | ((store: SimStore, incarnation: Incarnation) => Partial<Parameters<typeof startStore>[1]>)
     | undefined;

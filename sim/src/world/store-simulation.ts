@@ -19,7 +19,7 @@ import { acknowledgementsIn } from "./acknowledgements.js";
 import { checkRegionInvariants, compareReplicas, compareWithPd, isConverged } from "./invariants.js";
 
 export interface SimulationOptions {
-  /** What is common in it; default: a bit of everything. */
+  /** The feature to concentrate on. Default: all of them. */
   readonly focus?: Focus | undefined;
   /** Receives the logs of all processes; default none. */
   readonly logger?: Logger;
@@ -152,7 +152,10 @@ class StoreSimulation {
     return new SimStore(this.#context, `s${++this.#lastStore}`);
   }
 
-  /** An older disk that lived on since has forgotten votes and entries that it acknowledged: whatever it says in those regions may be wrong. */
+  /**
+   * Checks the votes and acknowledgements that a store sends. A rolled-back disk has forgotten earlier ones, so its
+   * store must send none in the affected regions.
+   */
   #tap(from: string, batch: unknown): void {
     const store = this.#stores.find(({ node }) => node === from);
     if (store?.mayBeLost !== true) return;

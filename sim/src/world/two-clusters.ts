@@ -1,6 +1,7 @@
 /**
- * Two clusters on the same machines, under the same names and addresses: at any moment a machine runs the one's process, the other's, or none.
- * Whatever the order, each cluster keeps all that it acknowledged, and nobody gives up or changes sides.
+ * Two clusters on the same machines, under the same names and addresses: at any moment a machine runs the one's
+ * process, the other's, or none. Whatever the order, each cluster keeps all that it acknowledged, and no process exits
+ * permanently or joins the other cluster.
  */
 import { InvariantError, type Logger } from "@rhea/common";
 import { Clients, createSimAdmin } from "./clients.js";

@@ -16,7 +16,7 @@ import {
 import type { TestNet, VirtualTime } from "@rhea/testkit";
 import { addressOf, engineAddressOf, type Stores } from "./stores.js";
 
-/** Stands for PD where a store id is asked for. */
+/** The pseudo store id that stands for PD. */
 export const PD = 0;
 /** The real network gives up a connection that is not made within this time. */
 const NO_CONNECTION_MS = 2_000;

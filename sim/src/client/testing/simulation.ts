@@ -5,7 +5,7 @@ import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
 import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, Stores } from "./stores.js";
 
-/** The client's end of its connections, with what a socket would say of them. */
+/** Wraps the client's connections, so that tests can set their backpressure and count of received bytes. */
 class Sockets implements Pick<Net, "connect"> {
   /** All that the client has opened. */
   readonly streams: { readonly address: string; isFull: boolean; drain(): void }[] = [];

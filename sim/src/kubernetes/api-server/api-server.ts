@@ -147,7 +147,7 @@ export class ApiServer {
     requireUid(what, entry.object, wanted.metadata?.uid);
     const own = managerKey(options, "Apply");
     const before = entry.managers.get(own) ?? nothingOwned();
-    // On copies: a change that is refused takes nothing from anybody.
+    // Work on copies, so that a refused apply changes no manager's ownership.
     const others = new Map([...entry.managers].map(([manager, owned]) => [manager, cloneOwned(owned)]));
     others.delete(own);
     const value = applyFields(asFields(entry.object), mine, before, [...others.values()]);

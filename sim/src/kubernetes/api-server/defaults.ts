@@ -1,4 +1,4 @@
-/** What the API server fills in when an object is written, and which changes it refuses. The part that a comparison of wanted and live objects meets. */
+/** The API server's defaulting and update validation, as far as they affect comparing desired and live objects. */
 import { asFields, isFields, isSame, type Fields, type StoredObject } from "./json.js";
 
 type Draft = Record<string, unknown>;

@@ -324,7 +324,8 @@ class Drive {
           try {
             this.#failIfDue("datasync", path);
           } catch (error) {
-            // The bytes stay readable, but no later sync stores them: a kernel takes such pages for clean.
+            // The bytes stay readable, but no later sync stores them: after a failed fsync, the kernel marks those
+            // pages clean.
             inode.pending = inode.pending.filter(({ bytes }, i) => bytes === undefined || i >= upTo);
             throw error;
           }

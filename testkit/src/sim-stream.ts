@@ -93,7 +93,7 @@ class End {
   readonly node: string;
   /** The other end, as this one calls it. */
   readonly remote: string;
-  /** The direction towards this end. */
+  /** The link on which this end receives, as `from>to`. */
   readonly link: string;
   /** What has not arrived here yet, in order. */
   readonly inFlight: Uint8Array[] = [];

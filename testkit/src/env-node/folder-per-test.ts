@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /**
- * For a `describe` whose tests need the real disk. Returns what gives paths in a folder that is empty for each test. The folder is removed by an `afterEach`,
- * so declare those that close its files before this.
+ * For a `describe` whose tests need the real disk. Returns a function that builds paths in a fresh folder for each
+ * test. The folder is removed by an `afterEach`, so declare those that close its files before this.
  */
 export function folderPerTest(): (...names: string[]) => string {
   let folder: string | undefined;

@@ -44,6 +44,16 @@ describe("RaftLog", () => {
     });
   }
 
+  it("knows no term of a compacted entry that still counts as unstable", () => {
+    const { log, storage } = logOf(0, 5);
+    // The acknowledgement of this write is ignored if the term has changed meanwhile.
+    storage.append(range(1, 5));
+    log.commitTo(5);
+    log.appliedTo(5, 0);
+    storage.compact(4);
+    assert.deepEqual([log.term(3), log.term(4), log.entriesFrom(5, NO_LIMIT).length], [-1, 1, 1]);
+  });
+
   it("reads across the boundary between storage and the unstable tail, within a size limit", () => {
     const { log } = logOf(3, 6);
     const one = entriesSize([entry(1, 1)]);

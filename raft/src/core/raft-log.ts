@@ -76,10 +76,11 @@ export class RaftLog {
 
   /** Returns the term at `index`, or -1 where it is unknown: outside of [firstIndex - 1, lastIndex]. */
   term(index: number): number {
+    // Checked first: with `applyUnstable`, storage can compact entries that the unstable tail still holds.
+    if (index + 1 < this.firstIndex()) return -1;
     const term = this.unstable.term(index);
     if (term >= 0) return term;
-    if (index + 1 < this.firstIndex() || index > this.lastIndex()) return -1;
-    return this.#storage.term(index);
+    return index > this.lastIndex() ? -1 : this.#storage.term(index);
   }
 
   matchesTerm(index: number, term: number): boolean {

@@ -420,18 +420,23 @@ describe("raft host: state machines in memory", () => {
     equal(rolesOf(store.node().listPeers()), "11");
   });
 
-  it("is not for state machines that have a storage of their own", async () => {
+  it("is not for state machines that have a storage of their own, or apply unstable entries", async () => {
     await start(BY_HAND, 1);
     const storage = fileSnapshotStorage({ disk: cluster.store(1).disk, directory: "state/8" });
     const confState = { voters: [11], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
     const stateMachine = {
       onApply: () => undefined,
-      durableIndex: () => 0,
       onSnapshotSave: () => Promise.reject(new Error("unused")),
       onSnapshotLoad: () => Promise.resolve(),
     };
-    const options = { groupId: 8, peerId: 11, stateMachine, confState, peers: [], snapshots: { storage } };
-    throws(() => cluster.store(1).host.createGroup(options), { code: "INVALID_ARGUMENT" });
+    const options = { groupId: 8, peerId: 11, confState, peers: [], snapshots: { storage } };
+    for (const [unfit, message] of [
+      [{ durableIndex: () => 0 }, /leave out durableIndex/],
+      [{ appliesUnstable: true }, /leave out appliesUnstable/],
+    ] as const) {
+      const group = { ...options, stateMachine: { ...stateMachine, ...unfit } };
+      throws(() => cluster.store(1).host.createGroup(group), { code: "INVALID_ARGUMENT", message });
+    }
     equal(cluster.store(1).log.group(8), undefined);
   });
 });

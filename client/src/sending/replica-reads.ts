@@ -38,7 +38,7 @@ export class ReplicaReads {
     for (const { storeId } of route.replicas) {
       const connection = untried(operation, storeId, this.#stores);
       if (connection === undefined || now < (skippedUntil?.get(storeId) ?? now)) continue;
-      if (now < connection.slowUntilMs) continue;
+      if (now < connection.slowUntilMs && !toleratesSlowStore(operation, route, connection)) continue;
       if (now >= connection.suspectUntilMs && !connection.hasPendingPing && !isHanging(operation, connection, now))
         healthy.push(connection);
     }
@@ -83,8 +83,10 @@ export class ReplicaReads {
 }
 
 /** A store that is far from the others may still be the nearest, for reads that do not ask the leader. */
-export function shouldAvoidStore({ prefers }: Operation, { slowCause, leaderStoreId }: ReadResult): boolean {
-  return slowCause !== "" && !(slowCause === "network" && prefers === "nearest" && leaderStoreId === 0);
+function toleratesSlowStore(operation: Operation, route: Route, { slowCause }: StoreConnection): boolean {
+  if (slowCause !== "network" || operation.prefers !== "nearest") return false;
+  const read = operation.read ?? operation.readFor?.(operation, route);
+  return read?.stale === true || (read?.maxStalenessMs ?? 0) > 0;
 }
 
 /** Whether a read has waited long enough for a replica. Half of the call's time is always left for the leader. */

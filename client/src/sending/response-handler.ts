@@ -7,7 +7,7 @@ import type { KvResult } from "@rhea/proto";
 import type { Router } from "../routing/router.js";
 import { toRoute, type Route } from "../routing/route.js";
 import type { AttemptConnection, Operation } from "./operation.js";
-import { AVOID_SLOW_MS, shouldAvoidStore, type ReplicaReads } from "./replica-reads.js";
+import { AVOID_SLOW_MS, type ReplicaReads } from "./replica-reads.js";
 import type { Sessions } from "./session.js";
 import type { StoreConnection } from "./store-connection.js";
 import { recordFailure } from "./attempt-history.js";
@@ -51,8 +51,10 @@ export class ResponseHandler {
       if (this.#router.leaderOf(regionId) !== connection.storeId) this.#router.setLeader(regionId, connection.storeId);
     }
     if (result.read !== null) this.#deps.replicas.learnFromResponse(operation, result.read);
-    if (result.read !== null && shouldAvoidStore(operation, result.read))
+    if (result.read !== null && result.read.slowCause !== "") {
+      connection.slowCause = result.read.slowCause;
       connection.slowUntilMs = connection.lastReceivedMs + AVOID_SLOW_MS;
+    }
     let value: unknown;
     try {
       value = operation.decode(result, operation);

@@ -103,6 +103,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   suspectUntilMs = 0;
   /** The store has reported that it is slow, so until then calls prefer other replicas unless it leads. */
   slowUntilMs = 0;
+  /** The cause in its last such report. */
+  slowCause = "";
   /** Until then it is not dialled again. */
   reconnectAtMs = 0;
   /** Until then even leader hints to this store are ignored: it was unresponsive, and another try costs a whole attempt. */

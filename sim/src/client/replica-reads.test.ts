@@ -80,6 +80,19 @@ describe("readFrom", () => {
     assert.deepEqual([result, asked], ["3", [4, 1]]);
   });
 
+  for (const [cause, stale] of [
+    ["network", 3],
+    ["disk", 1],
+  ] as const) {
+    it(`nearest: sends stale reads to store ${stale} after a linearizable one found a slow ${cause} at 3`, async () => {
+      const { client, stores, watch, get } = await makeZones(IN_ZONE_3);
+      stores.markSlow(3, cause);
+      assert.deepEqual([(await get()).asked, (await get()).asked], [[3], [1]]);
+      for (const how of [{ readOnlySafe: false }, { maxStalenessMs: 1_000 }])
+        assert.deepEqual([(await get(how)).asked, (await watch(() => client.scan(how))).asked], [[stale], [stale]]);
+    });
+  }
+
   it("leader: follows the leadership though the client only reads", async () => {
     const { stores, get } = await makeZones({});
     await stores.elect(10, 2);

@@ -138,6 +138,11 @@ export class Stores {
     await this.#time.until("a learner", () => this.#engines[storeId - 1]?.region(regionId)?.state === "live");
   }
 
+  /** Marks a store as slow, as PD's heartbeat response does. */
+  markSlow(storeId: number, slowCause: string): void {
+    Object.assign(this.#engines[storeId - 1] ?? assert.fail(), { slowCause });
+  }
+
   /** Holds back all that other stores send to this one, and with `isBothWays` what it sends to them. Clients still reach it. */
   cutOff(storeId: number, isBothWays = true): void {
     for (const other of this.ids.filter((id) => id !== storeId)) {

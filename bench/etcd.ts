@@ -2,7 +2,6 @@
 import { parseArgs } from "node:util";
 import { fanOut } from "./etcd/fan-out.js";
 import { idle } from "./etcd/idle.js";
-import { speed } from "./etcd/speed.js";
 import { RHEA, etcdOf } from "./etcd/subjects.js";
 import { refuse, sayMachine, wholeNumber } from "./report.js";
 
@@ -10,25 +9,21 @@ const text = (value: string) => ({ type: "string", default: value }) as const;
 const { values: flags } = parseArgs({
   options: {
     etcd: { type: "string" },
-    only: text("speed,idle,watch"),
+    only: text("idle,watch"),
     seconds: text("10"),
     warmup: text("5"),
-    keys: text("10000"),
-    outstanding: text("1,256"),
     keyspaces: text("100,1000"),
     watchers: text("1000"),
   },
 });
 const read = (flag: Exclude<keyof typeof flags, "etcd">) => wholeNumber(flag, flags[flag]);
 const times = { seconds: read("seconds"), warmup: read("warmup") };
-const [keys, watchers] = [read("keys"), read("watchers")];
+const watchers = read("watchers");
 const counts = flags.keyspaces.split(",").map((count) => wholeNumber("keyspaces", count));
-const outstanding = flags.outstanding.split(",").map((count) => wholeNumber("outstanding", count));
 const etcd = flags.etcd === undefined ? undefined : etcdOf(flags.etcd);
 const systems = etcd === undefined ? [RHEA] : [RHEA, etcd];
 
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
-  speed: () => speed(etcd, { ...times, keys, outstanding }),
   idle: () => idle(etcd, counts, times.seconds),
   async watch() {
     for (const system of systems) await fanOut(system, { ...times, watchers });

@@ -10,20 +10,18 @@ const SOURCE = new URL("load", import.meta.url);
 const run = promisify(execFile);
 
 /** A line of the load program. */
-export interface Cell {
+interface Cell {
   readonly op?: string;
   readonly outstanding: number;
   readonly opsPerSec: number;
   readonly p50us: number;
   readonly p99us: number;
   readonly cpuUsPerOp: number;
-  readonly serverCpuUsPerOp: number;
   readonly rssMiB: number;
   readonly errors: number;
-  readonly otherCores: number;
 }
 
-export type LoadProgram = (subject: Subject, flags: Readonly<Record<string, unknown>>) => Promise<Cell[]>;
+type LoadProgram = (subject: Subject, flags: Readonly<Record<string, unknown>>) => Promise<Cell[]>;
 
 export async function withLoadProgram(use: (load: LoadProgram) => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));

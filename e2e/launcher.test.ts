@@ -5,6 +5,7 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { connectAdmin } from "@rhea/client/env-node";
 import { inspectLocalCluster, pickPort, startLocalCluster } from "@rhea/operator/env-node";
@@ -13,6 +14,8 @@ import { etcdctl } from "./harness/real-etcd.js";
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).error === undefined;
 const WAIT_MS = 90_000;
+/** Longer than the reconcile loop waits for PD. */
+const PD_PAUSE_MS = 2_000;
 const SMALL = `apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata: { name: demo }
@@ -84,6 +87,15 @@ describe("rhea", function () {
     assert.equal(isAlive(last), false);
     const without = await rhea("--once", "--no-gateway");
     assert.deepEqual([without.code, without.out.includes("HTTP API")], [0, false]);
+  });
+
+  it("does not report an outage in --status when PD is slow to answer", async () => {
+    const { out } = await rhea(file, "--once", "--no-gateway", `--port-base=${await freeBase()}`);
+    const pd = pidsIn(out)[0] ?? assert.fail(out);
+    process.kill(pd, "SIGSTOP");
+    const resumed = delay(PD_PAUSE_MS).then(() => process.kill(pd, "SIGCONT"));
+    const [found] = await Promise.all([inspectLocalCluster(dataDir), resumed]);
+    assert.equal(found?.status.processes.find(({ role }) => role === "pd")?.state, "Up");
   });
 
   it("stops its servers in order at SIGHUP", async () => {

@@ -6,7 +6,6 @@ import { readPdView } from "../pd-view.js";
 import { pdAddresses } from "./process-config.js";
 import type { OperatorState } from "./state-file.js";
 
-const VIEW_TIMEOUT_MS = 800;
 const ACTION_TIMEOUT_MS = 5_000;
 
 /** The connection to a local cluster's placement driver (PD), and its last view. Reconnects when PD's addresses change. */
@@ -29,10 +28,10 @@ export class PdConnection {
   }
 
   /** Polls PD. On failure the previous view stays, and its age grows. */
-  async refresh(state: OperatorState): Promise<void> {
+  async refresh(state: OperatorState, timeoutMs: number): Promise<void> {
     const atMs = nodeClock.monotonicMs();
     try {
-      this.#last = { view: await readPdView(this.admin(state), VIEW_TIMEOUT_MS), atMs };
+      this.#last = { view: await readPdView(this.admin(state), timeoutMs), atMs };
     } catch {
       this.close(); // a fresh connection does not wait out the back-off of a broken one
     }

@@ -29,6 +29,10 @@ import { startWatchdog, type Watchdog } from "./watchdog.js";
 const STOP_GRACE_MS = 15_000;
 /** Time for requests in progress. The reconcile loop waits for it. */
 const GATEWAY_STOP_GRACE_MS = 3_000;
+/** How long the reconcile loop waits for PD. It keeps its last view, and soon polls again. */
+const POLL_TIMEOUT_MS = 800;
+/** An inspection polls only once, on a new connection, and would report a slow PD as an outage. */
+const INSPECTION_TIMEOUT_MS = 5_000;
 
 /** Observes local processes and executes the plan's actions on them, for the loop in local-cluster.ts. The data directory must be locked. */
 export class Platform {
@@ -88,9 +92,9 @@ export class Platform {
 
   /** Builds the planner's input from processes, directories and a poll of PD. An unreachable PD is not an error. */
   async observe(desired: DesiredCluster): Promise<Observed> {
-    const { layout } = this.#options;
+    const { layout, isReadOnly = false } = this.#options;
     if (this.#state.pds.some(({ name }) => this.supervisor.state(name).kind === "running"))
-      await this.#pd.refresh(this.#state);
+      await this.#pd.refresh(this.#state, isReadOnly ? INSPECTION_TIMEOUT_MS : POLL_TIMEOUT_MS);
     await this.#markInitialised();
     return {
       pds: this.#state.pds.map((entry) => ({

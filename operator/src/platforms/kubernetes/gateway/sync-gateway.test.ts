@@ -150,6 +150,18 @@ describe("spec.gateway", () => {
     assert.deepEqual(reviewers(), ["ns"]);
   });
 
+  it("leaves a binding's subjects that are not gateways", async () => {
+    const { api, deps } = setUp();
+    const subjects = [
+      { kind: "ServiceAccount", namespace: "ns", name: "vault" },
+      { kind: "Group", name: NAME },
+    ];
+    const binding = api.get(RESOURCES.clusterRoleBindings, "review") ?? assert.fail();
+    api.put(RESOURCES.clusterRoleBindings, { ...binding, subjects });
+    await pruneTokenReviewers(deps, undefined);
+    assert.deepEqual(api.get(RESOURCES.clusterRoleBindings, "review")?.subjects, subjects);
+  });
+
   it("gives the ServiceAccounts' namespaces the CA certificate and no key", async () => {
     const { api, context } = setUp();
     const annotations = { "rheakv.io/copy-from": "ns/demo" };

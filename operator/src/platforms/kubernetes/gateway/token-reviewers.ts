@@ -35,9 +35,14 @@ export async function pruneTokenReviewers(deps: PlatformDeps, namespace: string 
       ({ metadata = {} }) =>
         metadata.namespace === subject.namespace && gatewayName({ name: metadata.name ?? "" }) === subject.name,
     );
+  // An administrator's own binding may have other subjects.
+  const isWatchedGateway = (subject: Subjects[number]) =>
+    subject.kind === "ServiceAccount" &&
+    subject.name.endsWith(gatewayName({ name: "" })) &&
+    (namespace === undefined || subject.namespace === namespace);
   try {
     await updateSubjects(deps, (subjects) =>
-      subjects.filter((subject) => (namespace !== undefined && subject.namespace !== namespace) || hasCluster(subject)),
+      subjects.filter((subject) => !isWatchedGateway(subject) || hasCluster(subject)),
     );
   } catch (error) {
     deps.logger.log("warn", "the TokenReview binding could not be pruned", { error: RheaError.from(error).message });

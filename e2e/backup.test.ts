@@ -1,7 +1,7 @@
 /** `rheactl backup` and `restore` on real processes. The tests share a source cluster, and each uses keys of its own. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
@@ -37,11 +37,14 @@ function rheactlWith(flags: readonly string[]) {
 async function startCluster(folder: string, name: string, pdFlags: readonly string[] = []) {
   const [pd = "", store = "", etcd = ""] = await freeAddresses(3);
   const hand = new HandCluster(folder, name, 1);
-  hand.flags["pd-0"] = ["--replicas", "1", ...pdFlags];
-  hand.storeFlags = ["--etcd.address", etcd];
+  const auditFile = (member: string) => join(folder, `${name}-${member}.audit`);
+  const auditTo = (member: string) => ["--audit.enabled", "--audit.file", auditFile(member)];
+  const auditLog = () => MEMBERS.map((member) => readFileSync(auditFile(member), "utf8")).join("");
+  hand.flags["pd-0"] = ["--replicas", "1", ...auditTo("pd-0"), ...pdFlags];
+  hand.storeFlags = ["--etcd.address", etcd, ...auditTo("store-0")];
   await hand.start(MEMBERS, { "pd-0": pd, "store-0": store });
   const close = () => hand.close().then(() => hand.stop(MEMBERS, "SIGKILL"));
-  return { ...rheactlWith(["--pd", pd]), kv: await hand.client(), etcd, close };
+  return { ...rheactlWith(["--pd", pd]), kv: await hand.client(), etcd, auditLog, close };
 }
 
 async function contentOf(kv: RheaClient, prefix = ""): Promise<string[]> {
@@ -147,6 +150,8 @@ describe("backup and restore", function () {
     const { kv, ...target } = await startCluster(folder, "upgraded", ["--await-restore"]);
     cleanups.push(target.close);
     await target.run(`restore --from ${archive} --yes`);
+    for (const line of [/"Pd\/SetRestore".*"end":true.*"outcome":"ok"/, /"keys":\[.*"outcome":"ok"/])
+      await until(`the audit log has ${String(line)}`, async () => line.test(target.auditLog()));
     assert.deepEqual(await contentOf(kv), ["old/a=2", "old/ttl=1"]);
     assert.ok(((await kv.ttl("old/ttl")) ?? 0) > HOUR_MS / 2);
     const shop = await kv.admin.keyspaces.describe("shop");

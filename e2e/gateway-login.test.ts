@@ -119,6 +119,25 @@ describe("a gateway under TLS", function () {
       }
   });
 
+  it("gives no access through another user's cursor, position or lock handle", async () => {
+    const ask = async (path: string, options: RequestOptions) =>
+      (await json(await send(path, options))) as Record<"cursor" | "position" | "handle" | "code", string>;
+    await text(await send("/v1/kv/ada/3", { ...ada, method: "PUT" }));
+    const { cursor, position } = await ask("/v1/kv?prefix=ada/&limit=1&forWatch=true", ada);
+    const { handle } = await ask("/v1/locks/ada/job?leaseMs=60000", { ...ada, method: "POST" });
+    setUsers("bob");
+    await untilGets(bearer("bob"), /^200 bob/, "bob/1");
+    for (const [method, path] of [
+      ["GET", `/v1/kv?cursor=${cursor}`],
+      ["GET", `/v1/watch?from=${position}`],
+      ["PUT", `/v1/locks/ada/job?leaseMs=60000&handle=${handle}`],
+      ["DELETE", `/v1/locks/ada/job?handle=${handle}`],
+    ] as const)
+      assert.equal((await ask(path, { ...bearer("bob"), method })).code, "PERMISSION_DENIED", path);
+    await gateway.says(/"operation":"unlock","keys":\["ada\/job"\],"outcome":"denied"/);
+    assert.ok(!gateway.said().includes(handle));
+  });
+
   it("says why it refuses a login", async () => {
     const cases: [RequestOptions, RegExp][] = [
       [{}, /^401 .*no credentials.*rheakv.io\/ns\/demo/],
@@ -159,6 +178,8 @@ describe("a gateway under TLS", function () {
       const watch = await send("/v1/watch?prefix=bob/", bearer("bob"));
       setUsers();
       assert.match(await text(watch), /event: progress.*PERMISSION_DENIED/s);
+      const refusals = () => gateway.said().match(/"team\/bob".*"operation":"watch".*"start":"bob\/".*"denied"/g);
+      await until("the audit log has the end of the watch", async () => refusals()?.length === round + 1);
       await untilGets({ ...bearer("bob"), agent }, /^403 .*no user/, "bob/1");
       assert.equal(await get({ ...bearer("ada"), agent }), "200 ada");
     }

@@ -4,20 +4,24 @@ import { auditAddressOf, fromLatin1, prefixEnd, toLatin1 } from "@rhea/common";
 import type { AuditLog, AuditResult, AuditTarget } from "@rhea/common";
 import type { FastifyRequest, onSendHookHandler } from "fastify";
 import type { Problem } from "./problem.js";
-import type { Route } from "./route.js";
+import { isStream, type Route } from "./route.js";
 import { keyInPath, parametersOf } from "./url.js";
 
 const CONDITIONS: readonly Problem["code"][] = ["CONDITION_FAILED", "LOCK_HELD", "LOCK_LOST"];
 
-/** Records successful writes in their handlers, because Fastify skips the hooks of an empty response whose caller has left. */
+/**
+ * Records successful writes, and refusals that end a watch, in their handlers. Fastify skips the hooks of a stream, and
+ * of an empty response whose caller has left.
+ */
 export function auditedRoutes(routes: readonly Route[], log: AuditLog): Route[] {
   return routes.map((route) => {
     const handle: Route["handle"] = async (call, exchange) => {
       const result = await route.handle(call, exchange);
-      record(log, exchange.reply.request, { outcome: "ok" });
+      const { request } = exchange.reply;
+      record(log, request, request.problem === undefined ? { outcome: "ok" } : resultOf(request.problem));
       return result;
     };
-    return route.isWrite ? { ...route, handle } : route;
+    return route.isWrite || isStream(route) ? { ...route, handle } : route;
   });
 }
 
@@ -25,16 +29,15 @@ export function auditedRoutes(routes: readonly Route[], log: AuditLog): Route[] 
 export function auditProblems(log: AuditLog): onSendHookHandler {
   return (request, _reply, _payload, done) => {
     const { problem } = request;
-    if (problem !== undefined && problem.status !== 429)
-      record(log, request, { outcome: outcomeOf(problem), code: problem.code });
+    if (problem !== undefined && problem.status !== 429) record(log, request, resultOf(problem));
     done();
   };
 }
 
-function outcomeOf({ maybeApplied, status, code }: Problem): AuditResult["outcome"] {
-  if (maybeApplied) return "unknown";
-  if (status === 401 || status === 403) return "denied";
-  return CONDITIONS.includes(code) ? "condition_failed" : "failed";
+function resultOf({ maybeApplied, status, code }: Problem): AuditResult {
+  if (maybeApplied) return { outcome: "unknown", code };
+  if (status === 401 || status === 403) return { outcome: "denied", code };
+  return { outcome: CONDITIONS.includes(code) ? "condition_failed" : "failed", code };
 }
 
 function record(log: AuditLog, request: FastifyRequest, result: AuditResult): void {

@@ -86,27 +86,36 @@ export function headerChecker({
   return (headers) => {
     for (const name of refused)
       if (name in headers) throw invalid(`${method} ${path} does not support the header ${name}`);
+    // Sent in place of If-Match, it would leave the write unconditional.
+    if (isWrite && "etag" in headers) throw invalid("ETag is a response header: send the version in If-Match");
     const encoding = headers["content-encoding"] ?? "identity";
     if (encoding !== "identity")
       throw new Problem("UNSUPPORTED_ENCODING", `Content-Encoding ${encoding} is not supported: send the plain bytes`);
   };
 }
 
-function requireFewTokens(text: string): void {
-  let [tokens, isInString] = [0, false];
+/** Counts the fields of all objects in a JSON text. Throws if the text has too many values to be parsed. */
+function countFields(text: string): number {
+  let [tokens, fields, isInString] = [0, 0, false];
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
     if (character === "\\") at++;
     else if (character === '"') isInString = !isInString;
-    else if (!isInString && (character === "," || character === "[" || character === "{") && ++tokens > MAX_JSON_TOKENS)
+    else if (isInString) continue;
+    else if (character === ":") fields++;
+    else if ((character === "," || character === "[" || character === "{") && ++tokens > MAX_JSON_TOKENS)
       throw new Problem("BATCH_TOO_LARGE", `the body has more than ${MAX_JSON_TOKENS} JSON values`);
   }
+  return fields;
 }
 
-function parseJson(bytes: Buffer): unknown {
-  if (!isUtf8(bytes)) throw invalid("the body is not UTF-8: send other bytes in keyBase64 and valueBase64");
-  const text = new TextDecoder().decode(bytes);
-  requireFewTokens(text);
+function countParsedFields(value: unknown): number {
+  if (typeof value !== "object" || value === null) return 0;
+  const members: unknown[] = Object.values(value);
+  return members.reduce<number>((sum, one) => sum + countParsedFields(one), Array.isArray(value) ? 0 : members.length);
+}
+
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -128,8 +137,14 @@ export function bodyParser({ body: schema }: Route): (bytes: Buffer) => unknown 
         .replaceAll("/", ".") || "the body",
   );
   return (bytes) => {
-    const body = parseJson(bytes);
+    if (!isUtf8(bytes)) throw invalid("the body is not UTF-8: send other bytes in keyBase64 and valueBase64");
+    const text = new TextDecoder().decode(bytes);
+    const fields = countFields(text);
+    const body = parseJson(text);
     validate(body);
+    // JSON.parse keeps the last of two fields with one name, which would drop checks or writes.
+    if (countParsedFields(body) !== fields)
+      throw invalid("an object in the body has the same field twice: give each once, such as all checks in one array");
     return body;
   };
 }

@@ -20,9 +20,13 @@ export const PRECONDITION_HEADERS = {
 type Tags = "*" | readonly string[] | undefined;
 type Write<T> = (condition?: VersionCondition) => Promise<T>;
 
-/** An empty header is refused: it comes from an unset variable, and must not make a write unconditional. */
+/**
+ * An empty header is refused: it comes from an unset variable, and must not make a write unconditional.
+ * A quoted * counts as *, because as a tag that no key has, it would let If-None-Match overwrite any key.
+ */
 function parseTags(value: string | undefined, name: keyof typeof PRECONDITION_HEADERS): Tags {
   if (value === undefined || value === "*") return value;
+  if (value === '"*"') return "*";
   if (!TAGS.test(value)) throw invalid(`${name} must be * or a list of ETags, such as "v1-2a"`);
   return [...value.matchAll(new RegExp(TAG, "g"))]
     .filter(([, weak]) => weak === undefined || name === "If-None-Match")

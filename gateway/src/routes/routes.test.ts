@@ -62,7 +62,7 @@ describe("the HTTP API @slow", function () {
       PUT if-match W/NOW 412|PUT if-match "x" 412|PUT if-match * 204|PUT if-match  400|PUT if-match "x 400
       PUT if-none-match * 412|PUT if-none-match NOW 412|PUT if-none-match OLD 204|DELETE if-match OLD 412
       DELETE if-match NOW 204|GET if-none-match W/NOW 304|HEAD if-none-match * 304|GET if-none-match OLD 200
-      GET if-match OLD 412|GET if-match NOW 200`;
+      GET if-match OLD 412|GET if-match NOW 200|PUT if-none-match "*" 412|PUT if-match "*" 204`;
     for (const row of cases.split(/\||\n */)) {
       const [method = "", header = "", tags = "", status] = row.split(" ");
       const [old, now] = [await api.send("PUT /v1/kv/k"), await api.send("PUT /v1/kv/k")];
@@ -131,7 +131,7 @@ describe("the HTTP API @slow", function () {
     await api.transact(puts("0", "a", "b", "z"));
     const first = (await api.send("GET /v1/kv?limit=1&forWatch=true")).json;
     let id = "";
-    for (const value of ["1", "2\n\u2028", "3"]) {
+    for (const value of ["1", "2\n\u2028", '{"3":"\\":"}:\\']) {
       await api.transact(puts(value, "b", "z"));
       await api.running.close();
       api = await start("--heartbeat-ms", "100");

@@ -50,6 +50,8 @@ export const WATCH_LIMITS = {
 export const SNAPSHOT_LIMITS = {
   /** A store drops a pin that was neither read nor renewed for this long. */
   pinLeaseMs: 60_000,
+  /** At its user's limits, a pin that was never renewed is evicted once it has been unused for this long. */
+  evictAfterMs: 2_000,
   /** Pins of one user on one store. A snapshot has one for each region. */
   pins: 16_384,
   /** Regions that one cut can lock. */

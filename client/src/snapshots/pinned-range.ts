@@ -9,7 +9,7 @@ import { isWithin, outsideError } from "./bounds.js";
 import { takeCut } from "./cut.js";
 import { ExpiryGroups } from "./expiry-groups.js";
 import type { Part } from "./parts.js";
-import { releasePins, renewPins } from "./pins.js";
+import { FIRST_RENEW_MS, releasePins, renewPins } from "./pins.js";
 import type { ReadCall } from "./read-call.js";
 import { inOrderOf, readKeysAt } from "./read-rows.js";
 
@@ -28,7 +28,7 @@ export class PinnedRange {
     this.range = { start, end };
     this.parts = parts;
     ctx.openSnapshots.add(this);
-    this.#renewUntil(ctx.clock.monotonicMs() + maxAgeMs, `is older than its maxAgeMs of ${maxAgeMs}`);
+    this.#renewUntil(ctx.clock.monotonicMs() + maxAgeMs, `is older than its maxAgeMs of ${maxAgeMs}`, FIRST_RENEW_MS);
   }
 
   static async open(call: ReadCall, range: Range, maxAgeMs: number): Promise<PinnedRange> {
@@ -57,11 +57,11 @@ export class PinnedRange {
     await releasePins(this.#ctx, this.parts);
   }
 
-  #renewUntil(endMs: number, whyEnded: string): void {
+  #renewUntil(endMs: number, whyEnded: string, delayMs = RENEW_MS): void {
     const { clock, scheduler, sender } = this.#ctx;
     const leftMs = Math.max(0, endMs - clock.monotonicMs());
-    this.#timer = scheduler.setTimer(Math.min(leftMs, RENEW_MS), () => {
-      if (leftMs <= RENEW_MS) void this.close(whyEnded);
+    this.#timer = scheduler.setTimer(Math.min(leftMs, delayMs), () => {
+      if (leftMs <= delayMs) void this.close(whyEnded);
       else if (!sender.isClosed) {
         void renewPins(this.#ctx, this.parts, RENEW_MS);
         this.#renewUntil(endMs, whyEnded);

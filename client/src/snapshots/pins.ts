@@ -1,10 +1,12 @@
 /** Uses, renews and releases pins: the engine snapshots that stores hold for the parts of a cut. */
 import { RheaError } from "@rhea/common";
-import { LIMITS, ReadKind, SnapshotStep, type SnapshotReadInit } from "@rhea/proto";
+import { LIMITS, ReadKind, SNAPSHOT_LIMITS, SnapshotStep, type SnapshotReadInit } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import { areStamped, areUnchanged, ignoreTransient, sendTo, type Part } from "./parts.js";
 import { ReadCall } from "./read-call.js";
 
+/** The first renewal protects a pin from eviction. Short reads end before it. */
+export const FIRST_RENEW_MS = SNAPSHOT_LIMITS.evictAfterMs / 4;
 const RELEASE_TIMEOUT_MS = 1_000;
 /** A store whose connection broke may still hold the pin. */
 const RECONNECT = { attempts: 3, pauseMs: 200 } as const;
@@ -84,12 +86,15 @@ export async function withPins<T>(
   parts: readonly Part[],
   read: () => Promise<T>,
 ): Promise<T | undefined> {
+  const { ctx } = call;
+  const renewal = ctx.scheduler.setTimer(FIRST_RENEW_MS, () => void renewPins(ctx, parts, ctx.options.timeoutMs));
   try {
     return await read();
   } catch (error) {
     if (isExpired(error)) return undefined;
     throw error;
   } finally {
-    void releasePins(call.ctx, parts);
+    renewal.cancel();
+    void releasePins(ctx, parts);
   }
 }

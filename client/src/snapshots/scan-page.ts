@@ -122,7 +122,7 @@ async function nextPage(call: ReadCall, plan: ScanPlan, options: ScanPageOptions
 
 function explainExpiry(cause: unknown): never {
   if (RheaError.from(cause).code !== "SNAPSHOT_EXPIRED") throw cause;
-  const why = "it was unused for a minute, its last page has been read, or a store has stopped";
+  const why = "it was unused for a minute, its last page has been read, too many are open, or a store has stopped";
   throw new RheaError("SNAPSHOT_EXPIRED", `the cursor has expired: ${why}: start with the first page`, { cause });
 }
 

@@ -51,6 +51,26 @@ describe("scanPage @slow", () => {
     assert.deepEqual(rowsOf(await time.finish(client.scanPage({ cursor: current.cursor }))), ["d3=1"]);
   });
 
+  it("evicts abandoned first pages at the user's limit, but no snapshot or continued scan", async () => {
+    const { client, stores, time } = await filled();
+    const page = (cursor?: string) => time.finish(client.scanPage({ prefix: "a", limit: 1, cursor }));
+    const snapshot = await time.finish(client.snapshot({ prefix: "a" }));
+    const continued = await page((await page()).cursor);
+    const abandoned = await page();
+    await stores.write(KEYS, "1");
+    for (let round = 0; round < 3; round++) {
+      await time.advance(3_000);
+      // Each pin is charged for this value while it is not flushed, so that two rounds exceed the limit.
+      await time.finish(client.put("a4", Buffer.alloc(512 << 10)));
+      const beforeFlush = { prefix: "a", limit: 1, timeoutMs: 90 };
+      const startedPages = Array.from({ length: 50 }, () => client.scanPage(beforeFlush));
+      assert.deepEqual(new Set((await time.finish(Promise.all(startedPages))).flatMap(rowsOf)), new Set(["a1=1"]));
+    }
+    assert.equal((await rejection(page(abandoned.cursor))).code, "SNAPSHOT_EXPIRED");
+    assert.deepEqual(rowsOf(await page(continued.cursor)), ["a3=0"]);
+    assert.equal(String(await time.finish(snapshot.get("a1"))), "0");
+  });
+
   it("refuses a cursor that is cut short, or of another scan", async () => {
     const { client, time } = await filled();
     const { cursor = "" } = await time.finish(client.scanPage({ prefix: "a", limit: 1 }));

@@ -1,6 +1,6 @@
 /**
  * The engine snapshots that a store holds for clients. A pin blocks nothing, and outlives its region's splits, merges
- * and moves. It ends when it is released, or when its lease runs out.
+ * and moves. It ends when it is released or evicted, or when its lease runs out.
  */
 import { RheaError, coversRange, type KeyRange } from "@rhea/common";
 import { ReadKind, SNAPSHOT_LIMITS, type Read, type ReadResultInit } from "@rhea/proto";
@@ -31,9 +31,19 @@ interface Pin {
   references: number;
 }
 
+interface UserPins {
+  readonly pins: Map<number, Pin>;
+  /** The pins that were never renewed, least recently used first. Most are of scans that stopped after one page. */
+  readonly evictable: Map<number, Pin>;
+  bytes: number;
+}
+
+const hasCapacity = (own: UserPins, bytes: number): boolean =>
+  own.pins.size < SNAPSHOT_LIMITS.pins && (own.bytes <= USER_BYTES || bytes === 0);
+
 export class Pins {
   readonly #env: StoreEnvironment;
-  readonly #users = new Map<number, { readonly pins: Map<number, Pin>; bytes: number }>();
+  readonly #users = new Map<number, UserPins>();
   #lastId: number | undefined;
 
   constructor(env: StoreEnvironment) {
@@ -46,13 +56,17 @@ export class Pins {
 
   /** Pins the values of a range as they are applied now, and returns the pin's ID. Throws SERVER_BUSY. */
   add(region: RegionView, range: KeyRange, user: number): number {
-    const own = this.#users.get(user) ?? { pins: new Map<number, Pin>(), bytes: 0 };
+    const own: UserPins = this.#users.get(user) ?? { pins: new Map(), evictable: new Map(), bytes: 0 };
     this.#users.set(user, own);
     const state = region.context.overlay.pinRange(namespaceRange(DATA, range.start, range.end));
     const [{ timestamp }, now] = [region.time, region.time.now()];
     const time = { timestamp, now: (): number => now };
     const pin = { region, range, state, time, usedAtMs: this.#env.clock.monotonicMs(), readers: 1, references: 1 };
-    if (own.pins.size >= SNAPSHOT_LIMITS.pins || (own.bytes > USER_BYTES && state.bytes > 0)) {
+    for (const [id, { usedAtMs }] of own.evictable) {
+      if (hasCapacity(own, state.bytes) || pin.usedAtMs - usedAtMs < SNAPSHOT_LIMITS.evictAfterMs) break;
+      this.release(id, user, Infinity);
+    }
+    if (!hasCapacity(own, state.bytes)) {
       this.#unreference(pin);
       const held = `${own.pins.size} regions and ${own.bytes} bytes of memory on store ${region.context.storeId}`;
       throw new RheaError("SERVER_BUSY", `this user's snapshots hold ${held}: close those that are not needed`, {
@@ -62,6 +76,7 @@ export class Pins {
     // A random start keeps an ID from before a restart from naming another pin.
     this.#lastId = (this.#lastId ?? this.#env.rng.bytes(6).readUIntLE(0, 6)) + 1;
     own.pins.set(this.#lastId, pin);
+    own.evictable.set(this.#lastId, pin);
     own.bytes += state.bytes;
     return this.#lastId;
   }
@@ -69,14 +84,16 @@ export class Pins {
   /** Serves a multi-get or scan. Throws SNAPSHOT_EXPIRED, and what that read throws. */
   async read(id: number, user: number, read: Read, sink: ReplySink): Promise<ReadResultInit> {
     checkSnapshotRead(read);
-    const pin = this.#users.get(user)?.pins.get(id);
+    const own = this.#users.get(user);
+    const pin = own?.pins.get(id);
     // A replica that has failed may have had wrong rows all along.
     if (pin === undefined || pin.region.fault !== undefined)
       throw new RheaError("SNAPSHOT_EXPIRED", "the store no longer holds the snapshot");
     const [{ region, range, state, time }, { start, end }] = [pin, rangeOfRead(read)];
     if (!coversRange(range, start, end))
       throw new RheaError("INVALID_ARGUMENT", "the keys lie outside the pinned range");
-    this.renew(id, user);
+    pin.usedAtMs = this.#env.clock.monotonicMs();
+    if (own?.evictable.delete(id) === true) own.evictable.set(id, pin);
     pin.references++;
     try {
       const readRows = read.kind === ReadKind.READ_MULTI_GET ? multiGet : scan;
@@ -90,8 +107,11 @@ export class Pins {
     }
   }
 
+  /** Extends the lease, and protects the pin from eviction. */
   renew(id: number, user: number): void {
-    const pin = this.#users.get(user)?.pins.get(id);
+    const own = this.#users.get(user);
+    own?.evictable.delete(id);
+    const pin = own?.pins.get(id);
     if (pin !== undefined) pin.usedAtMs = this.#env.clock.monotonicMs();
   }
 
@@ -106,6 +126,7 @@ export class Pins {
     const pin = own?.pins.get(id);
     if (own === undefined || pin === undefined || (pin.readers -= readers) > 0) return;
     own.pins.delete(id);
+    own.evictable.delete(id);
     own.bytes -= pin.state.bytes;
     this.#unreference(pin);
   }

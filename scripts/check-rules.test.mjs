@@ -15,7 +15,7 @@ import { workspaces } from "./setup/workspaces.mjs";
  */
 async function lint(files) {
   const sources = Object.fromEntries(Object.entries(files).map(([path, lines]) => [path, `${lines.join("\n")}\n`]));
-  for (const path of ["oxlint.config.mjs", "scripts/lint-rules.mjs"])
+  for (const path of ["oxlint.config.mjs", "scripts/lint-rules.mjs", "scripts/comment-width.mjs"])
     sources[path] = readFileSync(join(ROOT, path), "utf8");
   const { output } = await judge(sources, [
     "oxlint",

@@ -1,4 +1,5 @@
 // The lint rules that oxlint lacks, as a plugin. oxlint.config.mjs says where they apply.
+import { commentWidth } from "./comment-width.mjs";
 
 /** @typedef {Parameters<import("oxlint/plugins-dev").RuleTester["run"]>[1]} Rule */
 
@@ -16,7 +17,9 @@ const restrictedSyntax = {
   },
 };
 
-/** @type {Rule} Limits functions, except lists of tests: callbacks of `describe`, and suites such as `describeRaftLog`. */
+/**
+ * @type {Rule} Limits functions, except lists of tests: callbacks of `describe`, and suites such as `describeRaftLog`.
+ */
 const functionLength = {
   meta: { schema: [{ type: "integer" }] },
   create: (context) => ({
@@ -34,5 +37,9 @@ const functionLength = {
 
 export default {
   meta: { name: "rhea" },
-  rules: { "no-restricted-syntax": restrictedSyntax, "max-lines-per-function": functionLength },
+  rules: {
+    "comment-width": commentWidth,
+    "no-restricted-syntax": restrictedSyntax,
+    "max-lines-per-function": functionLength,
+  },
 };

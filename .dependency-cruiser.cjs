@@ -61,7 +61,9 @@ const arrows = PACKAGES.map((name) => ({
   },
 }));
 
-/** The folders of store/src, lowest first, one row per layer (store/README.md). Each may import only those before it. */
+/**
+ * The folders of store/src, lowest first, one row per layer (store/README.md). Each may import only those before it.
+ */
 const STORE_FOLDERS = [
   ["kv", "format", "overlay", "base"],
   ["sessions", "procedures", "changelog", "key-tracking", "region"],

@@ -1,6 +1,7 @@
 // The rules every source file is held to. Three things here are more than taste:
 //   - typed rules (a floating promise in consensus code is a lost error),
-//   - the environment rule: clocks, timers, randomness, disks and sockets are injected, so that the simulator can own them,
+//   - the environment rule: clocks, timers, randomness, disks and sockets are injected, so that the simulator can own
+//     them,
 //   - one home per heavy dependency (winston in common, the Kubernetes client in operator/src/kube).
 // Which package may import which is dependency-cruiser's part (.dependency-cruiser.cjs).
 import { defineConfig } from "oxlint";
@@ -59,7 +60,10 @@ const environmentSyntax = [
   { selector: "CallExpression[callee.name='Date']", message: `The clock ${INJECTED}` },
 ];
 
-/** Syntax that TypeScript cannot simply erase, default exports (a name is given once, by its file), and spreads that only save lines. */
+/**
+ * Syntax that TypeScript cannot simply erase, default exports (a name is given once, by its file), and spreads that
+ * only save lines.
+ */
 const refusedSyntax = [
   { selector: "TSEnumDeclaration", message: "Use a union of string literals: only erasable TypeScript is allowed." },
   { selector: "TSModuleDeclaration[kind='namespace']", message: "Use a module: only erasable TypeScript is allowed." },
@@ -77,8 +81,9 @@ const packageHomes = [
 /**
  * One `no-restricted-imports` setting. A later block of the same rule replaces an earlier one, so each is complete.
  *
- * @param {{ injected?: string[], random?: boolean, home?: string }} what `injected`: modules refused as part of the environment;
- *   `random`: refuse the random functions of node:crypto; `home`: the heavy dependency that may be imported here.
+ * @param {{ injected?: string[], random?: boolean, home?: string }} what `injected`: modules refused as part of the
+ *   environment; `random`: refuse the random functions of node:crypto; `home`: the heavy dependency that may be
+ *   imported here.
  */
 const imports = ({ injected = [], random = false, home }) => ({
   "no-restricted-imports": [
@@ -99,7 +104,10 @@ const imports = ({ injected = [], random = false, home }) => ({
   ],
 });
 
-/** The rules of typescript-eslint's `strictTypeChecked` that take no options here and are outside the category `correctness`. */
+/**
+ * The rules of typescript-eslint's `strictTypeChecked` that take no options here and are outside the category
+ * `correctness`.
+ */
 const STRICT = [
   "no-deprecated",
   "no-dynamic-delete",

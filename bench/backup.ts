@@ -1,4 +1,7 @@
-/** `npm run bench -- backup [--only PART,...] [--mb N,...]`: backup, restore and continuous archiving. README.md lists the other flags. */
+/**
+ * `npm run bench -- backup [--only PART,...] [--mb N,...]`: backup, restore and continuous archiving. README.md lists
+ * the other flags.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

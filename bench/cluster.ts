@@ -1,9 +1,10 @@
 /**
- * `npm run bench` (or `npm run bench -- cluster`): starts a cluster of three stores as `npm start` does, measures, prints goal and measured
- * per line. Ends with exit code 1 if a figure is not even half met.
+ * `npm run bench` (or `npm run bench -- cluster`): starts a cluster of three stores as `npm start` does, measures,
+ * prints goal and measured per line. Ends with exit code 1 if a figure is not even half met.
  *
- * `npm run bench -- --pd HOST:PORT[,...]` measures a running cluster instead (its processes' CPU and memory are unknown then);
- * `--seconds N` (default 5) per measurement, `--concurrency N` (default 256), `--value-bytes N` (default 100), `--keys N` (default 10,000).
+ * `npm run bench -- --pd HOST:PORT[,...]` measures a running cluster instead (its processes' CPU and memory are unknown
+ * then); `--seconds N` (default 5) per measurement, `--concurrency N` (default 256), `--value-bytes N` (default 100),
+ * `--keys N` (default 10,000).
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";

@@ -1,4 +1,7 @@
-/** `npm run bench -- commands [--seconds N] [--keys N] [--only NAME,...]`: the CPU of every write command, relative to a put of the same bytes. */
+/**
+ * `npm run bench -- commands [--seconds N] [--keys N] [--only NAME,...]`: the CPU of every write command, relative to a
+ * put of the same bytes.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { PROCEDURES, writeCommands, type WriteCommand } from "./kv/commands.js";

@@ -1,4 +1,7 @@
-/** `npm run bench -- dashboard [--regions N] [--keyspaces N] [--seconds N] [--data DIR]`: how soon the dashboard appears, and what it costs the cluster. */
+/**
+ * `npm run bench -- dashboard [--regions N] [--keyspaces N] [--seconds N] [--data DIR]`: how soon the dashboard
+ * appears, and what it costs the cluster.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
@@ -57,7 +60,9 @@ async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<unk
   await Promise.all(Array.from({ length: CONCURRENCY }, worker));
 }
 
-/** Splits each region at up to 16 of the sorted `keys` that it holds. Returns whether all keys were boundaries already. */
+/**
+ * Splits each region at up to 16 of the sorted `keys` that it holds. Returns whether all keys were boundaries already.
+ */
 async function splitRound(admin: Admin, keys: readonly string[]): Promise<boolean> {
   const ranges = (await allRoutes(admin)).flatMap(({ region }) => region ?? []);
   const positions = new Map(keys.map((key, index) => [key, index]));

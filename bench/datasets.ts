@@ -1,4 +1,7 @@
-/** `npm run bench -- datasets`: fills several clusters once, keeps them running, and measures them in turns. README.md lists the flags. */
+/**
+ * `npm run bench -- datasets`: fills several clusters once, keeps them running, and measures them in turns. README.md
+ * lists the flags.
+ */
 import { parseArgs } from "node:util";
 import { probeMachine } from "./kv/machine.js";
 import { renderTable, summarize } from "./kv/results.js";

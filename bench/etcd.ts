@@ -1,4 +1,7 @@
-/** `npm run bench -- etcd [--etcd PROGRAM] [--only PART,...]`: keyspaces, beside an etcd of three members. README.md lists the other flags. */
+/**
+ * `npm run bench -- etcd [--etcd PROGRAM] [--only PART,...]`: keyspaces, beside an etcd of three members. README.md
+ * lists the other flags.
+ */
 import { parseArgs } from "node:util";
 import { fanOut } from "./etcd/fan-out.js";
 import { idle } from "./etcd/idle.js";

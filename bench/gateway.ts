@@ -1,4 +1,6 @@
-/** `npm run bench -- gateway [--etcd PROGRAM]`: the HTTP API under wrk, in turns with etcd's JSON gateway at its leader. */
+/**
+ * `npm run bench -- gateway [--etcd PROGRAM]`: the HTTP API under wrk, in turns with etcd's JSON gateway at its leader.
+ */
 import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
 import { launchGateway } from "../e2e/harness/gateway.js";

@@ -1,4 +1,7 @@
-/** `npm run bench -- locks [--seconds N] [--concurrency N]`: pairs of lock and unlock, of acquirers with a lock each and of all with the same. */
+/**
+ * `npm run bench -- locks [--seconds N] [--concurrency N]`: pairs of lock and unlock, of acquirers with a lock each and
+ * of all with the same.
+ */
 import { parseArgs } from "node:util";
 import type { Lock } from "@rhea/client";
 import { measure, withCluster, type Subject } from "./kv/subject.js";

@@ -1,4 +1,7 @@
-/** `npm run bench -- matrix`: operations by calls outstanding by regions, as JSON lines, a table and a chart. README.md lists the flags. */
+/**
+ * `npm run bench -- matrix`: operations by calls outstanding by regions, as JSON lines, a table and a chart. README.md
+ * lists the flags.
+ */
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

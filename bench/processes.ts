@@ -20,7 +20,10 @@ export function cpuMicroseconds(pid: number): number | undefined {
   return (Number(fields[11]) + Number(fields[12])) * TICK_MICROSECONDS;
 }
 
-/** Anonymous memory is a process's own. Pages of mapped files, such as LevelDB's tables, are the kernel's cache, which it takes back when it needs room. */
+/**
+ * Anonymous memory is a process's own. Pages of mapped files, such as LevelDB's tables, are the kernel's cache, which
+ * it takes back when it needs room.
+ */
 const RESIDENT_FIELDS = { all: "VmRSS", anonymous: "RssAnon", files: "RssFile", peak: "VmHWM" } as const;
 
 /** Resident memory in bytes; undefined where it is not known. */

@@ -1,4 +1,7 @@
-/** `npm run bench -- raft-idle`: what groups cost that nobody uses: CPU and memory of each of three hosts that all hold the same groups. */
+/**
+ * `npm run bench -- raft-idle`: what groups cost that nobody uses: CPU and memory of each of three hosts that all hold
+ * the same groups.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { residentBytes } from "./processes.js";
 import { RaftCluster } from "./raft/members.js";

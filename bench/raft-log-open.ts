@@ -1,11 +1,12 @@
 /**
- * How long the write-ahead log takes to open: writes one of `--gib` (default 1) in a temporary directory as a busy host writes it (big frames of
- * many groups), then opens it in a process of its own and prints seconds and CPU. Goal: 1 GiB in under 4 s, also with small entries.
+ * How long the write-ahead log takes to open: writes one of `--gib` (default 1) in a temporary directory as a busy host
+ * writes it (big frames of many groups), then opens it in a process of its own and prints seconds and CPU. Goal: 1 GiB
+ * in under 4 s, also with small entries.
  *
  *     node --conditions=rhea-source --import=tsx bench/raft-log-open.ts [--entry-bytes 100,1000] [--groups 100] [--run 8] [--gib 1]
  *
- * `--entry-bytes`: sizes of an entry's data, one log each. `--run`: entries of one group that stand together in a frame. The appending is timed too,
- * fsync included: entries per second and microseconds of CPU per entry.
+ * `--entry-bytes`: sizes of an entry's data, one log each. `--run`: entries of one group that stand together in a
+ * frame. The appending is timed too, fsync included: entries per second and microseconds of CPU per entry.
  */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

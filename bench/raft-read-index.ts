@@ -1,4 +1,7 @@
-/** `npm run bench -- raft-read-index`: linearizable reads (`readIndex()`) per second of one group, on its leader and on a follower. */
+/**
+ * `npm run bench -- raft-read-index`: linearizable reads (`readIndex()`) per second of one group, on its leader and on
+ * a follower.
+ */
 import { makeLoadedGroup, measure, renderCpu } from "./raft/load.js";
 import { RaftCluster } from "./raft/members.js";
 import { readSettings } from "./raft/settings.js";

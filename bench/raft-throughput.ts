@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- raft-throughput`: committed entries per second of one group over three processes, with fsync. Proposed inside the leader's
- * process, as an embedder does; an entry counts when the leader's state machine has it.
+ * `npm run bench -- raft-throughput`: committed entries per second of one group over three processes, with fsync.
+ * Proposed inside the leader's process, as an embedder does; an entry counts when the leader's state machine has it.
  */
 import { makeLoadedGroup, measure, renderCpu } from "./raft/load.js";
 import { RaftCluster } from "./raft/members.js";

@@ -1,4 +1,7 @@
-/** `npm run bench -- regions [--regions N] [--seconds N] [--data DIR] [--profile DIR]`: what idle regions cost the stores and PD. */
+/**
+ * `npm run bench -- regions [--regions N] [--seconds N] [--data DIR] [--profile DIR]`: what idle regions cost the
+ * stores and PD.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { RheaClient } from "@rhea/client";

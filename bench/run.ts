@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- [NAME] [flags]`: runs one benchmark; without a name, `cluster`. README.md says what each measures. All of them end with
- * exit code 1 when they fail; only `cluster` also does when a figure is not even half met.
+ * `npm run bench -- [NAME] [flags]`: runs one benchmark; without a name, `cluster`. README.md says what each measures.
+ * All of them end with exit code 1 when they fail; only `cluster` also does when a figure is not even half met.
  */
 const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   cluster: () => import("./cluster.js"),

@@ -1,4 +1,7 @@
-/** The real PD with 30 virtual stores and 30,000 regions: five scenarios, and what PD's work costs (docs/performance.md). Flags: README.md. */
+/**
+ * The real PD with 30 virtual stores and 30,000 regions: five scenarios, and what PD's work costs
+ * (docs/performance.md). Flags: README.md.
+ */
 import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";

@@ -1,4 +1,7 @@
-/** `npm run bench -- scan [--regions N] [--keys N]`: the time of a scan over many regions, with and without known routes. */
+/**
+ * `npm run bench -- scan [--regions N] [--keys N]`: the time of a scan over many regions, with and without known
+ * routes.
+ */
 import { parseArgs } from "node:util";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";

@@ -1,4 +1,7 @@
-/** `npm run bench -- snapshot [--mib N] [--cut-mib N]`: one large region gets a new replica, through a proxy that keeps cutting the connection. */
+/**
+ * `npm run bench -- snapshot [--mib N] [--cut-mib N]`: one large region gets a new replica, through a proxy that keeps
+ * cutting the connection.
+ */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";

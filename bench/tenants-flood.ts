@@ -1,4 +1,7 @@
-/** The native flood of `npm run bench -- tenants mixed`. Answers each line of input with its totals, and ends with the input. */
+/**
+ * The native flood of `npm run bench -- tenants mixed`. Answers each line of input with its totals, and ends with the
+ * input.
+ */
 import { createInterface } from "node:readline";
 import { createValues } from "@rhea/cli/load";
 import { connect } from "@rhea/client/env-node";

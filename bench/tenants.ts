@@ -1,4 +1,7 @@
-/** `npm run bench -- tenants [SCENARIO...]`: many working tenants, floods and overload. README.md lists the scenarios and flags. */
+/**
+ * `npm run bench -- tenants [SCENARIO...]`: many working tenants, floods and overload. README.md lists the scenarios
+ * and flags.
+ */
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { hasGo } from "../e2e/harness/go.js";

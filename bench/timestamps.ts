@@ -1,4 +1,7 @@
-/** `npm run bench -- timestamps [--seconds N]`: timestamps per second from a PD of three members, one by one and in batches. */
+/**
+ * `npm run bench -- timestamps [--seconds N]`: timestamps per second from a PD of three members, one by one and in
+ * batches.
+ */
 import { parseArgs } from "node:util";
 import { measure, withCluster, type Subject } from "./kv/subject.js";
 import { number, row, say, sayMachine, wholeNumber } from "./report.js";

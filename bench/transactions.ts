@@ -1,6 +1,7 @@
 /**
  * `npm run bench -- transactions [--seconds N]`: the latency and raft entries of a transaction over one, two and three
- * regions, beside a put's; then readers and writers that contend for four keys. Each of the four parts measures for N s.
+ * regions, beside a put's; then readers and writers that contend for four keys. Each of the four parts measures for N
+ * s.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- watch [--rounds N] [--seconds N]`: what watchers cost those who write, what idle ones cost a store, and how soon an event comes.
- * A region goes on recording after its watchers have left, so each variant has a region of its own.
+ * `npm run bench -- watch [--rounds N] [--seconds N]`: what watchers cost those who write, what idle ones cost a store,
+ * and how soon an event comes. A region goes on recording after its watchers have left, so each variant has a region of
+ * its own.
  */
 import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";

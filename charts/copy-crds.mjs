@@ -1,5 +1,5 @@
-// Copies the CRDs into the chart, which must carry all it installs: `node charts/copy-crds.mjs [FOLDER]`. Aliases are written out,
-// because not every tool that reads a chart knows them.
+// Copies the CRDs into the chart, which must carry all it installs: `node charts/copy-crds.mjs [FOLDER]`. Aliases are
+// written out, because not every tool that reads a chart knows them.
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,6 +1,7 @@
-// Makes charts/rhea-operator.yaml, the operator as one file for `kubectl apply -f`, from the chart with its default values. Needs helm:
-// `node charts/render-manifest.mjs` writes the file, with `--check` it fails if the file is not what the chart makes today. `--checksum`
-// needs no helm: it fails if the chart, this script or the file has changed since the file was written.
+// Makes charts/rhea-operator.yaml, the operator as one file for `kubectl apply -f`, from the chart with its default
+// values. Needs helm: `node charts/render-manifest.mjs` writes the file, with `--check` it fails if the file is not
+// what the chart makes today. `--checksum` needs no helm: it fails if the chart, this script or the file has changed
+// since the file was written.
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";

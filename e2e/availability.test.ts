@@ -1,6 +1,6 @@
 /**
- * Who serves when processes stop, hang, start again or run short of disk space: real stores under the built programs. Times are generous, as
- * machines are busy; what must not happen is counted.
+ * Who serves when processes stop, hang, start again or run short of disk space: real stores under the built programs.
+ * Times are generous, as machines are busy; what must not happen is counted.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";
@@ -101,7 +101,8 @@ describe("stores that stop, hang or fill up", function () {
       const before = stores.reduce((sum, store) => sum + leaderships(store), 0);
       for (const code of await stopAll(stores, signal)) assert.equal(code, signal === "SIGTERM" ? 0 : signal);
       const moves = stores.reduce((sum, store) => sum + leaderships(store), 0) - before;
-      // Signals do not arrive at one moment: each region may move once to a store that has not got its own yet, and once more.
+      // Signals do not arrive at one moment: each region may move once to a store that has not got its own yet, and
+      // once more.
       assert.ok(moves <= 2 * REGIONS, `${moves} leaderships began while all stores stopped`);
       stores = await Promise.all(stores.map((store) => start(store)));
       await writeAll(`after ${signal}`);

@@ -1,4 +1,6 @@
-/** `rheactl backup` and `restore` on real processes. The tests share a source cluster, and each uses keys of its own. */
+/**
+ * `rheactl backup` and `restore` on real processes. The tests share a source cluster, and each uses keys of its own.
+ */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** Wrong input and rude treatment, as a user of `npm start`, `rheactl` and the two processes meets them. Runs the built programs. */
+/**
+ * Wrong input and rude treatment, as a user of `npm start`, `rheactl` and the two processes meets them. Runs the built
+ * programs.
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

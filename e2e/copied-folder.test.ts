@@ -1,4 +1,7 @@
-/** A data directory that is copied while its cluster runs, moved, and copied while it is stopped: original and copy never touch each other. */
+/**
+ * A data directory that is copied while its cluster runs, moved, and copied while it is stopped: original and copy
+ * never touch each other.
+ */
 import assert from "node:assert/strict";
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,7 @@
-/** `examples/counter` as a user runs it: real processes, killed under load, changed, and started again from their snapshots. */
+/**
+ * `examples/counter` as a user runs it: real processes, killed under load, changed, and started again from their
+ * snapshots.
+ */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { RheaError } from "@rhea/common";

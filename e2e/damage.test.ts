@@ -1,4 +1,7 @@
-/** Damaged, lost and old disks under real processes: nothing wrong is served, and the cluster mends itself. Runs the built programs. */
+/**
+ * Damaged, lost and old disks under real processes: nothing wrong is served, and the cluster mends itself. Runs the
+ * built programs.
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

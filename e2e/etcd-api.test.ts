@@ -1,4 +1,7 @@
-/** The same calls and etcdctl lines to a real etcd and to a keyspace: the answers must be the same. Runs the built programs. */
+/**
+ * The same calls and etcdctl lines to a real etcd and to a keyspace: the answers must be the same. Runs the built
+ * programs.
+ */
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -83,7 +86,10 @@ class Side {
     };
   }
 
-  /** Sends each request on one stream when the one before has had the response that ends it. Gives all but the headers of events. */
+  /**
+   * Sends each request on one stream when the one before has had the response that ends it. Gives all but the headers
+   * of events.
+   */
   async watch(
     script: readonly (readonly [Request<"Watch">, (response: Answer<"Watch">) => boolean])[],
   ): Promise<unknown[]> {

@@ -1,4 +1,7 @@
-/** The package `rhea`, installed into an empty folder in each documented way. The fresh clone and the git URL install the last commit. */
+/**
+ * The package `rhea`, installed into an empty folder in each documented way. The fresh clone and the git URL install
+ * the last commit.
+ */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";

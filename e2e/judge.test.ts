@@ -1,6 +1,7 @@
 /**
- * Real processes under faults: what clients saw of a cluster that is split, moved, stopped and killed must have an order, and nothing that was
- * acknowledged may be missing. What the simulator does with thousands of seeds, once on LevelDB, gRPC and real disks.
+ * Real processes under faults: what clients saw of a cluster that is split, moved, stopped and killed must have an
+ * order, and nothing that was acknowledged may be missing. What the simulator does with thousands of seeds, once on
+ * LevelDB, gRPC and real disks.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -38,8 +39,8 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
   };
 
   /**
-   * Has the region of `key` split there, or its leader moved, and stops the leader for a moment meanwhile, as happens on any busy machine: the
-   * answers to that and the clients' next calls are then due at once.
+   * Has the region of `key` split there, or its leader moved, and stops the leader for a moment meanwhile, as happens
+   * on any busy machine: the answers to that and the clients' next calls are then due at once.
    */
   const stir = async (admin: Admin, key: string, isSplit: boolean) => {
     const { routes, stores } = await admin.regions({ timeoutMs: 5_000 });

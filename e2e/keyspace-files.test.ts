@@ -12,7 +12,8 @@ import { suiteCluster } from "./harness/local-cluster.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { contentOf, etcdctl, fillEtcd, itWithEtcd, startEtcd, stopEtcds } from "./harness/real-etcd.js";
 
-// The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are loaded on demand.
+// The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are
+// loaded on demand.
 const { runCli } = await import("@rhea/cli");
 
 const ROOT = "--user root:rootpw";

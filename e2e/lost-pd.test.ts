@@ -1,4 +1,7 @@
-/** All data of the placement driver are lost under real processes: no key is ever away, and one command brings everything back. Runs the built programs. */
+/**
+ * All data of the placement driver are lost under real processes: no key is ever away, and one command brings
+ * everything back. Runs the built programs.
+ */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import type { Admin, RheaClient } from "@rhea/client";

@@ -1,4 +1,7 @@
-/** What the chart's alerts and dashboard ask for is served by the real programs, and heartbeats reach `rheactl`. Runs the built programs. */
+/**
+ * What the chart's alerts and dashboard ask for is served by the real programs, and heartbeats reach `rheactl`. Runs
+ * the built programs.
+ */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

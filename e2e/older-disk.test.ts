@@ -1,4 +1,7 @@
-/** Whole sites that restart, with an older disk among them, without PD, or without one store for good. Runs the built programs. */
+/**
+ * Whole sites that restart, with an older disk among them, without PD, or without one store for good. Runs the built
+ * programs.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import type { RheaClient } from "@rhea/client";
@@ -65,8 +68,8 @@ describe("a site whose stores all restart", function () {
   const at = folderPerTest();
 
   /**
-   * `a` with the disk that it had one start ago, or in the same life; `c` has missed what `a` and `b` have acknowledged since. Nothing runs. Returns
-   * the next number.
+   * `a` with the disk that it had one start ago, or in the same life; `c` has missed what `a` and `b` have acknowledged
+   * since. Nothing runs. Returns the next number.
    */
   async function bringBackOlderDisk(takenWhile: "down" | "running"): Promise<number> {
     const [a, b, c] = stores as [Part, Part, Part];

@@ -18,7 +18,10 @@ const INSTALL = ["install", "--prefix=.", "--ignore-scripts", "--prefer-offline"
 const NODES = process.platform === "linux" ? ["20.19.0", "22.12.0", "24.0.0"] : [];
 const NODE_CACHE = resolve(process.env["XDG_CACHE_HOME"] ?? `${homedir()}/.cache`, "rhea-test-nodes");
 
-/** Plain JavaScript, which the compiler checks too. A line that is expected to be wrong shows that the types are not `any`. */
+/**
+ * Plain JavaScript, which the compiler checks too. A line that is expected to be wrong shows that the types are not
+ * `any`.
+ */
 const PROGRAMS = {
   client: `
     export { RheaError } from "@rhea/client";

@@ -1,4 +1,7 @@
-/** PD's members under real processes: they join, lead, fail, leave and come back, and no id is given twice. Runs the built programs. */
+/**
+ * PD's members under real processes: they join, lead, fail, leave and come back, and no id is given twice. Runs the
+ * built programs.
+ */
 import assert from "node:assert/strict";
 import type { Admin, PdMemberInfo } from "@rhea/client";
 import { connectAdmin } from "@rhea/client/env-node";

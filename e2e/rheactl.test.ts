@@ -8,7 +8,8 @@ import { connect } from "@rhea/client/env-node";
 import { suiteCluster } from "./harness/local-cluster.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 
-// The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are loaded on demand.
+// The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are
+// loaded on demand.
 const { runCli } = await import("@rhea/cli");
 
 interface Bench {

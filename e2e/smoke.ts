@@ -1,6 +1,7 @@
 /**
- * `npm run smoke`: a cluster of real processes, started by the code of `npm start`, loaded with real records, hurt in every way that it must
- * survive, and scaled. No questions asked; ends with `N passed, N failed`. On failure it keeps the logs and says where.
+ * `npm run smoke`: a cluster of real processes, started by the code of `npm start`, loaded with real records, hurt in
+ * every way that it must survive, and scaled. No questions asked; ends with `N passed, N failed`. On failure it keeps
+ * the logs and says where.
  */
 import { renameSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";

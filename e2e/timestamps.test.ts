@@ -1,4 +1,7 @@
-/** Timestamps from real PD members whose leaders are killed in a loop. `RHEA_KILLS=n` makes it longer. Runs the built programs. */
+/**
+ * Timestamps from real PD members whose leaders are killed in a loop. `RHEA_KILLS=n` makes it longer. Runs the built
+ * programs.
+ */
 import assert from "node:assert/strict";
 import { timestampParts, type RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
@@ -9,7 +12,9 @@ import { killAll, PROGRAMS, run, until } from "./harness/process.js";
 const KILLS = Number(process.env["RHEA_KILLS"] ?? 4);
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 
-/** Takes timestamps until it is stopped, and notes every one that is not above all that were received before its call. */
+/**
+ * Takes timestamps until it is stopped, and notes every one that is not above all that were received before its call.
+ */
 function takeWith(clients: readonly RheaClient[]) {
   const seen = { highest: 0n, calls: 0, leadMs: 0, wrong: [] as string[], isStopped: false };
   const firsts = new Set<bigint>();

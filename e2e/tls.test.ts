@@ -1,4 +1,7 @@
-/** A cluster of real processes under mutual TLS: it serves, exchanges its certificates and its CA while it is written to, and knows no strangers. */
+/**
+ * A cluster of real processes under mutual TLS: it serves, exchanges its certificates and its CA while it is written
+ * to, and knows no strangers.
+ */
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

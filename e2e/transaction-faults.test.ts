@@ -33,7 +33,9 @@ const READERS = 2;
 const COMMITS_BETWEEN_KILLS = 20;
 const WAIT_MS = 120_000;
 
-/** Asks PD to split at `key`, or to merge the two regions that meet there. PD may refuse while it has other operations. */
+/**
+ * Asks PD to split at `key`, or to merge the two regions that meet there. PD may refuse while it has other operations.
+ */
 async function toggleBoundary(admin: Admin, key: string): Promise<void> {
   const regions = await regionsOf(admin);
   const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;

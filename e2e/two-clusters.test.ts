@@ -1,6 +1,7 @@
 /**
- * Two clusters that get each other's addresses, in all orders of start, stop and kill -9: neither ever takes anything of the other for its
- * own. Runs the built programs. `ORDERS=all npx mocha e2e/two-clusters.test.ts` tries every combination (half an hour), else each pair of choices is met.
+ * Two clusters that get each other's addresses, in all orders of start, stop and kill -9: neither ever takes anything
+ * of the other for its own. Runs the built programs. `ORDERS=all npx mocha e2e/two-clusters.test.ts` tries every
+ * combination (half an hour), else each pair of choices is met.
  */
 import { folderPerTest } from "@rhea/testkit";
 import { freeAddresses, HandCluster, type Addresses } from "./harness/hand-cluster.js";

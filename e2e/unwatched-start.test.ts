@@ -1,4 +1,7 @@
-/** A cluster that began to serve while no operator ran: the next operator must not take it for a new one. Runs the built programs. */
+/**
+ * A cluster that began to serve while no operator ran: the next operator must not take it for a new one. Runs the built
+ * programs.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -28,7 +28,10 @@ const COUNTERS = 30;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
 
-/** Where replicated state lies in a store's engine, but for what each store says of its own peers (docs/internals/formats.md). */
+/**
+ * Where replicated state lies in a store's engine, but for what each store says of its own peers
+ * (docs/internals/formats.md).
+ */
 const REPLICATED = [
   ["d", "e"],
   ["s", "t"],

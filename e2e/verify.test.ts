@@ -1,4 +1,7 @@
-/** Replicas that differ, on real processes: they are found, replaced, and nothing that was acknowledged is lost. Runs the built programs. */
+/**
+ * Replicas that differ, on real processes: they are found, replaced, and nothing that was acknowledged is lost. Runs
+ * the built programs.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { crc32 } from "@rhea/common";
@@ -13,7 +16,10 @@ interface Finding {
   readonly replicas: readonly { readonly storeId: number; readonly state: string }[];
 }
 
-/** Changes one byte of a stored value and makes its checksum right again: as a store that has missed a write would have it. */
+/**
+ * Changes one byte of a stored value and makes its checksum right again: as a store that has missed a write would have
+ * it.
+ */
 function forge(key: string, envelope: Buffer): Buffer {
   const forged = Buffer.from(envelope);
   forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ 1;

@@ -1,4 +1,5 @@
-// Builds the image's two upper layers: npm dependencies, which rarely change, and Rhea's compiled code with its launchers.
+// Builds the image's two upper layers: npm dependencies, which rarely change, and Rhea's compiled code with its
+// launchers.
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { NODE } from "./node-layer.mjs";
@@ -26,8 +27,9 @@ const WEB_BUNDLES = ["web/main.js", "web/main.css"];
 
 /**
  * @param {string} root a built checkout
- * @returns {{ dependencies: Entries, programs: Entries, native: string[], launchers: { name: string, main: string }[] }} `native`: the
- *   installed native modules that are in the layer; `launchers`: each program, and its module in the image
+ * @returns {{ dependencies: Entries, programs: Entries, native: string[], launchers: { name: string, main: string }[] }}
+ *   `native`: the installed native modules that are in the layer; `launchers`: each program, and its module in the
+ *   image
  * @throws {Error} if a program has no build, or a package is not installed
  */
 export function appLayers(root) {
@@ -70,7 +72,8 @@ export function appLayers(root) {
 }
 
 /**
- * A launcher that needs no shell. The kernel ignores signals for which PID 1 has no handler, so it exits on them until the program installs its own.
+ * A launcher that needs no shell. The kernel ignores signals for which PID 1 has no handler, so it exits on them until
+ * the program installs its own.
  *
  * @param {string} main
  */
@@ -84,8 +87,8 @@ import(${JSON.stringify(main)});
 }
 
 /**
- * The built code of a workspace and its package.json. A file in dist whose source is gone is not taken, so that an old build directory
- * gives the same image as a new one.
+ * The built code of a workspace and its package.json. A file in dist whose source is gone is not taken, so that an old
+ * build directory gives the same image as a new one.
  *
  * @param {string} root
  * @param {string} folder

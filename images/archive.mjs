@@ -1,5 +1,6 @@
-// Puts layers together into one archive that `docker load`, `ctr images import`, `kind load image-archive`, `k3s ctr images import`,
-// `minikube image load`, podman and skopeo take: an OCI layout and, in the same blobs, Docker's own manifest.
+// Puts layers together into one archive that `docker load`, `ctr images import`, `kind load image-archive`,
+// `k3s ctr images import`, `minikube image load`, podman and skopeo take: an OCI layout and, in the same blobs,
+// Docker's own manifest.
 import { createHash } from "node:crypto";
 import { closeSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tar } from "./tar.mjs";
@@ -21,9 +22,10 @@ const sha256 = (data) => createHash("sha256").update(data).digest("hex");
  * Writes the archive; the file appears under its name only when it is whole.
  *
  * @param {Image} image
- * @param {{ out: string, name: string, format: "docker" | "oci" }} options `name`: with its tag; `format`: "oci" leaves Docker's manifest out
- * @returns {Promise<{ digest: string, size: number, layers: { comment: string, size: number, digest: string }[] }>} `digest`: of the manifest, by
- *   which a registry would know the image
+ * @param {{ out: string, name: string, format: "docker" | "oci" }} options `name`: with its tag; `format`: "oci" leaves
+ *   Docker's manifest out
+ * @returns {Promise<{ digest: string, size: number, layers: { comment: string, size: number, digest: string }[] }>}
+ *   `digest`: of the manifest, by which a registry would know the image
  */
 export async function writeArchive({ created, config, layers }, { out, name, format }) {
   /** @type {Map<string, import("./tar.mjs").Entry>} */

@@ -1,5 +1,5 @@
-// `npm run image`: the container image of Rhea without a Docker daemon: a pinned Node, the packages that the programs need, and
-// our build. Equal input gives an equal digest. images/README.md says what is in it.
+// `npm run image`: the container image of Rhea without a Docker daemon: a pinned Node, the packages that the programs
+// need, and our build. Equal input gives an equal digest. images/README.md says what is in it.
 import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";

@@ -1,4 +1,5 @@
-// `node images/check-out.mjs COMMIT LINK`: builds another commit of this repository and links to it, for a test that upgrades from it.
+// `node images/check-out.mjs COMMIT LINK`: builds another commit of this repository and links to it, for a test that
+// upgrades from it.
 import { symlinkSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { builtRevision } from "./revision.mjs";

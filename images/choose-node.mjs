@@ -22,8 +22,8 @@ const DESCRIBE = "JSON.stringify({ path: process.execPath, version: process.vers
  * Takes the Node that the user named, else the pinned one, else the one that runs this script.
  *
  * @param {string | undefined} named
- * @param {{ warn: (message: string) => void, env?: NodeJS.ProcessEnv, now?: Date }} options `warn`: told of a fallback, and of a
- *   version past its end of life
+ * @param {{ warn: (message: string) => void, env?: NodeJS.ProcessEnv, now?: Date }} options `warn`: told of a fallback,
+ *   and of a version past its end of life
  * @returns {{ path: string, version: string }} `path`: the real executable, even if `named` is a version manager's shim
  * @throws {Error} if that Node does not run, is too old, or loads builtins from disk
  */

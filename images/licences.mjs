@@ -23,7 +23,8 @@ export function condaPackages(prefix) {
 /**
  * @param {string} node the executable
  * @param {readonly string[]} libraries
- * @returns {Map<string, Buffer>} by path below `usr/share/doc`. The SBOM is derived from each `copyright` and `conda.json`.
+ * @returns {Map<string, Buffer>} by path below `usr/share/doc`. The SBOM is derived from each `copyright` and
+ *   `conda.json`.
  */
 export function licencesOf(node, libraries) {
   /** @type {Map<string, Buffer>} */

@@ -1,4 +1,5 @@
-// Builds the image's base layer: Node, its shared libraries, and minimal system files. It has no shell or package manager.
+// Builds the image's base layer: Node, its shared libraries, and minimal system files. It has no shell or package
+// manager.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";

@@ -1,4 +1,5 @@
-// Which installed packages the programs need at run time, read from the lock file, and which of their files go into the image.
+// Which installed packages the programs need at run time, read from the lock file, and which of their files go into the
+// image.
 import { readFileSync, readdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 
@@ -10,8 +11,8 @@ const TOP_FOLDERS_LEFT_OUT = new Set([
   ...["deps", "binding", ".github"],
 ]);
 /**
- * Builds of a package for other environments than Node, and files that Node never loads: by package, path prefixes. They are half of
- * what is left after the rules above.
+ * Builds of a package for other environments than Node, and files that Node never loads: by package, path prefixes.
+ * They are half of what is left after the rules above.
  *
  * @type {Readonly<Record<string, readonly string[]>>}
  */
@@ -29,8 +30,8 @@ const PREBUILDS = /^prebuilds\/([^/]+)\//;
  */
 
 /**
- * Returns the places of all packages that some workspaces need at run time: workspaces as `store`, others as `node_modules/yaml` or
- * `operator/node_modules/ajv`, sorted.
+ * Returns the places of all packages that some workspaces need at run time: workspaces as `store`, others as
+ * `node_modules/yaml` or `operator/node_modules/ajv`, sorted.
  *
  * @param {Readonly<Record<string, LockEntry>>} lock `packages` of package-lock.json
  * @param {readonly string[]} roots folders of the workspaces to start from

@@ -8,7 +8,10 @@ import { condaPackages } from "./licences.mjs";
 
 export const PINNED_VERSION = "24.16.0";
 
-/** Node and every library that it loads except glibc, as `name=version=build` for linux-64. README.md says how to update them. */
+/**
+ * Node and every library that it loads except glibc, as `name=version=build` for linux-64. README.md says how to update
+ * them.
+ */
 const PACKAGES = [
   `nodejs=${PINNED_VERSION}=h3d65ac4_0`,
   "c-ares=1.34.8=hebe6cf0_2",
@@ -27,7 +30,8 @@ const PACKAGES = [
 ];
 const CREATE = [
   ...["create", "--yes", "--quiet", "--no-deps", "--always-copy", "--override-channels", "--channel", "conda-forge"],
-  // Conda writes the prefix into binaries. With the real one, the image's digest would depend on the builder's home directory.
+  // Conda writes the prefix into binaries. With the real one, the image's digest would depend on the builder's home
+  // directory.
   ...["--relocate-prefix", "/usr/local"],
   ...PACKAGES,
 ];

@@ -33,8 +33,8 @@ const PROBE = `
  * @param {Entries} entries of all layers
  * @param {readonly { name: string, main: string }[]} programs `main`: the module that the launcher `name` imports
  * @param {readonly (readonly string[])[]} [chroots]
- * @returns {{ isIsolated: boolean }} false if this user cannot change the root directory: the programs then ran with the image's loader
- *   and libraries, but could read this machine's files
+ * @returns {{ isIsolated: boolean }} false if this user cannot change the root directory: the programs then ran with
+ *   the image's loader and libraries, but could read this machine's files
  * @throws {Error} with the output of what did not start
  */
 export function checkStart(entries, programs, chroots = CHROOTS) {

@@ -11,7 +11,8 @@
 /**
  * Makes an archive.
  *
- * @param {ReadonlyMap<string, Entry>} entries by path without a leading slash; the folders above an entry are added where they are missing
+ * @param {ReadonlyMap<string, Entry>} entries by path without a leading slash; the folders above an entry are added
+ *   where they are missing
  * @returns {Promise<{ chunks: Buffer[], size: number }>}
  */
 export async function tar(entries) {

@@ -1,5 +1,6 @@
-// Writes the codecs of a parsed schema, over the reader and writer of protobufjs. Its own generator leaves fields at their default on the
-// prototype, so that messages of one type have many shapes: that slowed down the codecs and all code that reads a message.
+// Writes the codecs of a parsed schema, over the reader and writer of protobufjs. Its own generator leaves fields at
+// their default on the prototype, so that messages of one type have many shapes: that slowed down the codecs and all
+// code that reads a message.
 import protobuf from "protobufjs";
 
 const VARINT = 0;

@@ -1,5 +1,5 @@
-// Generates proto/gen from proto/rhea and proto/etcd: `node proto/generate.mjs [OUT_DIR]`. A decoded message has all its fields, at their defaults where
-// the bytes say nothing (proto3).
+// Generates proto/gen from proto/rhea and proto/etcd: `node proto/generate.mjs [OUT_DIR]`. A decoded message has all
+// its fields, at their defaults where the bytes say nothing (proto3).
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";

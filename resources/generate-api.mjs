@@ -1,5 +1,5 @@
-// Makes resources/src/api/gen/*.ts from crds/*.yaml: the TypeScript types, the schemas themselves and the lists of CEL rules, so that a
-// built operator needs no YAML file. `node resources/generate-api.mjs [FOLDER]`.
+// Makes resources/src/api/gen/*.ts from crds/*.yaml: the TypeScript types, the schemas themselves and the lists of CEL
+// rules, so that a built operator needs no YAML file. `node resources/generate-api.mjs [FOLDER]`.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,5 @@
-// Finds references to files and headings that do not exist. It reads only local files, so links to other hosts are not checked.
+// Finds references to files and headings that do not exist. It reads only local files, so links to other hosts are not
+// checked.
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import GithubSlugger from "github-slugger";
@@ -50,8 +51,8 @@ function decode(/** @type {string} */ text) {
  * Checks the links of Markdown files, and the pages under docs/ that any other file names.
  *
  * @param {string} root
- * @param {readonly string[]} files all files of the repository, relative to `root`. Only these and their folders are valid targets, so
- *   a link to build output or with the wrong case fails on every machine.
+ * @param {readonly string[]} files all files of the repository, relative to `root`. Only these and their folders are
+ *   valid targets, so a link to build output or with the wrong case fails on every machine.
  * @param {readonly string[]} [checked] the files whose references are checked
  * @returns {string[]} `FILE:LINE: TARGET: reason` for each broken target, once per file
  */

@@ -24,7 +24,9 @@ async function lint(files) {
     "--format=json",
     ...Object.keys(files),
   ]);
-  /** @type {{ filename: string, code?: string, message: string, help?: string, labels: { span: { line: number } }[] }[]} */
+  /**
+   * @type {{ filename: string, code?: string, message: string, help?: string, labels: { span: { line: number } }[] }[]}
+   */
   const findings = JSON.parse(output).diagnostics;
   return Object.entries(files).map(([path, lines]) =>
     lines.map((_, index) =>

@@ -1,5 +1,5 @@
-// `npm run docs`: writes the API reference of the libraries to dist/api, from their doc comments. It is one of the checks too: it fails on
-// any warning, such as a link that leads nowhere or a type that users meet and cannot import.
+// `npm run docs`: writes the API reference of the libraries to dist/api, from their doc comments. It is one of the
+// checks too: it fails on any warning, such as a link that leads nowhere or a type that users meet and cannot import.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, setupOrExit } from "./setup.mjs";

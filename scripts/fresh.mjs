@@ -1,4 +1,5 @@
-// Tells whether the committed generated code is what its generators make today. With `--write` (`npm run generate`) it runs them instead.
+// Tells whether the committed generated code is what its generators make today. With `--write` (`npm run generate`) it
+// runs them instead.
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -5,8 +5,8 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 
 /**
- * Runs a built main in this process. A fresh clone is built first. An existing build is taken as it is (`npm run build` refreshes it): a
- * command must not stop working because a source file is being edited.
+ * Runs a built main in this process. A fresh clone is built first. An existing build is taken as it is (`npm run build`
+ * refreshes it): a command must not stop working because a source file is being edited.
  *
  * @param {string} main path from the root, such as `cli/dist/bin/rheactl.js`
  */
@@ -25,8 +25,9 @@ export async function launch(main) {
 }
 
 /**
- * Runs a store, PD member or gateway. Its thread pool and allocator must be configured before Node starts, so unless the caller has done that,
- * the command runs again as a child process. The child stops when this process ends, even by SIGKILL.
+ * Runs a store, PD member or gateway. Its thread pool and allocator must be configured before Node starts, so unless
+ * the caller has done that, the command runs again as a child process. The child stops when this process ends, even by
+ * SIGKILL.
  *
  * @param {string} main path from the root
  */
@@ -40,7 +41,10 @@ export async function launchServer(main) {
   await launch(main);
 }
 
-/** Runs this command again with the environment of common/src/member-environment.ts, and passes on signals and the exit code. */
+/**
+ * Runs this command again with the environment of common/src/member-environment.ts, and passes on signals and the exit
+ * code.
+ */
 function respawn() {
   const helpers = Math.max(1, Math.min(4, availableParallelism() - 1));
   const options = ["--max-semi-space-size=8", `--v8-pool-size=${helpers}`, process.env["NODE_OPTIONS"] ?? ""];

@@ -1,4 +1,5 @@
-// `npm run check:links -- [PATH...]`: reports broken links in the given files and folders, by default in the whole repository.
+// `npm run check:links -- [PATH...]`: reports broken links in the given files and folders, by default in the whole
+// repository.
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { git } from "../images/revision.mjs";

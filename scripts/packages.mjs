@@ -1,6 +1,6 @@
-// `npm run packages -- [FOLDER]`: writes the tarballs that users install, by default into packages/: `rhea`, which has every program,
-// `rheactl` alone, and the libraries. A library has the workspaces that it needs as bundled dependencies, and leaves the rest to the
-// registry. Equal builds give equal bytes.
+// `npm run packages -- [FOLDER]`: writes the tarballs that users install, by default into packages/: `rhea`, which has
+// every program, `rheactl` alone, and the libraries. A library has the workspaces that it needs as bundled
+// dependencies, and leaves the rest to the registry. Equal builds give equal bytes.
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -13,8 +13,7 @@ import { WEB_OUTPUTS } from "./setup/sources.mjs";
 
 /**
  * @typedef {{ name: string, folder: string, description: string }} Package
- * @typedef {{ name: string, version: string, exports?: Record<string, Record<string, string>>,
- *   imports?: Record<string, Record<string, string>>, dependencies?: Record<string, string>, [field: string]: unknown }} Manifest
+ * @typedef {{ name: string, version: string, exports?: Record<string, Record<string, string>>, imports?: Record<string, Record<string, string>>, dependencies?: Record<string, string>, [field: string]: unknown }} Manifest
  * @typedef {Map<string, Buffer>} Files
  */
 
@@ -58,7 +57,8 @@ function codeOf(folder) {
 }
 
 /**
- * What Node and the compiler need of a manifest. It names no dependencies: npm would take those of a bundled package for bundled too.
+ * What Node and the compiler need of a manifest. It names no dependencies: npm would take those of a bundled package
+ * for bundled too.
  *
  * @param {Manifest} manifest
  */

@@ -1,4 +1,5 @@
-// npm's `prepare` script: builds the `files` of the root package, `rhea`, for `npm pack` and for an install from a git URL.
+// npm's `prepare` script: builds the `files` of the root package, `rhea`, for `npm pack` and for an install from a git
+// URL.
 import { join } from "node:path";
 import { emitDeclarations, rollUpDeclarations } from "./package/declarations.mjs";
 import { noticesOf } from "./package/notices.mjs";

@@ -1,4 +1,5 @@
-// Writes the pages of docs/reference, or into the folder given as an argument. It imports TypeScript: run it through `npm run generate`.
+// Writes the pages of docs/reference, or into the folder given as an argument. It imports TypeScript: run it through
+// `npm run generate`.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./setup.mjs";

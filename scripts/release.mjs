@@ -1,4 +1,5 @@
-// `npm run release -- FOLDER`: writes the packages, image, chart, plain manifest and checksums of one version. It publishes nothing.
+// `npm run release -- FOLDER`: writes the packages, image, chart, plain manifest and checksums of one version. It
+// publishes nothing.
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {

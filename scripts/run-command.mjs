@@ -9,7 +9,8 @@ const LEFT_BEHIND_MS = 5_000;
 /**
  * Runs one command and gathers what it prints.
  *
- * @param {readonly string[]} command the program (those of node_modules/.bin are found; `node` is this Node) and its arguments
+ * @param {readonly string[]} command the program (those of node_modules/.bin are found; `node` is this Node) and its
+ *   arguments
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options] `cwd`: default the root of the repository; `env`:
  *   added to this process's environment
  * @returns {Promise<{ ok: boolean, output: string, seconds: number }>} `output` has both streams, in order of arrival

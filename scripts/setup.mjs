@@ -1,5 +1,6 @@
-// Makes a clone ready to run: right Node, dependencies as the lock file says, everything built. `npm start`, `npm test` and the other
-// scripts begin with it, so it may use nothing but Node itself, and costs next to nothing when there is nothing to do.
+// Makes a clone ready to run: right Node, dependencies as the lock file says, everything built. `npm start`, `npm test`
+// and the other scripts begin with it, so it may use nothing but Node itself, and costs next to nothing when there is
+// nothing to do.
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -29,11 +30,11 @@ export function requireNode(version) {
 }
 
 /**
- * Installs and builds what is missing or stale. Safe to run twice at once: the second waits for the first. All its output goes to
- * standard error, so that a command's own output stays clean.
+ * Installs and builds what is missing or stale. Safe to run twice at once: the second waits for the first. All its
+ * output goes to standard error, so that a command's own output stays clean.
  *
- * @param {{ root?: string, build?: boolean, scope?: import("./setup/sources.mjs").Scope }} [options] `build` (default true): false
- *   installs only; `scope` (default "all"): what to build
+ * @param {{ root?: string, build?: boolean, scope?: import("./setup/sources.mjs").Scope }} [options] `build` (default
+ *   true): false installs only; `scope` (default "all"): what to build
  * @throws {SetupError} with the cause and the next step
  */
 export async function setup({ root = ROOT, build = true, scope = "all" } = {}) {

@@ -1,5 +1,6 @@
-// `npm test` and `npm run test:SUITE`: builds the clone, runs one suite (mocha/suites.mjs), and ends with `N passed, N failed`.
-// `npm test -- raft store` runs the suite's tests in these folders or files alone, and `--jobs N` sets how many processes run at once.
+// `npm test` and `npm run test:SUITE`: builds the clone, runs one suite (mocha/suites.mjs), and ends with
+// `N passed, N failed`. `npm test -- raft store` runs the suite's tests in these folders or files alone, and `--jobs N`
+// sets how many processes run at once.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { constants } from "node:os";
 import { join, relative, resolve } from "node:path";
@@ -23,7 +24,9 @@ const MOCHA = [
 
 const { command, jobs, concurrency, isVerbose } = readArguments();
 const totals = { passed: 0, failed: 0, skipped: 0, jobs: 0 };
-/** @type {string[]} What failed, a line each: printed again at the very end, where a log that was cut still shows it. */
+/**
+ * @type {string[]} What failed, a line each: printed again at the very end, where a log that was cut still shows it.
+ */
 const failures = [];
 /** @type {Set<Job>} */
 const running = new Set();
@@ -128,7 +131,8 @@ const scratch = mkdtempSync(join(ROOT, ".cache", "tests-"));
 process.on("exit", () => rmSync(scratch, { recursive: true, force: true }));
 for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP"]))
   process.on(signal, () => process.exit(128 + constants.signals[signal]));
-const { compileTests, withSourcePositions } = await import("./mocha/compile.mjs"); // needs esbuild, which a fresh clone has only just installed
+// needs esbuild, which a fresh clone has only just installed
+const { compileTests, withSourcePositions } = await import("./mocha/compile.mjs");
 const groups = jobs.map(({ files }) => files);
 const modules = await compileTests(groups, scratch).catch((error) => exitWith(1, error));
 setInterval(showProgress, PROGRESS_MS).unref();

@@ -1,4 +1,7 @@
-/** Backup and restore: consistent snapshots of a cluster, the repository format, the archiving agent and point-in-time restore. `rheactl` calls it. */
+/**
+ * Backup and restore: consistent snapshots of a cluster, the repository format, the archiving agent and point-in-time
+ * restore. `rheactl` calls it.
+ */
 export type { Cut, CutRegion, CutSource, RangeState, RowBlock } from "./cut/cut.js";
 export type { ObjectStore } from "./objects/object-store.js";
 export type {

@@ -1,6 +1,6 @@
 /**
- * What continuous archiving costs puts. Stores keep tracking changed keys for minutes after an agent stops, so the runs without an agent use a second cluster,
- * which has never seen one.
+ * What continuous archiving costs puts. Stores keep tracking changed keys for minutes after an agent stops, so the runs
+ * without an agent use a second cluster, which has never seen one.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { runLoad, type Operation } from "@rhea/cli/load";
@@ -56,7 +56,10 @@ async function measureRun(target: Target, seconds: number, baseline?: Run): Prom
   return { perSecond, p99Ms, fromMs, toMs: Date.now() };
 }
 
-/** Waits for a restore point with all earlier writes. It rewrites one key meanwhile, because an idle cluster gets a point only once a minute. */
+/**
+ * Waits for a restore point with all earlier writes. It rewrites one key meanwhile, because an idle cluster gets a
+ * point only once a minute.
+ */
 async function catchUp({ client }: Target, statusAddress: string): Promise<void> {
   const touch = () => client.put("bench/catch-up", "1");
   await touch();

@@ -1,4 +1,6 @@
-/** `npm run bench -- scale-out`: the peak rates of two clusters of different size, whose stores have the same CPU quota. */
+/**
+ * `npm run bench -- scale-out`: the peak rates of two clusters of different size, whose stores have the same CPU quota.
+ */
 import { parseArgs } from "node:util";
 import { makeRegions } from "../kv/regions.js";
 import { median, spread } from "../kv/results.js";

@@ -1,4 +1,6 @@
-/** `npm run bench -- slow-disks`: latency at half of the first system's peak, while every fsync of every server is slow. */
+/**
+ * `npm run bench -- slow-disks`: latency at half of the first system's peak, while every fsync of every server is slow.
+ */
 import { parseArgs } from "node:util";
 import { median, spread } from "../kv/results.js";
 import { withSystems, type Load, type System } from "../kv/systems.js";

@@ -32,7 +32,10 @@ async function reportUse(name: string, pids: ReadonlyMap<string, number>, second
   row({ name: `${name}: CPU`, unit: "cores", measured: cores, goal: GOALS[count]?.cores, better: "less" });
 }
 
-/** In its first minute a process still compiles, and collects the garbage of its start. The goals are for the time after that. */
+/**
+ * In its first minute a process still compiles, and collects the garbage of its start. The goals are for the time after
+ * that.
+ */
 async function reportRest(name: string, pids: ReadonlyMap<string, number>, seconds: number, count = 0): Promise<void> {
   await reportUse(`${name}, first ${SETTLING * seconds} s`, pids, SETTLING * seconds);
   await reportUse(name, pids, 2 * seconds, count);

@@ -1,4 +1,7 @@
-/** Every write command, on one key of 16 bytes and with a value of 100 where it has one. A list has one entry, which is its worst case. */
+/**
+ * Every write command, on one key of 16 bytes and with a value of 100 where it has one. A list has one entry, which is
+ * its worst case.
+ */
 import { randomBytes } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import type { Lock, RheaClient } from "@rhea/client";

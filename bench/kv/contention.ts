@@ -76,7 +76,9 @@ async function run({ callers, background }: ContendedLoad, keys: readonly string
   return { perSecond, errors, slowestMs, fewestCalls: Math.min(...counts) };
 }
 
-/** Runs interleaved pairs in alternating order, and prints medians with their ranges. `prefixes`: one in each region. */
+/**
+ * Runs interleaved pairs in alternating order, and prints medians with their ranges. `prefixes`: one in each region.
+ */
 export async function compareLayouts(
   load: ContendedLoad,
   prefixes: readonly string[],

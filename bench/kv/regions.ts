@@ -21,7 +21,10 @@ export async function allRoutes(admin: Admin): Promise<RegionRoute[]> {
   }
 }
 
-/** Asks each region that still holds some of `keys`, which are sorted, to split at the middle one. Returns whether none does. */
+/**
+ * Asks each region that still holds some of `keys`, which are sorted, to split at the middle one. Returns whether none
+ * does.
+ */
 export async function splitFurther(admin: Admin, keys: readonly string[]): Promise<boolean> {
   const routes = await allRoutes(admin);
   let end = 0;

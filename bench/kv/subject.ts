@@ -99,8 +99,8 @@ export async function withTlsCluster(use: (subject: Subject) => Promise<void>): 
 }
 
 /**
- * Gives a cluster without an operator, of which nothing runs yet, and an address for each member. Its data are removed in the end, unless they are in a
- * `folder` that was given.
+ * Gives a cluster without an operator, of which nothing runs yet, and an address for each member. Its data are removed
+ * in the end, unless they are in a `folder` that was given.
  */
 export async function withHandCluster(
   use: (cluster: HandCluster, addresses: Readonly<Record<string, string>>) => Promise<void>,

@@ -43,7 +43,10 @@ export async function prepareWorkload(
   return operationsOn(client, anyKey, nextValue);
 }
 
-/** The same for millions of keys: it writes them in batches, in key order, and keeps them off the heap, whose collections would slow the client. */
+/**
+ * The same for millions of keys: it writes them in batches, in key order, and keeps them off the heap, whose
+ * collections would slow the client.
+ */
 export async function prepareBulkWorkload(client: RheaClient, keys: number): Promise<Workload> {
   const numbers = new BigUint64Array(keys).map((_, i) => splitmix64(i)).sort();
   const packed = Buffer.alloc(8 * keys);

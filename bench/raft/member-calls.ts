@@ -1,4 +1,7 @@
-/** What a benchmark asks of a member: a process with one raft host. Requests and answers go over the channel that Node opens to a forked process. */
+/**
+ * What a benchmark asks of a member: a process with one raft host. Requests and answers go over the channel that Node
+ * opens to a forked process.
+ */
 import type { LoadResult } from "@rhea/cli/load";
 
 /** The store ids of the members. */

@@ -1,4 +1,7 @@
-/** Steal time: the CPU time that a virtual machine wanted, but its host gave to others. A few percent of it can double a p99. */
+/**
+ * Steal time: the CPU time that a virtual machine wanted, but its host gave to others. A few percent of it can double a
+ * p99.
+ */
 import { readFileSync } from "node:fs";
 
 function readTicks(): { readonly stolen: number; readonly total: number } {

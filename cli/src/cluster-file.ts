@@ -1,4 +1,7 @@
-/** Finds the cluster: by flag, by variable, or by a cluster.json (that of a mounted Secret, or what `npm start` leaves in its data directory). */
+/**
+ * Finds the cluster: by flag, by variable, or by a cluster.json (that of a mounted Secret, or what `npm start` leaves
+ * in its data directory).
+ */
 import { readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { RheaError, decodeText, tlsFiles, type TlsFiles } from "@rhea/common";
@@ -153,8 +156,10 @@ function ancestors(from: string): string[] {
 }
 
 /**
- * Order: `--pd`; `--cluster-file`; `--data-dir`; RHEA_CLUSTER_FILE; RHEA_PD (with RHEA_CLUSTER_ID); `.rhea/cluster.json` in the working directory, its
- * parents and the project. A given `--cluster-id` wins over any source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when nothing is found, INVALID_CONFIG for a broken file.
+ * Order: `--pd`; `--cluster-file`; `--data-dir`; RHEA_CLUSTER_FILE; RHEA_PD (with RHEA_CLUSTER_ID);
+ * `.rhea/cluster.json` in the working directory, its parents and the project. A given `--cluster-id` wins over any
+ * source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when nothing is found,
+ * INVALID_CONFIG for a broken file.
  */
 export function findCluster(search: ClusterSearch): FoundCluster {
   const tls = explicitTls(search);

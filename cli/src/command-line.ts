@@ -42,7 +42,10 @@ function formatIn(args: readonly string[]): OutputFormat {
   return format;
 }
 
-/** Prints an error as one line, or as a record in the format that the command line `args` asks for. Returns its exit code. */
+/**
+ * Prints an error as one line, or as a record in the format that the command line `args` asks for. Returns its exit
+ * code.
+ */
 export function fail(
   { stderr }: Pick<CliEnvironment, "stderr">,
   error: RheaError,

@@ -77,8 +77,8 @@ export function startProgress(context: Reporting): Progress {
 }
 
 /**
- * Starts a bar for one phase of the work, such as `loading [=====     ] 25% 1.0 MiB of 4.0 MiB, 6 s left`, and returns the function that
- * updates it. `total` may be an estimate. `format` prints an amount, as `bytesText` does.
+ * Starts a bar for one phase of the work, such as `loading [=====     ] 25% 1.0 MiB of 4.0 MiB, 6 s left`, and returns
+ * the function that updates it. `total` may be an estimate. `format` prints an amount, as `bytesText` does.
  */
 export function progressBar(
   { cli }: Reporting,

@@ -44,7 +44,10 @@ export interface CliEnvironment {
   readonly isTerminal: boolean;
   /** Takes the terminal over; `onQuit` is called when the user presses q. Absent: standard output is no terminal. */
   readonly openScreen?: ((onQuit: () => void) => Screen) | undefined;
-  /** Calls `listener` on Ctrl-C or a request to end, instead of ending, until the returned function is called. Absent: nothing interrupts. */
+  /**
+   * Calls `listener` on Ctrl-C or a request to end, instead of ending, until the returned function is called. Absent:
+   * nothing interrupts.
+   */
   onInterrupt?(listener: () => void): () => void;
   /** The cluster that `kubectl rhea` has chosen; absent: flags, variables and files choose it. */
   readonly target?: Target | undefined;

@@ -11,7 +11,10 @@ const OVERRIDABLE = new Set(["output", "timeout"]);
 /** A flag or argument is a path if its placeholder has one of these names. */
 const PATH_PLACEHOLDERS = ["path", "file", "dir"];
 
-/** Refuses a selector with two different values, and warns about any other flag whose earlier value is overridden. Call it before parsing. */
+/**
+ * Refuses a selector with two different values, and warns about any other flag whose earlier value is overridden. Call
+ * it before parsing.
+ */
 export function checkRepeatedFlags(command: Command, warn: (message: string) => void): void {
   for (const option of command.options) {
     const name = option.name();
@@ -55,7 +58,10 @@ function explicitConnectionFlags(program: Command): string[] {
     .map((option) => `--${option.name()}`);
 }
 
-/** Reports connection flags that the command will not use. Throws INVALID_ARGUMENT if it would reach another cluster than they name. */
+/**
+ * Reports connection flags that the command will not use. Throws INVALID_ARGUMENT if it would reach another cluster
+ * than they name.
+ */
 export function checkConnectionFlags(program: Command, isClusterFixed: boolean, warn: (message: string) => void): void {
   const given = explicitConnectionFlags(program);
   if (given.length === 0) return;

@@ -1,4 +1,6 @@
-/** The commands under `rheactl keyspace` and their options. Their code is in `keyspaces/`, and is loaded when one runs. */
+/**
+ * The commands under `rheactl keyspace` and their options. Their code is in `keyspaces/`, and is loaded when one runs.
+ */
 import type { Command } from "commander";
 import { lazy, type Runner } from "./commands/context.js";
 

@@ -71,7 +71,10 @@ export function renderJson(value: unknown): string {
   return JSON.stringify(value, undefined, 2) + "\n";
 }
 
-/** The data of {@link renderJson}. Strings are quoted and escaped so that YAML 1.1 reads them alike: to it, `no` is a boolean and U+2028 ends a line. */
+/**
+ * The data of {@link renderJson}. Strings are quoted and escaped so that YAML 1.1 reads them alike: to it, `no` is a
+ * boolean and U+2028 ends a line.
+ */
 function renderYaml(value: unknown): string {
   yaml ??= createRequire(import.meta.url)("yaml") as typeof Yaml;
   const text = yaml.stringify(JSON.parse(JSON.stringify(value)), {
@@ -122,8 +125,8 @@ export async function writeLines<T>(
 }
 
 /**
- * Bytes as fields of JSON output: UTF-8 goes into `<name>`, anything else into `<name>Base64`. With `isBase64` both hold base64: scripts
- * read either, and the second tells `import` the encoding.
+ * Bytes as fields of JSON output: UTF-8 goes into `<name>`, anything else into `<name>Base64`. With `isBase64` both
+ * hold base64: scripts read either, and the second tells `import` the encoding.
  */
 export function jsonBytes(name: string, bytes: Buffer, isBase64: boolean): Readonly<Record<string, string>> {
   if (!isBase64 && isUtf8(bytes)) return { [name]: bytes.toString() };

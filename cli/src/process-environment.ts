@@ -5,7 +5,9 @@ import type { CliEnvironment, Target } from "./environment.js";
 import { standardOutput } from "./standard-output.js";
 import { onInterrupt, openScreen } from "./terminal.js";
 
-/** Where store addresses are cached for PD outages; empty disables the cache. With a tunnel, they come from Kubernetes. */
+/**
+ * Where store addresses are cached for PD outages; empty disables the cache. With a tunnel, they come from Kubernetes.
+ */
 function cacheDirOf({ dial }: Target): string {
   const { RHEA_CACHE_DIR, XDG_CACHE_HOME = "", HOME = "" } = process.env;
   if (dial !== undefined) return "";

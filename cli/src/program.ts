@@ -1,4 +1,6 @@
-/** The commands of `rheactl` and their options. gRPC is loaded by `connect` of the environment, when a command needs it. */
+/**
+ * The commands of `rheactl` and their options. gRPC is loaded by `connect` of the environment, when a command needs it.
+ */
 import { Argument, Option, type Command } from "commander";
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";

@@ -4,7 +4,10 @@ import { Writable } from "node:stream";
 import { fail } from "./command-line.js";
 import { outputError } from "./output-error.js";
 
-/** Returns this process's standard output. From now on a failed write ends the process, with an error unless the reader has left. */
+/**
+ * Returns this process's standard output. From now on a failed write ends the process, with an error unless the reader
+ * has left.
+ */
 export function standardOutput(): Writable {
   const exit = (cause: unknown): never => {
     // A reader that has seen enough (`rheactl scan | head`) is no error.

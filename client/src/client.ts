@@ -50,10 +50,11 @@ export interface ClientStats {
 }
 
 /**
- * A client of one cluster. Safe to share; make one per process. Keys and values are strings (UTF-8) or bytes, values come back as Buffer.
- * Every call takes `timeoutMs`, a budget over all retries, and `signal`. Calls reject with a RheaError: INVALID_ARGUMENT, KEY_TOO_LARGE,
- * VALUE_TOO_LARGE, BATCH_TOO_LARGE before anything is sent; DEADLINE_EXCEEDED, CANCELLED and SHUTTING_DOWN with `details.maybeApplied` for
- * writes. Every write is applied at most once, however often it is retried. Calls that are not awaited may take effect in any order.
+ * A client of one cluster. Safe to share; make one per process. Keys and values are strings (UTF-8) or bytes, values
+ * come back as Buffer. Every call takes `timeoutMs`, a budget over all retries, and `signal`. Calls reject with a
+ * RheaError: INVALID_ARGUMENT, KEY_TOO_LARGE, VALUE_TOO_LARGE, BATCH_TOO_LARGE before anything is sent;
+ * DEADLINE_EXCEEDED, CANCELLED and SHUTTING_DOWN with `details.maybeApplied` for writes. Every write is applied at most
+ * once, however often it is retried. Calls that are not awaited may take effect in any order.
  */
 export interface RheaClient
   extends
@@ -77,7 +78,10 @@ export interface RheaClient
   /** Resolves once the cluster answers a route lookup. Rejects with DEADLINE_EXCEEDED and the cause. */
   ready(options?: CallOptions): Promise<void>;
   stats(): ClientStats;
-  /** Rejects what is outstanding with SHUTTING_DOWN and closes all connections. Locks that are still held are lost. Idempotent. */
+  /**
+   * Rejects what is outstanding with SHUTTING_DOWN and closes all connections. Locks that are still held are lost.
+   * Idempotent.
+   */
   close(): Promise<void>;
 }
 

@@ -25,8 +25,8 @@ export function quoteKey(bytes: Uint8Array): string {
 }
 
 /**
- * Copies bytes and leaves everything else as it is. Requests may be encoded long after the call has returned, and callers use their buffers
- * again.
+ * Copies bytes and leaves everything else as it is. Requests may be encoded long after the call has returned, and
+ * callers use their buffers again.
  */
 export function copyBytes<T>(input: T): T | Buffer {
   return input instanceof Uint8Array ? Buffer.from(input) : input;
@@ -88,7 +88,9 @@ export function encodeBound(bound: Key | undefined): Buffer {
   return bytes.length === 0 ? EMPTY_BYTES : encodeKey(bytes);
 }
 
-/** Encodes a range as Latin-1; an empty end is the end of the keyspace. Throws INVALID_ARGUMENT if no key can be in it. */
+/**
+ * Encodes a range as Latin-1; an empty end is the end of the keyspace. Throws INVALID_ARGUMENT if no key can be in it.
+ */
 export function encodeRange(range: KeyRange): { start: string; end: string } {
   const [from, to, prefix] = [encodeBound(range.start), encodeBound(range.end), encodeBound(range.prefix ?? "")];
   if (to.length > 0 && from.compare(to) >= 0) {
@@ -104,8 +106,9 @@ export function encodeRange(range: KeyRange): { start: string; end: string } {
 }
 
 /**
- * Returns the greatest key below `end` (Latin-1; empty: the end of the keyspace). No region can start between the two, because
- * a region starts at a key and keys have at most 4,096 bytes: the region that holds it is the last one below `end`.
+ * Returns the greatest key below `end` (Latin-1; empty: the end of the keyspace). No region can start between the two,
+ * because a region starts at a key and keys have at most 4,096 bytes: the region that holds it is the last one below
+ * `end`.
  */
 export function lastKeyBelow(end: string): string {
   if (end === "") return "\xff".repeat(LIMITS.keyBytes);
@@ -124,8 +127,8 @@ export function keyAfter(key: string): string | undefined {
 }
 
 /**
- * Detaches bytes from the message they arrived in. A view would keep the whole message alive: fine where it is most of the message,
- * a leak where a caller keeps one small value of a large page.
+ * Detaches bytes from the message they arrived in. A view would keep the whole message alive: fine where it is most of
+ * the message, a leak where a caller keeps one small value of a large page.
  */
 export function detach(bytes: Uint8Array): Buffer {
   if (bytes.byteLength * 2 < bytes.buffer.byteLength) return Buffer.from(bytes);

@@ -2,8 +2,8 @@
 import { RheaError } from "@rhea/common";
 
 /**
- * The configured cluster id, or else that of the first server to respond. Servers of any other cluster are rejected from then on. The object doubles as
- * the header of every request to PD.
+ * The configured cluster id, or else that of the first server to respond. Servers of any other cluster are rejected
+ * from then on. The object doubles as the header of every request to PD.
  */
 export class KnownCluster {
   /** 0: not known yet. */

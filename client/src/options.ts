@@ -11,36 +11,51 @@ export const DEFAULT_MAX_OUTSTANDING = 65_536;
 export interface ConnectOptions {
   /** `host:port` of PD members. */
   readonly pd?: readonly string[];
-  /** `host:port` of some stores: asked for routes when no PD is given or none answers. Default on Kubernetes: the stores' Service. */
+  /**
+   * `host:port` of some stores: asked for routes when no PD is given or none answers. Default on Kubernetes: the
+   * stores' Service.
+   */
   readonly stores?: readonly string[];
   /**
-   * The cluster id to require. Default: the one that answers first. Either way an address at which another cluster answers later on is passed
-   * over; a client that finds nothing but other clusters is refused with CLUSTER_MISMATCH.
+   * The cluster id to require. Default: the one that answers first. Either way an address at which another cluster
+   * answers later on is passed over; a client that finds nothing but other clusters is refused with CLUSTER_MISMATCH.
    */
   readonly clusterId?: number | undefined;
   /** Default time for a call, over all retries; default 10,000 ms. */
   readonly timeoutMs?: number;
   /**
-   * How long a store may be unresponsive before another replica is tried; default 1,000 ms. A slow store that responds to pings is waited for. Grows up
-   * to fourfold over a call's attempts.
+   * How long a store may be unresponsive before another replica is tried; default 1,000 ms. A slow store that responds
+   * to pings is waited for. Grows up to fourfold over a call's attempts.
    */
   readonly attemptTimeoutMs?: number;
-  /** Whether concurrent operations share one message per store; default true. With 64 or more outstanding, one may wait up to 20 ms for others. */
+  /**
+   * Whether concurrent operations share one message per store; default true. With 64 or more outstanding, one may wait
+   * up to 20 ms for others.
+   */
   readonly batching?: boolean;
   /** Bytes of operations per message; default 4 MiB, at most 8 MiB. One operation may be larger. */
   readonly maxMessageBytes?: number;
   /** Operations on the wire per store; further ones wait. Default 8,192. */
   readonly maxInflightPerStore?: number;
   /**
-   * Operations of this client without a response; a call that would exceed it is refused with SERVER_BUSY. One over several regions counts as one per
-   * region. Default 65,536. A larger value also turns off the early rejection of calls to an overloaded store.
+   * Operations of this client without a response; a call that would exceed it is refused with SERVER_BUSY. One over
+   * several regions counts as one per region. Default 65,536. A larger value also turns off the early rejection of
+   * calls to an overloaded store.
    */
   readonly maxOutstanding?: number;
-  /** Which replica reads ask unless the call says otherwise; default "leader". They are linearizable with each choice. */
+  /**
+   * Which replica reads ask unless the call says otherwise; default "leader". They are linearizable with each choice.
+   */
   readonly readFrom?: ReadFrom | undefined;
-  /** Where this client runs, for `readFrom: "nearest"`: labels as the stores have them, the widest first, such as `{ zone: "a", host: "n1" }`. */
+  /**
+   * Where this client runs, for `readFrom: "nearest"`: labels as the stores have them, the widest first, such as
+   * `{ zone: "a", host: "n1" }`.
+   */
   readonly labels?: Readonly<Record<string, string>> | undefined;
-  /** For restore tools: stores serve this client while the cluster is being restored, if it is an administrator's. Default false. */
+  /**
+   * For restore tools: stores serve this client while the cluster is being restored, if it is an administrator's.
+   * Default false.
+   */
   readonly forRestore?: boolean | undefined;
 }
 
@@ -70,8 +85,8 @@ export interface CallOptions {
 
 export interface WriteOptions extends CallOptions {
   /**
-   * The written values expire after this many ms: a whole number, at most ten years. Never sooner; later by as long as their region was down.
-   * Default: they never expire, whatever the key had before; `merge` alone keeps that.
+   * The written values expire after this many ms: a whole number, at most ten years. Never sooner; later by as long as
+   * their region was down. Default: they never expire, whatever the key had before; `merge` alone keeps that.
    */
   readonly ttlMs?: number | undefined;
 }

@@ -3,22 +3,27 @@ import { RheaError } from "@rhea/common";
 import { integerOption } from "./option-range.js";
 
 /**
- * Which replica serves a read. All choices are linearizable: a follower or learner first gets a ReadIndex from its leader.
+ * Which replica serves a read. All choices are linearizable: a follower or learner first gets a ReadIndex from its
+ * leader.
  * - `leader`: the one that the client knows as the leader.
- * - `nearest`: the one that shares the most of the client's `labels`; among equals, the one with the shortest round trip.
+ * - `nearest`: the one that shares the most of the client's `labels`; among equals, the one with the shortest round
+ *   trip.
  * - `any`: round robin.
  */
 export type ReadFrom = "leader" | "nearest" | "any";
 
 /** The options of one read that say where it goes and how old its answer may be. */
 export interface ReadModeOptions {
-  /** Default true: linearizable. False: any live replica answers at once, also without a quorum, with no bound on age. */
+  /**
+   * Default true: linearizable. False: any live replica answers at once, also without a quorum, with no bound on age.
+   */
   readonly readOnlySafe?: boolean | undefined;
   /** Default: the client's. If that replica lags, is unresponsive or rejects it, the read goes to the leader. */
   readonly readFrom?: ReadFrom | undefined;
   /**
-   * Bounded staleness: the result may lack only writes acknowledged within this many ms before the call. That saves most ReadIndex requests. A whole
-   * number in 0..86,400,000; default 0: linearizable. Not together with `readOnlySafe: false`.
+   * Bounded staleness: the result may lack only writes acknowledged within this many ms before the call. That saves
+   * most ReadIndex requests. A whole number in 0..86,400,000; default 0: linearizable. Not together with
+   * `readOnlySafe: false`.
    */
   readonly maxStalenessMs?: number | undefined;
 }

@@ -1,4 +1,6 @@
-/** Byte strings: keys compare as unsigned bytes; Latin-1 strings stand for them in ordered maps (same order, faster). */
+/**
+ * Byte strings: keys compare as unsigned bytes; Latin-1 strings stand for them in ordered maps (same order, faster).
+ */
 
 /** No bytes. As an end key: the end of the keyspace. */
 export const EMPTY_BYTES: Buffer = Buffer.alloc(0);

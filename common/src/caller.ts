@@ -1,4 +1,7 @@
-/** Caller identity and role-based authorization. The identity is a URI in the certificate's SANs: `rhea://<cluster id>/<role>/<name>`. */
+/**
+ * Caller identity and role-based authorization. The identity is a URI in the certificate's SANs:
+ * `rhea://<cluster id>/<role>/<name>`.
+ */
 import { RheaError } from "./errors.js";
 
 /** An authenticated process or user. */
@@ -8,7 +11,10 @@ export interface Caller {
   readonly name: string;
   /** Whether its certificate is valid for this host. Absent without TLS. */
   readonly servesAt?: (host: string) => boolean;
-  /** It belongs to a guest (another cluster that shares the PD being called), and that cluster's CA signed its certificate. */
+  /**
+   * It belongs to a guest (another cluster that shares the PD being called), and that cluster's CA signed its
+   * certificate.
+   */
   readonly isGuest?: boolean;
 }
 
@@ -26,7 +32,10 @@ export function callerUri({ clusterId, role, name }: Caller): string {
 const describe = (caller: Caller): string =>
   caller.clusterId === 0 ? `${caller.role} (${caller.name})` : callerUri(caller);
 
-/** The identity of a certificate with a malformed URI. It has no rights, so that a typo cannot grant more than the intended role. */
+/**
+ * The identity of a certificate with a malformed URI. It has no rights, so that a typo cannot grant more than the
+ * intended role.
+ */
 const INVALID_IDENTITY: Caller = { clusterId: 0, role: "", name: "" };
 
 /** Parses Node's `subjectaltname` string. Undefined if it has no `rhea:` URI. */
@@ -45,7 +54,10 @@ interface GuardedMethod {
   readonly isForGuests?: boolean;
 }
 
-/** Returns why `caller` is denied, or undefined. `own` is the server's identity; without one, SAME_ROLE matches stores and PD members. */
+/**
+ * Returns why `caller` is denied, or undefined. `own` is the server's identity; without one, SAME_ROLE matches stores
+ * and PD members.
+ */
 export function whyRefused(
   { path, callers, isForGuests }: GuardedMethod,
   caller: Caller,

@@ -157,7 +157,8 @@ export function loadConfig<S extends ConfigSchema>(schema: S, sources: ConfigSou
 }
 
 /**
- * The same checks for options in code: nested objects, as the file would have them. A key that is undefined is absent. Throws INVALID_CONFIG.
+ * The same checks for options in code: nested objects, as the file would have them. A key that is undefined is absent.
+ * Throws INVALID_CONFIG.
  *
  * @param source who is given the options, for messages
  * @param others keys that the caller checks itself

@@ -24,7 +24,10 @@ export class Durations {
   }
 }
 
-/** A histogram in seconds, as prom-client's `AggregatorRegistry` takes it. Its `Histogram` class would hash the labels on every request. */
+/**
+ * A histogram in seconds, as prom-client's `AggregatorRegistry` takes it. Its `Histogram` class would hash the labels
+ * on every request.
+ */
 export function histogramFamily(
   name: string,
   help: string,

@@ -1,6 +1,6 @@
 /**
- * The injected environment: clock, timers, randomness and disk. `env-node/` has the real implementations, and testkit the simulated ones. Other code
- * must not use the platform directly, so that simulations stay deterministic.
+ * The injected environment: clock, timers, randomness and disk. `env-node/` has the real implementations, and testkit
+ * the simulated ones. Other code must not use the platform directly, so that simulations stay deterministic.
  */
 import type { Logger } from "./logger.js";
 import type { Net } from "./net.js";
@@ -16,7 +16,10 @@ export interface Environment {
 }
 
 export interface Clock {
-  /** Returns milliseconds (fractional) since an arbitrary start; never goes back, keeps counting through wall-clock jumps. */
+  /**
+   * Returns milliseconds (fractional) since an arbitrary start; never goes back, keeps counting through wall-clock
+   * jumps.
+   */
   monotonicMs(): number;
   /** Returns Unix time in milliseconds; may jump in both directions. Never used for scheduling. */
   wallMs(): number;
@@ -56,9 +59,13 @@ export interface DiskFile {
   read(offset: number, length: number): Promise<Buffer>;
   /** Like {@link DiskFile.read}, blocking: for small, rare reads of entries that left the cache. */
   readSync(offset: number, length: number): Buffer;
-  /** Writes all chunks one after the other from `offset` (one `writev`). Not durable before {@link DiskFile.datasync}. */
+  /**
+   * Writes all chunks one after the other from `offset` (one `writev`). Not durable before {@link DiskFile.datasync}.
+   */
   write(offset: number, chunks: readonly Uint8Array[]): Promise<void>;
-  /** Makes all finished writes of this file durable (`fdatasync`). Durability of the name needs {@link Disk.syncDir}. */
+  /**
+   * Makes all finished writes of this file durable (`fdatasync`). Durability of the name needs {@link Disk.syncDir}.
+   */
   datasync(): Promise<void>;
   /** Returns the file's present size. */
   size(): Promise<number>;
@@ -93,7 +100,10 @@ export interface Disk {
   mkdir(path: string): Promise<void>;
   /** Renames atomically, replacing a file at `to`. Durable after {@link Disk.syncDir} of both parents. */
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file; fine if absent. `gradually` is a hint to free its space in steps, so that other files' syncs do not stall. */
+  /**
+   * Removes a file; fine if absent. `gradually` is a hint to free its space in steps, so that other files' syncs do not
+   * stall.
+   */
   remove(path: string, options?: { readonly gradually: boolean }): Promise<void>;
   /** Removes a directory tree; fine if absent. */
   removeTree(path: string): Promise<void>;

@@ -1,4 +1,7 @@
-/** Converts RheaError to and from the protobuf `Error` message (proto/rhea/meta.proto), which is typed structurally here. */
+/**
+ * Converts RheaError to and from the protobuf `Error` message (proto/rhea/meta.proto), which is typed structurally
+ * here.
+ */
 import { isErrorCode, RheaError, type ErrorDetails, type RegionDetail } from "./errors.js";
 
 /** The decoded `Error` message. */

@@ -210,7 +210,9 @@ export interface ErrorDetails {
   readonly maybeApplied?: boolean;
   /** For UNAVAILABLE: one side of this process's connection did not accept the other's certificate. */
   readonly isCertificateRefused?: boolean;
-  /** For SESSION_EXPIRED: the attempt was refused only for its issue time, and can be retried with this one. Unix ms. */
+  /**
+   * For SESSION_EXPIRED: the attempt was refused only for its issue time, and can be retried with this one. Unix ms.
+   */
   readonly issueAt?: number;
   /** File and byte offset, for CORRUPTION. */
   readonly file?: string;
@@ -220,7 +222,10 @@ export interface ErrorDetails {
   /** Position in a configuration file, 1-based. */
   readonly line?: number;
   readonly column?: number;
-  /** The answer of the Kubernetes API server, for the KUBE codes: HTTP status, `reason` and `message` of its Status object. */
+  /**
+   * The answer of the Kubernetes API server, for the KUBE codes: HTTP status, `reason` and `message` of its Status
+   * object.
+   */
   readonly kube?: { readonly httpStatus: number; readonly reason: string; readonly message: string };
 }
 
@@ -233,7 +238,10 @@ export class RheaError extends Error {
     Object.defineProperty(this.prototype, MARK, { value: true });
   }
 
-  /** Each installed package has a copy of these classes, and an application may use several. A subclass is known by its errors' `name`. */
+  /**
+   * Each installed package has a copy of these classes, and an application may use several. A subclass is known by its
+   * errors' `name`.
+   */
   static override [Symbol.hasInstance](value: unknown): boolean {
     if (!(value instanceof Error && MARK in value)) return false;
     return this === RheaError || value.name === this.name || Object.prototype.isPrototypeOf.call(this.prototype, value);
@@ -265,12 +273,17 @@ export class RheaError extends Error {
 /** The message suffix for gRPC's UNIMPLEMENTED. */
 export const UNKNOWN_CALL = "the other side does not know this call";
 
-/** Whether an address does not serve the call at all: an older version, or a process of another kind that has taken the address. */
+/**
+ * Whether an address does not serve the call at all: an older version, or a process of another kind that has taken the
+ * address.
+ */
 export function isUnknownCall({ code, message }: RheaError): boolean {
   return code === "VERSION_UNSUPPORTED" && message.endsWith(UNKNOWN_CALL);
 }
 
-/** Whether the address belongs to the wrong process: one of another cluster, or one that does not implement the method. */
+/**
+ * Whether the address belongs to the wrong process: one of another cluster, or one that does not implement the method.
+ */
 export function isWrongEndpoint(error: RheaError): boolean {
   return error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
 }

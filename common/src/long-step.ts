@@ -1,6 +1,6 @@
 /**
- * Runs long synchronous steps, such as copying a large value, one per event-loop iteration across the whole process, so that heartbeats run between
- * them.
+ * Runs long synchronous steps, such as copying a large value, one per event-loop iteration across the whole process, so
+ * that heartbeats run between them.
  */
 import type { Scheduler } from "./env.js";
 

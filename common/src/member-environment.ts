@@ -1,4 +1,7 @@
-/** Environment variables that a store or PD member needs before Node starts. Duplicated in images/ and scripts/launch.mjs, which run before any build. */
+/**
+ * Environment variables that a store or PD member needs before Node starts. Duplicated in images/ and
+ * scripts/launch.mjs, which run before any build.
+ */
 export const MEMBER_ENVIRONMENT = {
   // The log's fsync must not wait for a thread behind LevelDB.
   UV_THREADPOOL_SIZE: "16",

@@ -1,4 +1,7 @@
-/** Opens the two ports of a store or PD member: the client port, and the peer port for raft and membership, which a firewall can close to clients. */
+/**
+ * Opens the two ports of a store or PD member: the client port, and the peer port for raft and membership, which a
+ * firewall can close to clients.
+ */
 import type { ConfigOf } from "./config.js";
 import { RheaError } from "./errors.js";
 import type { Logger } from "./logger.js";
@@ -87,13 +90,18 @@ export interface MemberServices {
   featureLevel(): number;
   /** False at the process's first start. */
   readonly hadData: boolean;
-  /** Registers the services on each port. The peer port has all methods too, because older stores use one address for everything. */
+  /**
+   * Registers the services on each port. The peer port has all methods too, because older stores use one address for
+   * everything.
+   */
   addTo(server: RpcServer): void;
   /** The CAs of guests (other clusters that share this PD), by cluster id. */
   readonly guests?: ReadonlyMap<number, string>;
   /** Set if peers have no way to discover a second port. */
   readonly hasOnePort?: boolean;
-  /** Without PD, the feature level may never rise, so a cluster key is enforced from the start unless `insecure` is set. */
+  /**
+   * Without PD, the feature level may never rise, so a cluster key is enforced from the start unless `insecure` is set.
+   */
   readonly isWithoutPd?: boolean;
 }
 

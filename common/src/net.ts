@@ -1,6 +1,7 @@
 /**
- * The network interface: unary calls and bidirectional streams of typed messages. `@rhea/rpc` implements it with gRPC, and testkit in memory. Each
- * channel is one connection, so traffic that must not share a flow-control window needs its own channel.
+ * The network interface: unary calls and bidirectional streams of typed messages. `@rhea/rpc` implements it with gRPC,
+ * and testkit in memory. Each channel is one connection, so traffic that must not share a flow-control window needs its
+ * own channel.
  */
 
 import type { Caller } from "./caller.js";
@@ -41,7 +42,9 @@ export interface RpcStream<In, Out> {
   readonly caller?: Caller | undefined;
   /** Sets the listener. Messages that came before are delivered then. Called once. */
   listen(listener: StreamListener<In>): void;
-  /** Queues a message. Returns false above the high-water mark; the message is queued all the same. Ignored once closed. */
+  /**
+   * Queues a message. Returns false above the high-water mark; the message is queued all the same. Ignored once closed.
+   */
   send(message: Out): boolean;
   /** Bytes queued and not yet handed to the connection. */
   readonly queuedBytes: number;
@@ -51,10 +54,15 @@ export interface RpcStream<In, Out> {
   close(error?: Error): void;
 }
 
-/** A client's connection to one address; connects lazily, reconnects by itself for later calls, re-resolving the name. */
+/**
+ * A client's connection to one address; connects lazily, reconnects by itself for later calls, re-resolving the name.
+ */
 export interface RpcChannel {
   readonly address: string;
-  /** Throws {@link RheaError} with the server's code, `UNAVAILABLE` for a broken connection, `DEADLINE_EXCEEDED` after `timeoutMs`. */
+  /**
+   * Throws {@link RheaError} with the server's code, `UNAVAILABLE` for a broken connection, `DEADLINE_EXCEEDED` after
+   * `timeoutMs`.
+   */
   unary<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,

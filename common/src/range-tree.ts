@@ -1,4 +1,7 @@
-/** Finds the ranges that contain a key. It is a treap ordered by start, in which each node stores the greatest end in its subtree. */
+/**
+ * Finds the ranges that contain a key. It is a treap ordered by start, in which each node stores the greatest end in
+ * its subtree.
+ */
 import type { Rng } from "./env.js";
 import type { KeyRange } from "./key-range.js";
 

@@ -9,7 +9,8 @@ const MAX_ENTRIES = 1_000;
 const SUBJECT = ["storeId", "fromStore", "toStore", "regionId", "handler", "code"] as const;
 
 /**
- * Logs a line immediately, then suppresses its duplicates for a minute. The next one logged has the suppressed count in `heldBack`.
+ * Logs a line immediately, then suppresses its duplicates for a minute. The next one logged has the suppressed count in
+ * `heldBack`.
  */
 export function rateLimitedLogger(logger: Logger, clock: Pick<Clock, "monotonicMs">): Logger {
   const written = new Map<string, { readonly atMs: number; heldBack: number }>();

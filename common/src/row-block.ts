@@ -1,6 +1,7 @@
 /**
  * The format in which stores send rows to a backup, and in which the backup keeps them. Little-endian:
- * `version u8`, then per row `tag u8 | key length u32 | value length u32 | [expiry f64] | key | value`. A range's end is stored as the value.
+ * `version u8`, then per row `tag u8 | key length u32 | value length u32 | [expiry f64] | key | value`. A range's end
+ * is stored as the value.
  */
 import { EMPTY_BYTES, asBuffer, fromLatin1 } from "./bytes.js";
 import { RheaError } from "./errors.js";
@@ -70,7 +71,10 @@ export function encodeRowBlock(rows: Iterable<RowChange>): Buffer {
   return writer.finish();
 }
 
-/** Yields the rows in the order in which to apply them. Values share memory with `bytes`. Throws CORRUPTION or VERSION_UNSUPPORTED. */
+/**
+ * Yields the rows in the order in which to apply them. Values share memory with `bytes`. Throws CORRUPTION or
+ * VERSION_UNSUPPORTED.
+ */
 export function* decodeRowBlock(bytes: Uint8Array): Generator<RowChange> {
   const block = asBuffer(bytes);
   const corrupt = (what: string): RheaError =>

@@ -1,8 +1,9 @@
 /**
  * Long-lived collections of short-lived entries, such as open calls.
  *
- * When V8 rehashes a Map or Set, the former table keeps its entries and points to the new one. Once one table is in the old generation, scavenges see
- * all later ones as reachable, and promote nearly every call that passes through. These classes cut that chain by moving to a new Map now and then.
+ * When V8 rehashes a Map or Set, the former table keeps its entries and points to the new one. Once one table is in the
+ * old generation, scavenges see all later ones as reachable, and promote nearly every call that passes through. These
+ * classes cut that chain by moving to a new Map now and then.
  */
 
 export class TransientMap<K, V extends object> {

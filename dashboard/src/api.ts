@@ -200,7 +200,9 @@ export interface Keyspaces extends Page<KeyspaceRow> {
 }
 
 export interface KeyPage {
-  /** `owners` has the key's RheaData, or else the users with a write grant for it. Only administrators can see grants. */
+  /**
+   * `owners` has the key's RheaData, or else the users with a write grant for it. Only administrators can see grants.
+   */
   readonly rows: readonly { key: string; ttlMs: number | undefined; owners: readonly string[] }[];
   /** The first key of the next page. */
   readonly next: string | undefined;

@@ -1,3 +1,5 @@
-/** dashboard: a read-only web UI, served on loopback by `rheactl dashboard`, `kubectl rhea dashboard` and `npm start`. */
+/**
+ * dashboard: a read-only web UI, served on loopback by `rheactl dashboard`, `kubectl rhea dashboard` and `npm start`.
+ */
 export { startDashboard, type Dashboard } from "./server/http-server.js";
 export type { DashboardOptions } from "./server/options.js";

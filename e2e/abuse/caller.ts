@@ -13,7 +13,10 @@ export class RawCaller {
     this.#net = grpcNet({ tls });
   }
 
-  /** Resolves with the code of the refusal, or "ok". A stream gets the message twice: its first one may only count as a greeting. */
+  /**
+   * Resolves with the code of the refusal, or "ok". A stream gets the message twice: its first one may only count as a
+   * greeting.
+   */
   async send(address: string, method: AnyMethod, bytes: Uint8Array): Promise<string> {
     const channel = this.#channels.get(address) ?? this.#net.connect(address);
     this.#channels.set(address, channel);

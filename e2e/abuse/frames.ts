@@ -1,4 +1,6 @@
-/** HTTP/2 as no library would speak it: frames in any order, with any flags, for calls that have ended or never began. */
+/**
+ * HTTP/2 as no library would speak it: frames in any order, with any flags, for calls that have ended or never began.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -119,7 +121,10 @@ function dial(address: string, tls: TlsFiles): TLSSocket {
   });
 }
 
-/** Opens a call on each of many connections, then sends on all at once 2 MiB of frames that cost time and are no message. */
+/**
+ * Opens a call on each of many connections, then sends on all at once 2 MiB of frames that cost time and are no
+ * message.
+ */
 export async function floodWithFrames(address: string, tls: TlsFiles, connections: number): Promise<void> {
   const call = frame(
     TYPE.headers,

@@ -1,4 +1,7 @@
-/** Each load beside a client that writes and reads one small value after the other. Times depend on the machine, so they are printed, and judged only coarsely. */
+/**
+ * Each load beside a client that writes and reads one small value after the other. Times depend on the machine, so they
+ * are printed, and judged only coarsely.
+ */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import type { RheaClient } from "@rhea/client";

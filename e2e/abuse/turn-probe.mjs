@@ -1,4 +1,5 @@
-// Loaded into a store before its program. Prints every long turn of the event loop, in CPU time of its thread: busy cores do not change that.
+// Loaded into a store before its program. Prints every long turn of the event loop, in CPU time of its thread: busy
+// cores do not change that.
 import { openSync, readSync } from "node:fs";
 
 const LONG_MS = 20;

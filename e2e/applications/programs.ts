@@ -1,4 +1,6 @@
-/** Small applications on the public API. They know nothing of regions, handle no error, and assert their own invariants. */
+/**
+ * Small applications on the public API. They know nothing of regions, handle no error, and assert their own invariants.
+ */
 import assert from "node:assert/strict";
 import type { Entry, RheaClient } from "@rhea/client";
 import { until } from "../harness/process.js";

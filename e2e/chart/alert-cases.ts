@@ -1,6 +1,9 @@
 /** For each alert, inputs on which it must fire and inputs on which it must stay quiet. */
 
-/** Series by name and labels. Each is a constant, or `START+STEP` for a counter that grows by STEP per minute, or a list in promtool's notation. */
+/**
+ * Series by name and labels. Each is a constant, or `START+STEP` for a counter that grows by STEP per minute, or a list
+ * in promtool's notation.
+ */
 export type Input = Readonly<Record<string, number | string>>;
 
 interface Cases {

@@ -1,6 +1,6 @@
 /**
- * Counters with one writer each, incremented by compareAndPut, which must always succeed. A write that is lost, duplicated or applied in the wrong
- * region shows at once, without a linearizability search.
+ * Counters with one writer each, incremented by compareAndPut, which must always succeed. A write that is lost,
+ * duplicated or applied in the wrong region shows at once, without a linearizability search.
  */
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";

@@ -1,6 +1,6 @@
 /**
- * Scans a stopped store's log for commands that a region accepted for keys outside its range. Clients notice such a command only if they retry it, so
- * this finds the bug about fifty times as often.
+ * Scans a stopped store's log for commands that a region accepted for keys outside its range. Clients notice such a
+ * command only if they retry it, so this finds the bug about fifty times as often.
  */
 import { readFileSync } from "node:fs";
 import { nodeDisk } from "@rhea/common/env-node";

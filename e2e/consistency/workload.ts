@@ -1,7 +1,8 @@
 /**
- * Clients that call everything a store offers on hot and cold keys, write down what they asked and were told, and judge it at the end.
- * The keys lie in areas, so that regions can be split between and inside of them: `r/` mixes of every command, `row/` rows (several keys
- * written at once, never divided by a split of ours) and `s/` keys that are written once and must all be there at the end.
+ * Clients that call everything a store offers on hot and cold keys, write down what they asked and were told, and judge
+ * it at the end. The keys lie in areas, so that regions can be split between and inside of them: `r/` mixes of every
+ * command, `row/` rows (several keys written at once, never divided by a split of ours) and `s/` keys that are written
+ * once and must all be there at the end.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
@@ -37,7 +38,8 @@ export function chooseSplitKey(choose: Choice, clients: number): string {
 }
 
 /**
- * Starts `clients` sequential clients over three connections, one of them so impatient that much of what it sends is sent twice.
+ * Starts `clients` sequential clients over three connections, one of them so impatient that much of what it sends is
+ * sent twice.
  *
  * @param pd addresses of PD's members
  */

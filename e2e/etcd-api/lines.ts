@@ -1,6 +1,9 @@
 /** Lines for etcdctl, in order. `LEASE`, `MEMBER` and `FILE` stand for what each side has of its own. */
 
-/** `input`: its stdin. `until`: it runs for ever, and is ended when it has printed this. `isNew`: 3.4 lacks it, or prints it otherwise. */
+/**
+ * `input`: its stdin. `until`: it runs for ever, and is ended when it has printed this. `isNew`: 3.4 lacks it, or
+ * prints it otherwise.
+ */
 export type Line =
   | string
   | { readonly line: string; readonly input?: string; readonly until?: RegExp; readonly isNew?: boolean };

@@ -1,4 +1,7 @@
-/** A conformance suite ("judge") with two kube-apiservers on a keyspace, undisturbed or while the cluster is changed as the operator would. */
+/**
+ * A conformance suite ("judge") with two kube-apiservers on a keyspace, undisturbed or while the cluster is changed as
+ * the operator would.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeyspaceCluster } from "../harness/keyspace-cluster.js";

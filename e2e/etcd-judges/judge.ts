@@ -1,4 +1,7 @@
-/** Runs one "judge", which is a conformance suite from etcd or Kubernetes. Serves the shell commands that the suite calls, and counts its results. */
+/**
+ * Runs one "judge", which is a conformance suite from etcd or Kubernetes. Serves the shell commands that the suite
+ * calls, and counts its results.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync } from "node:fs";
@@ -34,7 +37,10 @@ export function reportOf(judge: Judge): string {
   return join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "rhea-judges", "report", judge);
 }
 
-/** Starts a cluster and uses it. What is thrown counts as a failure, and so does a process that ends by itself. After a failure its folder stays. */
+/**
+ * Starts a cluster and uses it. What is thrown counts as a failure, and so does a process that ends by itself. After a
+ * failure its folder stays.
+ */
 export async function withCluster(
   { stores, spare = 0, canCut = false, firstProgram = PROGRAMS.store }: Shape,
   use: (cluster: KeyspaceCluster) => Promise<void>,
@@ -102,8 +108,8 @@ export async function hear(cluster: KeyspaceCluster, hearing: Hearing): Promise<
 }
 
 /**
- * Gives `use` a shell command for a judge. It hands its argument to `answer` here and prints what that writes to the socket: starting Node for each
- * call would take longer than most tests. If `answer` rejects, the command fails.
+ * Gives `use` a shell command for a judge. It hands its argument to `answer` here and prints what that writes to the
+ * socket: starting Node for each call would take longer than most tests. If `answer` rejects, the command fails.
  */
 export async function withCommand(
   answer: (word: string, socket: Socket) => Promise<void>,

@@ -56,7 +56,10 @@ export interface Run {
   readonly fault: keyof typeof FAULTS;
 }
 
-/** All 18 kinds of run in turn, so that the first five have every fault already. Three stores leave no room to move a peer. */
+/**
+ * All 18 kinds of run in turn, so that the first five have every fault already. Three stores leave no room to move a
+ * peer.
+ */
 export function planRuns(count: number): Run[] {
   const faults = Object.keys(FAULTS) as Run["fault"][];
   const kinds = ([4, 3] as const).flatMap((stores) =>

@@ -1,4 +1,7 @@
-/** `npm run judges -- [storage|robustness|apiserver] [flags]`: tests that were written for etcd and Kubernetes, on keyspaces. See README.md. */
+/**
+ * `npm run judges -- [storage|robustness|apiserver] [flags]`: tests that were written for etcd and Kubernetes, on
+ * keyspaces. See README.md.
+ */
 import { constants } from "node:os";
 import { parseArgs } from "node:util";
 import { hasGo } from "../harness/go.js";

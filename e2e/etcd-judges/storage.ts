@@ -4,7 +4,10 @@ import type { Socket } from "node:net";
 import { serveKeyspace } from "../harness/proxy.js";
 import { hear, withCluster, withCommand } from "./judge.js";
 
-/** This test gives two writes 100 ms, which a busy machine may miss whatever the server does. No other failure gets a second attempt. */
+/**
+ * This test gives two writes 100 ms, which a busy machine may miss whatever the server does. No other failure gets a
+ * second attempt.
+ */
 const TOO_SLOW = /TestCompact: compact_test.go:\d+: No waiters$/;
 const ATTEMPTS = 3;
 const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };

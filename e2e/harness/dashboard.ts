@@ -8,7 +8,9 @@ export async function launchDashboard(program: string, args: readonly string[]):
   return { ...running, url };
 }
 
-/** Checks without a browser that the page's files are served, and waits until each path's response matches its pattern. */
+/**
+ * Checks without a browser that the page's files are served, and waits until each path's response matches its pattern.
+ */
 export async function checkDashboard(
   program: string,
   args: readonly string[],

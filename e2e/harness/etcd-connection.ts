@@ -1,4 +1,7 @@
-/** As much of an etcd client as tests and benchmarks need, on Node's HTTP/2: it can name a keyspace, and throw answers away unread. */
+/**
+ * As much of an etcd client as tests and benchmarks need, on Node's HTTP/2: it can name a keyspace, and throw answers
+ * away unread.
+ */
 import { connect, type ClientHttp2Session, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
 import { GRPC_PREFIX_BYTES, MessageAssembler, withGrpcPrefix } from "@rhea/common";
 import { encodeRequest, pathOf, type Name, type Request } from "@rhea/etcd/testing";

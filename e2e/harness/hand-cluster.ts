@@ -52,7 +52,8 @@ export class HandCluster {
 
   /** Starts members; those that are not told another address come back at their last one. */
   async start(members: readonly string[], addresses: Addresses = {}): Promise<void> {
-    if (Object.keys(addresses).length > 0) await this.close(); // a client finds stores that moved, but not a PD that moved as a whole
+    // a client finds stores that moved, but not a PD that moved as a whole
+    if (Object.keys(addresses).length > 0) await this.close();
     this.#addresses = { ...this.#addresses, ...addresses };
     const starting = members.map((member) => {
       const process = this.#launch(member);

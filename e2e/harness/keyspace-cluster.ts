@@ -135,7 +135,10 @@ export class KeyspaceCluster {
     this.#hand.process(store).kill(signal);
   }
 
-  /** Nothing passes between a store and the other members until the function returned is called. Its etcd clients still reach it. Linux only. */
+  /**
+   * Nothing passes between a store and the other members until the function returned is called. Its etcd clients still
+   * reach it. Linux only.
+   */
   cutOff(store: string): () => void {
     assert(this.#network !== undefined, "this cluster was not made with canCut");
     return this.#network.cutOff(store, this.#hand.process(store).pid);

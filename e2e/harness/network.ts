@@ -44,7 +44,10 @@ export class Network {
     return listener.address;
   }
 
-  /** Holds back all bytes to and from a member, as a dead switch does: nobody is told, and they arrive when the function returned is called. */
+  /**
+   * Holds back all bytes to and from a member, as a dead switch does: nobody is told, and they arrive when the function
+   * returned is called.
+   */
   cutOff(member: string, pid: number): () => void {
     const held: Link[] = [];
     const stop = this.#forEachLink(member, pid, (link) => {

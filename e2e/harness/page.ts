@@ -23,7 +23,10 @@ export function blocksOf(page: string): Block[] {
   });
 }
 
-/** Lets programs in a folder import the built packages. Returns a line for them to begin with: it keeps all their files in that folder. */
+/**
+ * Lets programs in a folder import the built packages. Returns a line for them to begin with: it keeps all their files
+ * in that folder.
+ */
 export function prepareFolder(folder: string): string {
   symlinkSync(inClone("node_modules"), join(folder, "node_modules"));
   return `process.chdir(process.env.XDG_STATE_HOME = ${JSON.stringify(folder)});\n`;

@@ -156,8 +156,8 @@ export function isAlive(pid: number): boolean {
 }
 
 /**
- * Copies a folder as a snapshot would: the processes that write to it stand still meanwhile. A file operation that is under way may still end, so the
- * copy starts again if a file vanishes.
+ * Copies a folder as a snapshot would: the processes that write to it stand still meanwhile. A file operation that is
+ * under way may still end, so the copy starts again if a file vanishes.
  */
 export function copyAtOneMoment(from: string, to: string, signalWriters: (signal: NodeJS.Signals) => void): void {
   signalWriters("SIGSTOP");

@@ -45,7 +45,10 @@ export function join(near: Socket, far: Socket): void {
   near.once("close", () => far.destroy());
 }
 
-/** A keyspace for clients that know nothing of keyspaces. As with a Service, each new connection goes to the next of the `endpoints` of that moment. */
+/**
+ * A keyspace for clients that know nothing of keyspaces. As with a Service, each new connection goes to the next of the
+ * `endpoints` of that moment.
+ */
 export function serveKeyspace(keyspace: string, endpoints: () => readonly string[]): Promise<Listener> {
   // Most clients connect once, and not all should meet the same store.
   let turn = served++;

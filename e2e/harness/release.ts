@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 /**
- * The folder that `npm run release -- "$RHEA_RELEASE_DIR"` wrote. Undefined without that variable: a test then builds what it needs.
- * Tests must not change the folder.
+ * The folder that `npm run release -- "$RHEA_RELEASE_DIR"` wrote. Undefined without that variable: a test then builds
+ * what it needs. Tests must not change the folder.
  */
 export function prebuiltRelease(): string | undefined {
   const folder = process.env["RHEA_RELEASE_DIR"];

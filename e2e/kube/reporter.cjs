@@ -1,5 +1,5 @@
-// The reporter of one story: each test with its time as it ends, each failure in full. Totals and measured values go to the file that
-// RHEA_KUBE_RESULT names, for run.mjs.
+// The reporter of one story: each test with its time as it ends, each failure in full. Totals and measured values go to
+// the file that RHEA_KUBE_RESULT names, for run.mjs.
 const { writeFileSync } = require("node:fs");
 const Mocha = require("mocha");
 

@@ -1,5 +1,6 @@
-// `npm run test:kube`: the end-to-end tests on a real Kubernetes. Builds the project, the cluster and the image, runs the stories of
-// specs/ inside the cluster's network, removes everything and ends with `N passed, N failed`. README.md here says how to write one.
+// `npm run test:kube`: the end-to-end tests on a real Kubernetes. Builds the project, the cluster and the image, runs
+// the stories of specs/ inside the cluster's network, removes everything and ends with `N passed, N failed`. README.md
+// here says how to write one.
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
@@ -58,10 +59,12 @@ function obstacle() {
 }
 
 /**
- * Runs a command with our outputs; resolves with whether it ended well. Its input is empty, so that nothing can wait for an answer.
+ * Runs a command with our outputs; resolves with whether it ended well. Its input is empty, so that nothing can wait
+ * for an answer.
  *
  * @param {readonly string[]} command
- * @param {{ env?: NodeJS.ProcessEnv, prefix?: string, limitMs?: number }} [how] `prefix`: gathers the output and prints it at the end
+ * @param {{ env?: NodeJS.ProcessEnv, prefix?: string, limitMs?: number }} [how] `prefix`: gathers the output and prints
+ *   it at the end
  */
 function run([program = "", ...args], { env = {}, prefix, limitMs } = {}) {
   return /** @type {Promise<boolean>} */ (

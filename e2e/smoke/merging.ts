@@ -5,7 +5,10 @@ const MAX_KEYS = 250;
 const KEYS = 4_000;
 const LEFT = "fill/00000";
 
-/** Fills the cluster until it splits, deletes all but one key, and waits until PD has merged what is left into one region. */
+/**
+ * Fills the cluster until it splits, deletes all but one key, and waits until PD has merged what is left into one
+ * region.
+ */
 export async function fillAndEmpty(fixture: Fixture, log: StepLog): Promise<void> {
   const [cluster, client] = [fixture.cluster(), await fixture.client()];
   const untilRegions = async (what: string, isSo: (count: number) => boolean) => {

@@ -13,7 +13,8 @@ export interface Records {
 }
 
 /**
- * Reads the machine's package database, one JSON line per package; where there is no `dpkg-query`, the entries of the project's lock file.
+ * Reads the machine's package database, one JSON line per package; where there is no `dpkg-query`, the entries of the
+ * project's lock file.
  */
 export function readRecords(lockFile: string): Records {
   const format =

@@ -22,15 +22,17 @@ export interface Writers {
   acknowledged(): number;
   /** Writes that ended with an error so far: how many, by code, and the first message of each. */
   readonly failures: ReadonlyMap<string, { readonly count: number; readonly first: string }>;
-  /** Longest time without an acknowledged write per region, from `sinceMs` (performance.now) until the writing stopped. */
+  /**
+   * Longest time without an acknowledged write per region, from `sinceMs` (performance.now) until the writing stopped.
+   */
   longestPauses(sinceMs: number): ReadonlyMap<number, number>;
   /** Reads every key: it must hold its last acknowledged or a later attempted value. Returns the number of keys. */
   check(client: RheaClient): Promise<number>;
 }
 
 /**
- * Starts `count` clients, each with connections of its own and one key in every region, all written at the same time. Resolves when each
- * has written each of its keys once.
+ * Starts `count` clients, each with connections of its own and one key in every region, all written at the same time.
+ * Resolves when each has written each of its keys once.
  */
 export async function startWriters(
   pd: readonly string[],

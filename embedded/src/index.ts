@@ -1,6 +1,6 @@
 /**
- * embedded: a store and its client in the caller's process, without PD. Called by applications. It schedules nothing: nodes and regions are
- * fixed by the options. It installs no signal handlers, sets no flags and never ends the process.
+ * embedded: a store and its client in the caller's process, without PD. Called by applications. It schedules nothing:
+ * nodes and regions are fixed by the options. It installs no signal handlers, sets no flags and never ends the process.
  */
 export { embed, readOptions } from "./env-node/embed.js";
 export type { EmbeddedRhea } from "./env-node/embed.js";

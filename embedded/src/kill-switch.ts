@@ -1,7 +1,8 @@
 /**
- * Stops an embedded store as a crash would, without ending the application's process. After a failed fsync or a broken invariant the store must not
- * write or send anything, which rules out a graceful close. So all of its timers and I/O go through this switch (`killable-env.ts`). After `kill`, no
- * timer fires, no I/O starts or completes, and open resources are released.
+ * Stops an embedded store as a crash would, without ending the application's process. After a failed fsync or a broken
+ * invariant the store must not write or send anything, which rules out a graceful close. So all of its timers and I/O
+ * go through this switch (`killable-env.ts`). After `kill`, no timer fires, no I/O starts or completes, and open
+ * resources are released.
  */
 import { RheaError, type Scheduler } from "@rhea/common";
 

@@ -1,4 +1,7 @@
-/** Wraps an embedded store's disk, key-value engine and network, so that a {@link KillSwitch} can stop all of its I/O after a fatal error. */
+/**
+ * Wraps an embedded store's disk, key-value engine and network, so that a {@link KillSwitch} can stop all of its I/O
+ * after a fatal error.
+ */
 import type { Disk, DiskFile, Net, RpcChannel, RpcServer } from "@rhea/common";
 import type { KvEngine } from "@rhea/store";
 import type { KillSwitch } from "./kill-switch.js";
@@ -6,7 +9,9 @@ import { LocalServer } from "./local-server.js";
 
 type KvIterator = ReturnType<KvEngine["iterate"]>;
 
-/** Returns the function that closes a file or engine gracefully. Until that is called, the kill switch would release it. */
+/**
+ * Returns the function that closes a file or engine gracefully. Until that is called, the kill switch would release it.
+ */
 function closerOf(killSwitch: KillSwitch, opened: { close(): Promise<void> }): () => Promise<void> {
   const unregister = killSwitch.register("storage", () => opened.close());
   return () => killSwitch.guard(() => opened.close().finally(unregister));

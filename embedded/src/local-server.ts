@@ -1,4 +1,7 @@
-/** An in-process RPC transport between an embedded store and its client. Callers are not authenticated, since they could read the store's files anyway. */
+/**
+ * An in-process RPC transport between an embedded store and its client. Callers are not authenticated, since they could
+ * read the store's files anyway.
+ */
 import {
   RheaError,
   UNKNOWN_CALL,
@@ -17,7 +20,9 @@ const CONTEXT: RpcContext = { remote: "this process" };
 
 /** A call that has not ended; the function ends it. */
 type OpenCall = (error: RheaError) => void;
-/** Registers an open call and returns a function that unregisters it. Fails the call if the server or channel is closed. */
+/**
+ * Registers an open call and returns a function that unregisters it. Fails the call if the server or channel is closed.
+ */
 type RegisterCall = (call: OpenCall) => () => void;
 
 interface StreamService {

@@ -1,6 +1,6 @@
 /**
- * A stream whose two ends are in one process. Messages cross as bytes, as they would on a network: neither end sees what the other does
- * with its objects and buffers afterwards.
+ * A stream whose two ends are in one process. Messages cross as bytes, as they would on a network: neither end sees
+ * what the other does with its objects and buffers afterwards.
  */
 import { RheaError, type RpcStream, type Scheduler, type StreamListener } from "@rhea/common";
 

@@ -3,34 +3,55 @@ import type { ConnectOptions } from "@rhea/client";
 import { STORE_CONFIG } from "@rhea/store";
 import { RheaError, checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel } from "@rhea/common";
 
-/** Where a node keeps its data, and where it listens. Relative paths start at the working directory, and `~/` at the home directory. */
+/**
+ * Where a node keeps its data, and where it listens. Relative paths start at the working directory, and `~/` at the
+ * home directory.
+ */
 export interface StoreOptions {
-  /** Default "RocksDB", which is LevelDB here. "Memory" keeps all data in memory, and a journal on disk. It cannot be changed later. */
+  /**
+   * Default "RocksDB", which is LevelDB here. "Memory" keeps all data in memory, and a journal on disk. It cannot be
+   * changed later.
+   */
   readonly storageType?: "RocksDB" | "Memory";
   readonly rocksDBOptions: {
-    /** The folder for the data, with either storage type. Each node has a folder of its own in it, so nodes may share one. */
+    /**
+     * The folder for the data, with either storage type. Each node has a folder of its own in it, so nodes may share
+     * one.
+     */
     readonly dbPath: string;
     /** Every write is on disk before it is acknowledged; that cannot be turned off. */
     readonly sync?: true;
   };
   /** The folder for the raft log; default: `dbPath`. */
   readonly raftDataPath?: string;
-  /** The node's one port, for clients and other nodes. `ip` defaults to 127.0.0.1. Absent: a single node that opens no port. */
+  /**
+   * The node's one port, for clients and other nodes. `ip` defaults to 127.0.0.1. Absent: a single node that opens no
+   * port.
+   */
   readonly serverAddress?: { readonly ip?: string; readonly port: number };
 }
 
 /** PEM files for mutual TLS. They are read again when they change. docs/operating/security.md describes the roles. */
 export interface TlsOptions {
   readonly caFile: string;
-  /** For the node's host, with the URI `rhea://<clusterId>/store/store-<N>`. N is the place of its address in the sorted server list, from 1. */
+  /**
+   * For the node's host, with the URI `rhea://<clusterId>/store/store-<N>`. N is the place of its address in the sorted
+   * server list, from 1.
+   */
   readonly certFile: string;
   readonly keyFile: string;
-  /** With the URI `rhea://<clusterId>/admin/<any name>`: the client shows it to the other nodes. A single node needs none. */
+  /**
+   * With the URI `rhea://<clusterId>/admin/<any name>`: the client shows it to the other nodes. A single node needs
+   * none.
+   */
   readonly clientCertFile?: string;
   readonly clientKeyFile?: string;
 }
 
-/** What `embed` starts. `clusterId`, `clusterName`, `initialServerList` and `splitKeys` are the same on all nodes, and never change. */
+/**
+ * What `embed` starts. `clusterId`, `clusterName`, `initialServerList` and `splitKeys` are the same on all nodes, and
+ * never change.
+ */
 export interface EmbedOptions {
   /** Default 1. */
   readonly clusterId?: number;
@@ -53,7 +74,10 @@ export interface EmbedOptions {
   readonly failoverRetries?: number;
   /** Needed off loopback, unless `insecure` is set. */
   readonly tls?: TlsOptions;
-  /** Without TLS, nodes know each other by this file of at least 16 random bytes. Default: one that is made for the user who runs the process. */
+  /**
+   * Without TLS, nodes know each other by this file of at least 16 random bytes. Default: one that is made for the user
+   * who runs the process.
+   */
   readonly clusterKeyFile?: string;
   /** Allows plain text on any address: whoever reaches the port has full access. Default false. */
   readonly insecure?: boolean;

@@ -1,6 +1,6 @@
 /**
- * Derives an embedded node's store id, regions, security and client options from its validated options. Pure. `fakePd` is a static list of stores and
- * regions that replaces the placement driver.
+ * Derives an embedded node's store id, regions, security and client options from its validated options. Pure. `fakePd`
+ * is a static list of stores and regions that replaces the placement driver.
  */
 import type { ConnectOptions } from "@rhea/client";
 import { RheaError, crc32, tlsFiles, type TlsFiles } from "@rhea/common";
@@ -14,7 +14,10 @@ const MAX_SPLIT_KEYS = 99;
 const MAX_KEY_BYTES = 4_096;
 /** RheaKV's time for one attempt. */
 const ATTEMPT_MS = 5_000;
-/** Every embedded release supports this feature level, so it is active from the first start, without asking the other nodes. */
+/**
+ * Every embedded release supports this feature level, so it is active from the first start, without asking the other
+ * nodes.
+ */
 const FIRST_FEATURE_LEVEL = 4;
 const ADDRESS = /^(?:[a-z0-9._-]+|\[[0-9a-f:.]+\]):(\d{1,5})$/;
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;

@@ -1,6 +1,6 @@
 /**
- * The interface between the etcd port and the keyspaces behind it: a gRPC call as bytes. HTTP/2 streams, gateway requests and internal calls implement
- * it.
+ * The interface between the etcd port and the keyspaces behind it: a gRPC call as bytes. HTTP/2 streams, gateway
+ * requests and internal calls implement it.
  */
 import type { Tenant } from "@rhea/common/admission";
 import type { StatusResponse } from "@rhea/proto/etcd";
@@ -16,7 +16,10 @@ export interface Status {
   readonly message: string;
 }
 
-/** The call had no effect, and later calls on its connection would fail too. The port makes the client reconnect, as it may have a new certificate. */
+/**
+ * The call had no effect, and later calls on its connection would fail too. The port makes the client reconnect, as it
+ * may have a new certificate.
+ */
 export const UNTRUSTED_CA: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
 
 const RESOURCE_EXHAUSTED = 8;
@@ -29,7 +32,10 @@ export const resumable = (path: string, status: Status): Status =>
 /** A DNS name and a port. A call does not retain a longer `host`. */
 export const MAX_HOST_LENGTH = 260;
 
-/** Like etcd, the port reads this much more than `maxRequestBytes`, so that a slightly larger request gets etcd's error instead of gRPC's. */
+/**
+ * Like etcd, the port reads this much more than `maxRequestBytes`, so that a slightly larger request gets etcd's error
+ * instead of gRPC's.
+ */
 export const MESSAGE_OVERHEAD_BYTES = 512 << 10;
 
 export const messageTooLarge = (bytes: number, maxBytes: number): Status => ({
@@ -50,11 +56,14 @@ export interface Call {
   /** From `grpc-timeout`; Infinity without it. The handler enforces it, not the port. */
   readonly timeoutMs: number;
   /**
-   * Queues the next bytes of the length-prefixed responses, which must not be modified afterwards. False signals backpressure: the bytes were accepted,
-   * but wait for `onDrain`. Ignored once the call is over.
+   * Queues the next bytes of the length-prefixed responses, which must not be modified afterwards. False signals
+   * backpressure: the bytes were accepted, but wait for `onDrain`. Ignored once the call is over.
    */
   write(bytes: Uint8Array): boolean;
-  /** Ends the call after what was written, which may stop in the middle of a message unless it is a success (the default). Later calls are ignored. */
+  /**
+   * Ends the call after what was written, which may stop in the middle of a message unless it is a success (the
+   * default). Later calls are ignored.
+   */
   end(status?: Status): void;
   /** Pauses or resumes the client through flow control. Requests in flight are still delivered. */
   hold(isHeld: boolean): void;
@@ -85,21 +94,31 @@ export interface Page {
 /** Renders the page for a path with its query, possibly synchronously. Returns a function that cancels it. */
 export type Pages = (target: string, onPage: (page: Page) => void) => () => void;
 
-/** The memory that a port holds for a keyspace's connections. Unread responses count even after their calls have ended. */
+/**
+ * The memory that a port holds for a keyspace's connections. Unread responses count even after their calls have ended.
+ */
 export interface PortMemory {
   readonly bytes: number;
   /** Ends connections, the largest first. */
   shrinkTo(maxBytes: number): void;
 }
 
-/** A client's certificate. The client has proven that it has the key; nothing else was checked but that it is valid at this time. */
+/**
+ * A client's certificate. The client has proven that it has the key; nothing else was checked but that it is valid at
+ * this time.
+ */
 export interface ClientCertificate {
   /** Its issuer's common name. */
   readonly issuer: string;
   readonly commonName: string;
-  /** OpenSSL's error code, if it rejected the chain. It verifies only where a port or server name selected the keyspace. */
+  /**
+   * OpenSSL's error code, if it rejected the chain. It verifies only where a port or server name selected the keyspace.
+   */
   readonly chainError?: string | undefined;
-  /** Whether this CA, in DER, is valid now and has signed the certificate: directly, or through the intermediates of a verified chain. */
+  /**
+   * Whether this CA, in DER, is valid now and has signed the certificate: directly, or through the intermediates of a
+   * verified chain.
+   */
   isSignedBy(authority: Uint8Array): boolean;
 }
 
@@ -134,7 +153,10 @@ export interface CertifiedSession extends Session {
 export interface Authenticator {
   /** The CAs, in DER, against which the handshake verifies a keyspace's clients. */
   clientCas(keyspace: string): Promise<readonly Uint8Array[]>;
-  /** For TLS. Without `keyspace`, the certificate's issuer names it. Rejects with PERMISSION_DENIED, or with another code if a retry may help. */
+  /**
+   * For TLS. Without `keyspace`, the certificate's issuer names it. Rejects with PERMISSION_DENIED, or with another
+   * code if a retry may help.
+   */
   admit(
     certificate: ClientCertificate | undefined,
     keyspace?: string,
@@ -146,7 +168,10 @@ export interface Authenticator {
   refuse(status: Status): Session;
 }
 
-/** Estimated memory of a call and its token, without messages. A queued job retains as much even after its call is cancelled. */
+/**
+ * Estimated memory of a call and its token, without messages. A queued job retains as much even after its call is
+ * cancelled.
+ */
 export const CALL_BYTES = 8 << 10;
 
 /** Estimated memory of a buffered, undecoded request. */

@@ -1,6 +1,7 @@
 /**
- * Limits the number of protobuf fields in a request. Decoding cannot be interrupted, and a 2 MiB request can have two million fields, which would stall
- * every keyspace. The limit is checked on arrival and not at apply, because all versions must apply the same commands.
+ * Limits the number of protobuf fields in a request. Decoding cannot be interrupted, and a 2 MiB request can have two
+ * million fields, which would stall every keyspace. The limit is checked on arrival and not at apply, because all
+ * versions must apply the same commands.
  */
 import { hasManyFields, type Nesting } from "@rhea/proto";
 import { ERRORS, decode } from "./status.js";

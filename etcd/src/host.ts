@@ -18,7 +18,10 @@ export interface RowIterator {
 /** One keyspace's ordered map on one store. Reads throw CORRUPTION. */
 export interface Rows {
   get(key: string): Buffer | undefined;
-  /** Only while an entry is applied. `get` shows the write at once, a scan once the entry is published. Undefined deletes. */
+  /**
+   * Only while an entry is applied. `get` shows the write at once, a scan once the entry is published. Undefined
+   * deletes.
+   */
   put(key: string, value: Uint8Array | undefined): void;
   scan(prefix: string): RowIterator;
 }

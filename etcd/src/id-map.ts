@@ -1,7 +1,9 @@
 /** The prefix matters, because V8 hashes numeric strings by their value. */
 const nameOf = (id: bigint): string => `#${id.toString(32)}`;
 
-/** A map keyed by client-chosen IDs. V8 hashes a bigint without a seed, so a plain Map would be open to hash flooding. */
+/**
+ * A map keyed by client-chosen IDs. V8 hashes a bigint without a seed, so a plain Map would be open to hash flooding.
+ */
 export class IdMap<T> {
   readonly #byName = new Map<string, T>();
 

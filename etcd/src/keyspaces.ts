@@ -1,6 +1,6 @@
 /**
- * A store's entry point for etcd keyspaces (virtual etcd clusters). It owns the local replicas, opens client sessions, and serves calls that other
- * stores forward.
+ * A store's entry point for etcd keyspaces (virtual etcd clusters). It owns the local replicas, opens client sessions,
+ * and serves calls that other stores forward.
  */
 import { RheaError, deferred, TransientSet, type Deferred, type RpcServer, type TimerHandle } from "@rhea/common";
 import type { AdmissionController, Tenant } from "@rhea/common/admission";
@@ -52,7 +52,10 @@ const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyU
 /** The tenant that all refused connections share. No keyspace can have this name. */
 const REFUSED = "(refused)";
 const TICK_MS = 250;
-/** At shutdown: how long a watch waits for its final progress notification, and a keep-alive stream for its first response. */
+/**
+ * At shutdown: how long a watch waits for its final progress notification, and a keep-alive stream for its first
+ * response.
+ */
 const DRAIN_MS = { finalProgress: 250, firstRenewal: 1_000 } as const;
 
 export class Keyspaces implements Authenticator, RoutingContext {
@@ -183,8 +186,8 @@ export class Keyspaces implements Authenticator, RoutingContext {
   }
 
   /**
-   * Starts draining: ends streams, so that clients reconnect elsewhere, and tells other stores to stop forwarding. The promise resolves when their calls
-   * have ended.
+   * Starts draining: ends streams, so that clients reconnect elsewhere, and tells other stores to stop forwarding. The
+   * promise resolves when their calls have ended.
    */
   drain(): Promise<void> | undefined {
     this.#drained ??= deferred();
@@ -398,7 +401,9 @@ export class Keyspaces implements Authenticator, RoutingContext {
     throw new RheaError("CLUSTER_MISMATCH", `store ${storeId} is of cluster ${clusterId}, not ${request.clusterId}`);
   }
 
-  /** Calls queue at a replica, but are shed by the stores that have their connections, before anything is spent on them. */
+  /**
+   * Calls queue at a replica, but are shed by the stores that have their connections, before anything is spent on them.
+   */
   #reportQueueDelays(): void {
     const delays: QueueDelay[] = [];
     for (const { name, calls, tenant, proposals } of this.#replicas.values()) {

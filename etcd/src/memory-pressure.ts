@@ -1,9 +1,15 @@
-/** The last defence against running out of memory. Budgets rely on estimates, so a store also acts on the usage that it measures. */
+/**
+ * The last defence against running out of memory. Budgets rely on estimates, so a store also acts on the usage that it
+ * measures.
+ */
 import type { Tenant } from "@rhea/common/admission";
 import { CALL_BYTES, KEEP_ALIVE_PATH, type PortMemory } from "./call.js";
 import type { Host } from "./host.js";
 
-/** The heap usage at which the largest tenant is chosen, and at which all large ones are. Few collections are left by then. */
+/**
+ * The heap usage at which the largest tenant is chosen, and at which all large ones are. Few collections are left by
+ * then.
+ */
 const USAGE_RATIO = { largest: 0.7, all: 0.85 } as const;
 /** A tenant that uses less of the heap limit is never chosen. */
 const SMALL_RATIO = 1 / 256;
@@ -37,13 +43,18 @@ export class MemoryPressure {
     return this.#suspended.has(tenant);
   }
 
-  /** Whether a call is refused. A suspended keyspace may still renew its leases, unless the renewals use much memory. */
+  /**
+   * Whether a call is refused. A suspended keyspace may still renew its leases, unless the renewals use much memory.
+   */
   refuses(tenant: Tenant, path: string): boolean {
     if (!this.isSuspended(tenant)) return false;
     return path !== KEEP_ALIVE_PATH || tenant.budgets.leases.usedBytes >= SMALL_RATIO * this.#host.heapLimitBytes;
   }
 
-  /** Suspends keyspaces if memory is short, and returns them: the caller must end their calls. `countCalls` lists every tenant, native users included. */
+  /**
+   * Suspends keyspaces if memory is short, and returns them: the caller must end their calls. `countCalls` lists every
+   * tenant, native users included.
+   */
   relieve(live: LiveMemory, countCalls: () => ReadonlyMap<Tenant, number>): Tenant[] {
     const { heapLimitBytes, logger } = this.#host;
     const { heapBytes, pageBytes, bufferBytes } = live;

@@ -1,4 +1,7 @@
-/** The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the letter. Stores of other versions compare some of ours too. */
+/**
+ * The errors of etcd's API. Clients compare their texts, so those that begin with `etcdserver:` are etcd's to the
+ * letter. Stores of other versions compare some of ours too.
+ */
 import { UNTRUSTED_CA, type Status } from "./call.js";
 
 /** gRPC's codes. */

@@ -1,4 +1,7 @@
-/** Cooperative scheduling. Long-running work is a generator, and other tenants may run at each `yield`. A step is the code between two yields. */
+/**
+ * Cooperative scheduling. Long-running work is a generator, and other tenants may run at each `yield`. A step is the
+ * code between two yields.
+ */
 import type { QueueName, Tenant } from "@rhea/common/admission";
 
 /** Yields undefined to let others run, or a promise to wait for it. A rejection is thrown at the `yield`. */

@@ -30,8 +30,8 @@ export class CounterClient {
   }
 
   /**
-   * Adds `delta` and returns the counter after it. Throws RheaError; where its `details.maybeApplied` is set, the increment may have happened:
-   * repeating it would count twice.
+   * Adds `delta` and returns the counter after it. Throws RheaError; where its `details.maybeApplied` is set, the
+   * increment may have happened: repeating it would count twice.
    */
   async incrementAndGet(delta: number): Promise<number> {
     const deadline = nodeClock.monotonicMs() + this.#timeoutMs;

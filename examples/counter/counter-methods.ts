@@ -4,7 +4,10 @@ import type { RpcMethod } from "@rhea/common";
 /** The one group of this example. */
 export const COUNTER_GROUP = 1;
 
-/** The answer to an increment: the value after it, or who leads (`host:port`, null: not known there). Nothing has happened then. */
+/**
+ * The answer to an increment: the value after it, or who leads (`host:port`, null: not known there). Nothing has
+ * happened then.
+ */
 export type CounterAnswer = { readonly value: number } | { readonly redirect: string | null };
 
 /** A call whose messages are JSON. An application with many calls would rather use protobuf. */

@@ -2,7 +2,10 @@
 import type { RheaError } from "@rhea/common";
 import type { CommittedEntry, SavedSnapshot, SnapshotFiles, SnapshotWriter, StateMachine } from "@rhea/raft";
 
-/** Who waits for an increment, in the process that proposed it. It travels beside the entry as its context, in memory only. */
+/**
+ * Who waits for an increment, in the process that proposed it. It travels beside the entry as its context, in memory
+ * only.
+ */
 export interface PendingIncrement {
   resolve(value: number): void;
   reject(error: RheaError): void;

@@ -5,7 +5,10 @@ import type { SearchFailure } from "./search.js";
 const SHOWN_BEFORE = 8;
 const SHOWN_AFTER = 12;
 
-/** Formats a failed linearizability search: the end of the longest valid order, and why each remaining operation cannot follow it. */
+/**
+ * Formats a failed linearizability search: the end of the longest valid order, and why each remaining operation cannot
+ * follow it.
+ */
 export function describeCounterexample<Op, Result, State>(
   key: string,
   operations: readonly Operation<Op, Result>[],

@@ -1,7 +1,7 @@
 /**
- * history: records client operations and checks them for linearizability, like Porcupine or Knossos. Used by the simulator, the end-to-end tests and
- * `rheactl`. It knows nothing of regions or raft: a {@link Model} defines what operations mean. A {@link Mix} is a random workload that runs on the
- * clients, clock and randomness that it is given.
+ * history: records client operations and checks them for linearizability, like Porcupine or Knossos. Used by the
+ * simulator, the end-to-end tests and `rheactl`. It knows nothing of regions or raft: a {@link Model} defines what
+ * operations mean. A {@link Mix} is a random workload that runs on the clients, clock and randomness that it is given.
  */
 export { createHistory } from "./record.js";
 export type { History, Operation, Outcome } from "./record.js";

@@ -80,7 +80,10 @@ const lockEventArb = fc.record({
 });
 type LockEvent = typeof lockEventArb extends fc.Arbitrary<infer Event> ? Event : never;
 
-/** What acquirers are told by one lock with a lease that runs the events in the order given. Each call lasts a while around its instant. */
+/**
+ * What acquirers are told by one lock with a lease that runs the events in the order given. Each call lasts a while
+ * around its instant.
+ */
 function lockCallsOf(events: readonly LockEvent[]): Timed<LockOp, LockResult>[] {
   const key = "k";
   const tokens: number[] = [];
@@ -145,7 +148,10 @@ function operationsOf<Op, Result>(timed: readonly Timed<Op, Result>[]): Operatio
     .sort((a, b) => a.invokedAt - b.invokedAt);
 }
 
-/** Decides by trying every order of every subset of the open operations: the definition itself, for a handful of operations. */
+/**
+ * Decides by trying every order of every subset of the open operations: the definition itself, for a handful of
+ * operations.
+ */
 function isLinearizableByDefinition(operations: readonly RegisterOperation[]): boolean {
   const search = (order: readonly RegisterOperation[], left: readonly RegisterOperation[]): boolean => {
     const answers = answersOf(order.map(({ op }) => op));

@@ -23,13 +23,13 @@ export interface CheckLimits {
 const DEFAULT_MAX_STEPS = 5_000_000;
 
 /**
- * Checks whether a history is linearizable: whether every completed operation can be given one instant between its invocation and its
- * return so that, in that order, the model gives the observed answers. Open operations may be given an instant after their invocation,
- * or none. Sources: Wing and Gong 1993; Lowe, "Testing for linearizability", 2017.
+ * Checks whether a history is linearizable: whether every completed operation can be given one instant between its
+ * invocation and its return so that, in that order, the model gives the observed answers. Open operations may be given
+ * an instant after their invocation, or none. Sources: Wing and Gong 1993; Lowe, "Testing for linearizability", 2017.
  *
- * Each key is searched by itself. The worst case is exponential in the writes of one key that overlap (an open one overlaps everything
- * after it), so keep keys many when clients are many. An operation on several keys is recorded as one operation per key, with the same
- * invocation and return: that checks each key, not the atomicity of the whole.
+ * Each key is searched by itself. The worst case is exponential in the writes of one key that overlap (an open one
+ * overlaps everything after it), so keep keys many when clients are many. An operation on several keys is recorded as
+ * one operation per key, with the same invocation and return: that checks each key, not the atomicity of the whole.
  */
 export function checkLinearizable<Op, Result, State>(
   history: History<Op, Result> | readonly Operation<Op, Result>[],

@@ -4,8 +4,9 @@ export type Step<State> =
   | { readonly ok: false; readonly reason: string };
 
 /**
- * What operations mean when they run one at a time on one copy. A model is sequential and deterministic, and knows one key at a time:
- * a history of many keys is linearizable exactly when each key's part is (Herlihy and Wing 1990, locality).
+ * What operations mean when they run one at a time on one copy. A model is sequential and deterministic, and knows one
+ * key at a time: a history of many keys is linearizable exactly when each key's part is (Herlihy and Wing 1990,
+ * locality).
  */
 export interface Model<Op, Result, State> {
   readonly name: string;
@@ -14,8 +15,8 @@ export interface Model<Op, Result, State> {
   /** The state of a key nobody has written. */
   readonly initial: State;
   /**
-   * Runs `op` on `state`. `outcome` is undefined for an open operation: any result is accepted then, and the step must succeed. Must not
-   * change `state`.
+   * Runs `op` on `state`. `outcome` is undefined for an open operation: any result is accepted then, and the step must
+   * succeed. Must not change `state`.
    */
   step(state: State, op: Op, outcome: { readonly result: Result } | undefined): Step<State>;
   /** Whether an operation that gave this result left the state as it was, whatever that was. Makes the search fast. */

@@ -6,7 +6,10 @@ interface Interval {
 
 /** The completed operations that are not linearized yet, in order of invocation. */
 export interface Pending {
-  /** The operations that may come next (none of the pending ones returned before they were invoked), earliest return first. */
+  /**
+   * The operations that may come next (none of the pending ones returned before they were invoked), earliest return
+   * first.
+   */
   candidates(): number[];
   /** When the first of the pending operations returned; Infinity when none is left. */
   firstReturn(): number;
@@ -17,8 +20,8 @@ export interface Pending {
 }
 
 /**
- * Creates the list for `operations`, which are in order of invocation. It is doubly linked, so the backtracking search removes and restores in constant
- * time. Listing the candidates visits only the overlapping operations.
+ * Creates the list for `operations`, which are in order of invocation. It is doubly linked, so the backtracking search
+ * removes and restores in constant time. Listing the candidates visits only the overlapping operations.
  */
 export function createPending(operations: readonly Interval[]): Pending {
   const head = operations.length;

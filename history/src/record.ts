@@ -3,7 +3,8 @@ import { type Clock, InvariantError } from "@rhea/common";
 
 /**
  * The outcome of an operation.
- * - `open`: no response came (a timeout, a broken connection, or the run ended): it may have taken effect, may yet, or never will;
+ * - `open`: no response came (a timeout, a broken connection, or the run ended): it may have taken effect, may yet, or
+ *   never will;
  * - `ok`: it took effect and answered `result`;
  * - `failed`: it certainly did not and will not take effect.
  */
@@ -20,8 +21,8 @@ export interface Operation<Op, Result> {
   readonly op: Op;
   readonly outcome: Outcome<Result>;
   /**
-   * Positions in the history's total order of events. Only these define real-time order, because clock readings could tie.
-   * Invariant: invokedAt < returnedAt; returnedAt is Infinity unless the outcome is `ok`.
+   * Positions in the history's total order of events. Only these define real-time order, because clock readings could
+   * tie. Invariant: invokedAt < returnedAt; returnedAt is Infinity unless the outcome is `ok`.
    */
   readonly invokedAt: number;
   readonly returnedAt: number;
@@ -30,9 +31,15 @@ export interface Operation<Op, Result> {
   readonly returnedMs: number;
 }
 
-/** A recorder of operations. Make the calls around the real ones: invoke before the request leaves, complete after the response came. */
+/**
+ * A recorder of operations. Make the calls around the real ones: invoke before the request leaves, complete after the
+ * response came.
+ */
 export interface History<Op, Result> {
-  /** Records that `clientId` is about to run `op`. Returns the operation's id. One client may have several operations in progress. */
+  /**
+   * Records that `clientId` is about to run `op`. Returns the operation's id. One client may have several operations in
+   * progress.
+   */
   invoke(clientId: string, op: Op): number;
   /** Records the response of an operation. Throws InvariantError when it was settled already or is unknown. */
   complete(id: number, result: Result): void;

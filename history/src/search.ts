@@ -44,13 +44,14 @@ interface Frame<State> {
 }
 
 /**
- * Searches for a linearization of one key's operations. Returns undefined if there is one, else the longest valid prefix. An open operation is one whose
- * outcome is unknown.
+ * Searches for a linearization of one key's operations. Returns undefined if there is one, else the longest valid
+ * prefix. An open operation is one whose outcome is unknown.
  *
  * This is Wing and Gong's search with Lowe's memoization, and three sound pruning rules:
  * - A read that is valid now is taken now, without trying alternatives.
  * - An open operation is placed only directly before an operation that it affects.
- * - A search state is skipped if one with the same completed operations and model state, but fewer open operations used, was visited.
+ * - A search state is skipped if one with the same completed operations and model state, but fewer open operations
+ *   used, was visited.
  */
 export function searchLinearization<Op, Result, State>(
   operations: readonly Operation<Op, Result>[],
@@ -58,7 +59,9 @@ export function searchLinearization<Op, Result, State>(
   maxSteps: number,
 ): SearchFailure<Op, Result, State> | undefined {
   const searchState = new SearchState(operations, model);
-  /** Invariant: `order[i]` is the choice taken at `stack[i]`, and `stack` has one more element, which is being explored. */
+  /**
+   * Invariant: `order[i]` is the choice taken at `stack[i]`, and `stack` has one more element, which is being explored.
+   */
   const order: Choice<State>[] = [];
   const stack: Frame<State>[] = [searchState.frameAt(model.initial, undefined)];
   let furthest: SearchFailure<Op, Result, State> = { order: [], state: model.initial };

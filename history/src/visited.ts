@@ -1,27 +1,32 @@
-/** The memoization cache of the linearizability search, with bitsets of the operations taken so far. An open operation has an unknown outcome. */
+/**
+ * The memoization cache of the linearizability search, with bitsets of the operations taken so far. An open operation
+ * has an unknown outcome.
+ */
 export interface Visited {
   /** Takes a completed operation, or gives it back. */
   flipCompleted(index: number): void;
   /** Takes an open operation, or gives it back. */
   flipOpen(index: number): void;
   /**
-   * Records the current search state: the operations taken, and the model's `state`. Returns false if a visited one subsumes it: the same completed
-   * operations and model state, and a subset of the open operations.
+   * Records the current search state: the operations taken, and the model's `state`. Returns false if a visited one
+   * subsumes it: the same completed operations and model state, and a subset of the open operations.
    */
   remember(state: string | number): boolean;
 }
 
 interface SearchState {
   readonly state: string | number;
-  /** The first word of the completed set that is not all ones, and the words from there to the last that is not zero. */
+  /**
+   * The first word of the completed set that is not all ones, and the words from there to the last that is not zero.
+   */
   readonly from: number;
   readonly completed: Int32Array;
   readonly open: Int32Array;
 }
 
 /**
- * Creates an empty cache. Search states share a long prefix of taken operations, so only the bitset words around the frontier are stored. Entries with
- * equal hashes are compared in full, so a collision cannot hide a linearization.
+ * Creates an empty cache. Search states share a long prefix of taken operations, so only the bitset words around the
+ * frontier are stored. Entries with equal hashes are compared in full, so a collision cannot hide a linearization.
  */
 export function createVisited(completedCount: number, openCount: number): Visited {
   const completed = new Int32Array((completedCount >>> 5) + 1);

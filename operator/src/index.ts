@@ -1,6 +1,7 @@
 /**
- * operator: keeps Rhea clusters as their RheaCluster objects describe them. Here is what tools, the simulator and the end-to-end tests share with it:
- * the objects' types, certificates, the RheaData planner. `@rhea/operator/env-node` runs clusters of local processes.
+ * operator: keeps Rhea clusters as their RheaCluster objects describe them. Here is what tools, the simulator and the
+ * end-to-end tests share with it: the objects' types, certificates, the RheaData planner. `@rhea/operator/env-node`
+ * runs clusters of local processes.
  */
 export type {
   Condition,

@@ -1,6 +1,7 @@
 /**
- * pd: the placement driver: identity, routes, ids, store and region heartbeats, and the scheduling of leaders, peers and splits. It embeds
- * the store engine for its metadata. The process is `rhea-pd` (`bin/`); Node's wiring is `@rhea/pd/env-node`. See README.md.
+ * pd: the placement driver: identity, routes, ids, store and region heartbeats, and the scheduling of leaders, peers
+ * and splits. It embeds the store engine for its metadata. The process is `rhea-pd` (`bin/`); Node's wiring is
+ * `@rhea/pd/env-node`. See README.md.
  */
 export { DEFAULT_SETTINGS } from "./cluster/index.js";
 export type { ClusterSettings } from "./cluster/index.js";

@@ -1,13 +1,13 @@
 /** Feature levels gate new formats and commands during rolling upgrades, like etcd's cluster version. */
 
 /**
- * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all stores and PD members
- * (docs/internals/formats.md, Feature level).
+ * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all
+ * stores and PD members (docs/internals/formats.md, Feature level).
  *
- * 1: the first version. 2: commands' keys are also checked at apply. 3: sessions expire, and
- * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
- * changelog that watches read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces.
- * 8: what backup, restore and recovery need, and transactions. 9: snapshot reads and versions.
+ * 1: the first version. 2: commands' keys are also checked at apply. 3: sessions expire, and what an entry reads and
+ * leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the changelog that watches
+ * read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces. 8: what backup,
+ * restore and recovery need, and transactions. 9: snapshot reads and versions.
  */
 export const FEATURE_LEVEL = 9;
 

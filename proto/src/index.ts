@@ -1,6 +1,6 @@
 /**
- * proto: the wire contracts. `rhea/*.proto` are the source; `gen/` is generated and committed (`npm run proto`). Imports
- * nothing of ours. `X` is a decoded message (all fields present), `XInit` what the encoder of `X` accepts.
+ * proto: the wire contracts. `rhea/*.proto` are the source; `gen/` is generated and committed (`npm run proto`).
+ * Imports nothing of ours. `X` is a decoded message (all fields present), `XInit` what the encoder of `X` accepts.
  */
 export {
   BackupMethods,

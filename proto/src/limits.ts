@@ -70,14 +70,19 @@ export const TIMESTAMP_LIMITS = {
   openRequests: 64,
 } as const;
 
-/** Inclusive limits of a procedure call. Replicas enforce them at apply, so changing one requires a new feature level. */
+/**
+ * Inclusive limits of a procedure call. Replicas enforce them at apply, so changing one requires a new feature level.
+ */
 export const PROCEDURE_LIMITS = {
   keys: 256,
   argumentBytes: 64 << 10,
   resultBytes: 64 << 10,
   /** The values of its keys together: before the call, and those that it writes. */
   valueBytes: 256 << 10,
-  /** A step is a statement, or equivalent work in a built-in. The limit is low, to bound the effect of an underestimated cost. */
+  /**
+   * A step is a statement, or equivalent work in a built-in. The limit is low, to bound the effect of an underestimated
+   * cost.
+   */
   steps: 25_000,
   /** Maximum nesting of calls, and of arrays and objects. */
   depth: 64,

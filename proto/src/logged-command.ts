@@ -46,8 +46,8 @@ class EarlierReader extends Reader {
 }
 
 /**
- * An older leader did not validate newer fields, so malformed bytes in them must not stop the replicas that know those fields.
- * `featureLevel`: of the entry. Throws for malformed bytes.
+ * An older leader did not validate newer fields, so malformed bytes in them must not stop the replicas that know those
+ * fields. `featureLevel`: of the entry. Throws for malformed bytes.
  */
 export function decodeLoggedCommand(bytes: Uint8Array, featureLevel: number): Command {
   return Command.decode(featureLevel > 8 ? bytes : (new EarlierReader(bytes, featureLevel) as unknown as Uint8Array));

@@ -1,4 +1,6 @@
-/** The table of RPC methods: paths, codecs and allowed roles. Each entry structurally implements common's `RpcMethod`. */
+/**
+ * The table of RPC methods: paths, codecs and allowed roles. Each entry structurally implements common's `RpcMethod`.
+ */
 import * as pb from "../gen/rhea.js";
 import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS } from "./keyspaces.js";
 import { hasManyFields } from "./request-parts.js";
@@ -225,7 +227,10 @@ export const RaftMethods = {
   EndWait: method("/rhea.Raft/EndWait", "unary", pb.EndWaitRequest, pb.EndWaitResponse, ADMINS),
 };
 
-/** CliService: administration of one group, at the host that leads it; ResetPeers, Snapshot and GetLeader at any of its hosts. */
+/**
+ * CliService: administration of one group, at the host that leads it; ResetPeers, Snapshot and GetLeader at any of its
+ * hosts.
+ */
 export const CliMethods = {
   AddPeer: method("/rhea.Cli/AddPeer", "unary", pb.CliRequest, pb.CliResponse, ADMINS),
   RemovePeer: method("/rhea.Cli/RemovePeer", "unary", pb.CliRequest, pb.CliResponse, ADMINS),

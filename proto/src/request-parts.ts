@@ -1,6 +1,6 @@
 /**
- * Decodes client messages incrementally, with limits on their field counts. Decoded at once, 16 MiB of tiny operations would take seconds, and a hundred
- * times their size in memory.
+ * Decodes client messages incrementally, with limits on their field counts. Decoded at once, 16 MiB of tiny operations
+ * would take seconds, and a hundred times their size in memory.
  */
 import {
   ClientHello,
@@ -109,7 +109,10 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return decodeAtMost(Command, bytes, 4 * LIMITS.writtenKeys);
 }
 
-/** The parts of an encoded KvRequests, whose fields stand in order of their numbers, as every encoder writes them. Throws at malformed bytes. */
+/**
+ * The parts of an encoded KvRequests, whose fields stand in order of their numbers, as every encoder writes them.
+ * Throws at malformed bytes.
+ */
 export function* requestParts(bytes: Uint8Array): Generator<RequestPart, undefined> {
   if (bytes.length <= SHORT_BYTES) {
     const { hello, regions } = KvRequests.decode(bytes);
@@ -160,7 +163,10 @@ export interface Nesting {
   [field: number]: Nesting | "packed";
 }
 
-/** Whether a message has over `most` fields in all, known or not. It reads no more than these. Throws for malformed bytes. */
+/**
+ * Whether a message has over `most` fields in all, known or not. It reads no more than these. Throws for malformed
+ * bytes.
+ */
 export function hasManyFields(bytes: Uint8Array, nesting: Nesting, most: number): boolean {
   if (bytes.length <= most) return false;
   const reader = Object.assign(new CountingReader(bytes), { left: most });

@@ -1,6 +1,9 @@
 /** Split sizing and load measurement, shared by PD and the stores (docs/internals/regions.md). */
 
-/** Limited because sessions are copied to every child synchronously. Enforced at apply, so changing it requires a new feature level. */
+/**
+ * Limited because sessions are copied to every child synchronously. Enforced at apply, so changing it requires a new
+ * feature level.
+ */
 export const MAX_SPLIT_CHILDREN = 16;
 
 /** A split fills each part to at most this fraction of the size limit, which allows for growth and uneven parts. */

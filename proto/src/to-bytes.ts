@@ -1,4 +1,6 @@
-/** Encodes messages through one reused buffer. A new writer grows incrementally, which copies a large value three times. */
+/**
+ * Encodes messages through one reused buffer. A new writer grows incrementally, which copies a large value three times.
+ */
 import type { MessageCodec } from "../gen/rhea.js";
 import { Writer } from "./wire.js";
 

@@ -1,4 +1,7 @@
-/** The reader and writer of the generated codecs: those of protobufjs, with numbers for 64 bits and fast paths for the commonest fields. */
+/**
+ * The reader and writer of the generated codecs: those of protobufjs, with numbers for 64 bits and fast paths for the
+ * commonest fields.
+ */
 import protobuf from "protobufjs/minimal.js";
 
 // gRPC installs the `long` package, which would make protobufjs decode 64-bit integers as Long objects.
@@ -8,8 +11,9 @@ protobuf.configure();
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 
 /**
- * Node's internal FastBuffer, which `subarray` constructs. Used directly to skip argument checks for every decoded key and value. This is undocumented,
- * so wire.test.ts checks it; it is not in rpc/src/internals because this package imports no other.
+ * Node's internal FastBuffer, which `subarray` constructs. Used directly to skip argument checks for every decoded key
+ * and value. This is undocumented, so wire.test.ts checks it; it is not in rpc/src/internals because this package
+ * imports no other.
  */
 const View = (Buffer as unknown as Record<symbol, unknown>)[Symbol.species] as new (
   memory: ArrayBufferLike,

@@ -1,6 +1,6 @@
 /**
- * raft: consensus as a library. `openLog` opens a process's write-ahead log, `createRaftHost` runs many groups over it (README.md shows
- * how they are put together). The pure algorithm is an entry of its own, `@rhea/raft/core`.
+ * raft: consensus as a library. `openLog` opens a process's write-ahead log, `createRaftHost` runs many groups over it
+ * (README.md shows how they are put together). The pure algorithm is an entry of its own, `@rhea/raft/core`.
  */
 export {
   createCliService,

@@ -28,7 +28,9 @@ function hasComment(declaration: ts.Declaration): boolean {
   });
 }
 
-/** The types that users of a declaration meet: those in its signature or in its public members, not those in its body. */
+/**
+ * The types that users of a declaration meet: those in its signature or in its public members, not those in its body.
+ */
 function typesIn(declaration: ts.Declaration): ts.TypeReferenceNode[] {
   const found: ts.TypeReferenceNode[] = [];
   const visit = (node: ts.Node): void => {

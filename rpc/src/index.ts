@@ -1,6 +1,6 @@
 /**
- * The network of real processes: gRPC, mutual TLS, authentication and per-caller limits. It implements `Net` of `@rhea/common`, and knows no message type.
- * Only process entry points, `env-node` folders and tests import it.
+ * The network of real processes: gRPC, mutual TLS, authentication and per-caller limits. It implements `Net` of
+ * `@rhea/common`, and knows no message type. Only process entry points, `env-node` folders and tests import it.
  */
 export { grpcNet } from "./grpc/grpc-net.js";
 export type { GrpcNetOptions } from "./grpc/grpc-net.js";

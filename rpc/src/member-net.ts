@@ -1,4 +1,7 @@
-/** Builds the network of a store or PD member from its configuration: mutual TLS, a shared key on loopback, or explicitly insecure. */
+/**
+ * Builds the network of a store or PD member from its configuration: mutual TLS, a shared key on loopback, or
+ * explicitly insecure.
+ */
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import { RheaError, tlsFiles, type Logger, type Net, type PortsConfig, type AuditLog } from "@rhea/common";
 import { ClusterKey } from "./auth/cluster-key.js";
@@ -8,7 +11,10 @@ type EtcdConfig = { readonly "etcd.address"?: string | undefined };
 
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 
-/** `pdNet`: for calls to PD, which may have CAs of its own. `refusals`: calls refused because of the caller's identity, by path. Throws INVALID_CONFIG. */
+/**
+ * `pdNet`: for calls to PD, which may have CAs of its own. `refusals`: calls refused because of the caller's identity,
+ * by path. Throws INVALID_CONFIG.
+ */
 export function memberNet(
   config: PortsConfig & { readonly name: string; readonly "tls.pdCaFile"?: string | undefined } & EtcdConfig,
   role: "store" | "pd",

@@ -1,6 +1,6 @@
 /**
- * Serves health, metrics and debug pages over plain HTTP, one request per connection. It avoids node:http, which parses thousands of pipelined requests
- * without yielding, because this port is unauthenticated.
+ * Serves health, metrics and debug pages over plain HTTP, one request per connection. It avoids node:http, which parses
+ * thousands of pipelined requests without yielding, because this port is unauthenticated.
  */
 import { STATUS_CODES } from "node:http";
 import { createServer, type Socket } from "node:net";
@@ -26,7 +26,10 @@ const IDLE_TIMEOUT_MS = 10_000;
 /** After rendering an expensive page, wait this multiple of the time it took before rendering it again. */
 const COOLDOWN_RATIO = 9;
 
-/** `query` is what follows the `?`, as it came: anybody may send one, and `URLSearchParams` takes 90 ms for 32 KiB of bad escapes. */
+/**
+ * `query` is what follows the `?`, as it came: anybody may send one, and `URLSearchParams` takes 90 ms for 32 KiB of
+ * bad escapes.
+ */
 type Route = (query: string) => Promise<StatusPage> | StatusPage;
 
 /** Rate-limits a route. Requests that arrive during the cooldown share the next result. */
@@ -71,7 +74,10 @@ function serveConnection(socket: Socket, pageFor: (line: string) => Promise<Stat
   });
 }
 
-/** Serves GET pages by exact path on `host:port` (port 0 picks a free one); those under /debug/ to this machine alone. Unknown paths list the known ones. Throws UNAVAILABLE if the address is taken. */
+/**
+ * Serves GET pages by exact path on `host:port` (port 0 picks a free one); those under /debug/ to this machine alone.
+ * Unknown paths list the known ones. Throws UNAVAILABLE if the address is taken.
+ */
 export async function startStatusServer(options: {
   readonly address: string;
   /** Default true. */

@@ -1,5 +1,5 @@
-// Compiles the tests of a run in one pass. Under tsx, each test process would transform about a thousand modules by itself, into
-// CommonJS that also runs slower.
+// Compiles the tests of a run in one pass. Under tsx, each test process would transform about a thousand modules by
+// itself, into CommonJS that also runs slower.
 import { existsSync, readFileSync } from "node:fs";
 import { SourceMap, createRequire } from "node:module";
 import { join, relative, sep } from "node:path";
@@ -88,8 +88,8 @@ export async function compileTests(groups, outdir) {
 }
 
 /**
- * Replaces the positions in compiled tests, as in stack traces, by those in the sources. Node's --enable-source-maps would load the
- * maps of all modules into every test process.
+ * Replaces the positions in compiled tests, as in stack traces, by those in the sources. Node's --enable-source-maps
+ * would load the maps of all modules into every test process.
  *
  * @param {string} output of a test process
  */

@@ -1,5 +1,5 @@
-// The reporter of every mocha run: a dot per test would say nothing, so it prints one line per file's top suite, every failure in
-// full, every skipped test by name, and at the very end `N passed, N failed`.
+// The reporter of every mocha run: a dot per test would say nothing, so it prints one line per file's top suite, every
+// failure in full, every skipped test by name, and at the very end `N passed, N failed`.
 const { writeFileSync } = require("node:fs");
 const Mocha = require("mocha");
 
@@ -10,8 +10,9 @@ const SLOW_MS = 1_000;
 const WHY_LENGTH = 400;
 
 /**
- * Reports a run; with the environment variable RHEA_TEST_TOTALS it also writes the totals, what failed, why, and the seed to that file, as JSON.
- * It does so before each test, with its title, so that a run that is stopped or dies still tells.
+ * Reports a run; with the environment variable RHEA_TEST_TOTALS it also writes the totals, what failed, why, and the
+ * seed to that file, as JSON. It does so before each test, with its title, so that a run that is stopped or dies still
+ * tells.
  */
 module.exports = class ClosingLineReporter extends Mocha.reporters.Base {
   /**

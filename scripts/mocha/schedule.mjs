@@ -1,7 +1,8 @@
 // Decides which test processes run at the same time.
 //
-// A cluster's members are given free ports before they start, and keep them while they are down, so two clusters on one loopback
-// interface can pick the same port. End-to-end files therefore run in parallel only in network namespaces of their own.
+// A cluster's members are given free ports before they start, and keep them while they are down, so two clusters on one
+// loopback interface can pick the same port. End-to-end files therefore run in parallel only in network namespaces of
+// their own.
 import { spawnSync } from "node:child_process";
 import { availableParallelism } from "node:os";
 

@@ -1,5 +1,5 @@
-// Loaded by every mocha run (.mocharc.cjs). Shuffles files, suites and tests, so that no test leans on an earlier one, and gives
-// fast-check the same seed. `SEED=n` replays a run: both the order and every generated value.
+// Loaded by every mocha run (.mocharc.cjs). Shuffles files, suites and tests, so that no test leans on an earlier one,
+// and gives fast-check the same seed. `SEED=n` replays a run: both the order and every generated value.
 import { randomInt } from "node:crypto";
 import fc from "fast-check";
 import { seededShuffle } from "./shuffle.mjs";

@@ -7,7 +7,8 @@ import { withLock } from "../setup/lock.mjs";
 
 /**
  * Writes the `.d.ts` files of some workspaces and their dependencies into `dist`, without checking types.
- * It holds the clone's lock, because tsc does not write atomically: a concurrent call waits, and then finds the files up to date.
+ * It holds the clone's lock, because tsc does not write atomically: a concurrent call waits, and then finds the files
+ * up to date.
  *
  * @param {readonly string[]} folders
  */

@@ -1,5 +1,5 @@
-// The chart and the plain manifest of a release, which name the release's image repository. Neither needs Helm, whose archives carry
-// timestamps and so differ between runs.
+// The chart and the plain manifest of a release, which name the release's image repository. Neither needs Helm, whose
+// archives carry timestamps and so differ between runs.
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";

@@ -11,7 +11,8 @@ import { workspaces } from "./workspaces.mjs";
 const BUILD_SCRIPTS = ["compile.mjs", "bundle.mjs"].map((name) => fileURLToPath(new URL(name, import.meta.url)));
 
 /**
- * Tells whether an output is missing, or an input has changed since the last good build, by path, size and time of change.
+ * Tells whether an output is missing, or an input has changed since the last good build, by path, size and time of
+ * change.
  *
  * @param {string} root
  * @param {Scope} [scope]
@@ -31,7 +32,8 @@ export function buildIsStale(root, scope = "all") {
 export async function runBuild(root, scope = "all") {
   process.stderr.write("building...\n");
   const started = Date.now();
-  // Taken first, so that a file that changes during the build makes the next one stale. Every scope includes the product.
+  // Taken first, so that a file that changes during the build makes the next one stale. Every scope includes the
+  // product.
   const stamp = `${fingerprint(root, "product")}\n${fingerprint(root, scope)}\n`;
   try {
     const { compile } = await import("./compile.mjs"); // needs esbuild, which a fresh clone has only just installed

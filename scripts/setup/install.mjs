@@ -5,9 +5,9 @@ import { SetupError } from "./setup-error.mjs";
 import { workspaces } from "./workspaces.mjs";
 
 /**
- * Says why the dependencies must be installed, or undefined when they are as the lock file wants them. npm notes what it installed in
- * `node_modules/.package-lock.json`, at the very end: comparing that with the lock file needs no stamp of our own, sees an interrupted
- * install, and accepts an install made by hand.
+ * Says why the dependencies must be installed, or undefined when they are as the lock file wants them. npm notes what
+ * it installed in `node_modules/.package-lock.json`, at the very end: comparing that with the lock file needs no stamp
+ * of our own, sees an interrupted install, and accepts an install made by hand.
  *
  * @param {string} root
  * @returns {string | undefined}
@@ -32,7 +32,8 @@ export function installIsStale(root) {
 }
 
 /**
- * Tells whether a command of one of the packages (its `bin`) is missing from node_modules/.bin: a package has got a new one.
+ * Tells whether a command of one of the packages (its `bin`) is missing from node_modules/.bin: a package has got a new
+ * one.
  *
  * @param {string} root
  */

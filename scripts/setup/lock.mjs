@@ -9,8 +9,8 @@ const GIVE_UP_MS = 15 * 60_000;
 const UNWRITTEN_MS = 5_000;
 
 /**
- * Runs `work` while no other process on this machine does so in the same clone. The lock is a directory (making one is exclusive)
- * with the owner's pid; one whose owner is gone is broken.
+ * Runs `work` while no other process on this machine does so in the same clone. The lock is a directory (making one is
+ * exclusive) with the owner's pid; one whose owner is gone is broken.
  *
  * @param {string} root
  * @param {() => void | Promise<void>} work
@@ -63,7 +63,8 @@ function tryMkdir(path) {
 
 /**
  * @param {string} lock
- * @returns {number | "gone" | "unknown"} the owner's pid, `gone` when that process has ended, `unknown` while it is being written
+ * @returns {number | "gone" | "unknown"} the owner's pid, `gone` when that process has ended, `unknown` while it is
+ *   being written
  */
 function ownerOf(lock) {
   try {
@@ -90,8 +91,8 @@ function isAlive(pid) {
 }
 
 /**
- * Removes a lock whose owner is gone. Two processes may see the same stale lock: the second must not remove the lock the first has
- * taken meanwhile, hence the look again under a directory of its own.
+ * Removes a lock whose owner is gone. Two processes may see the same stale lock: the second must not remove the lock
+ * the first has taken meanwhile, hence the look again under a directory of its own.
  *
  * @param {string} lock
  */

@@ -1,4 +1,5 @@
-// Flattens an API Extractor report into items, so that a compatible change only adds items and a breaking one removes some.
+// Flattens an API Extractor report into items, so that a compatible change only adds items and a breaking one removes
+// some.
 import ts from "typescript";
 
 /** @typedef {ReadonlyMap<string, ts.Statement>} Scope the report's interfaces, classes and type aliases by name */
@@ -33,7 +34,8 @@ export function declarationBreaks(before, after) {
 }
 
 /**
- * Lists exports, members (inherited ones too), optional members, alternatives of unions, parameter types and accepted argument counts.
+ * Lists exports, members (inherited ones too), optional members, alternatives of unions, parameter types and accepted
+ * argument counts.
  *
  * @param {string} report
  */

@@ -30,7 +30,8 @@ export async function exportItems(entries) {
 }
 
 /**
- * Makes one report with a namespace per entry point, so that a shared type appears once. Types of other workspaces appear in full.
+ * Makes one report with a namespace per entry point, so that a shared type appears once. Types of other workspaces
+ * appear in full.
  *
  * @param {string} root has package.json and node_modules
  * @param {ReturnType<typeof entryPoints>} entries

@@ -44,8 +44,8 @@ function buf(/** @type {string} */ command, /** @type {string} */ cwd, /** @type
 }
 
 /**
- * Returns the problems, one per line. With `write`, it updates the files in `folder` that only lack additions. A file is never
- * overwritten with a breaking change, so regenerating cannot hide one.
+ * Returns the problems, one per line. With `write`, it updates the files in `folder` that only lack additions. A file
+ * is never overwritten with a breaking change, so regenerating cannot hide one.
  *
  * @param {string} folder an absolute path
  * @param {Readonly<Record<string, Report>>} reports by file name

@@ -1,6 +1,7 @@
-// Plants one bug: `node --import ./sim/scripts/mutant-loader.mjs --import tsx ...` with RHEA_MUTANT = {"file", "find", "replace",
-// "also": [the same]}, files relative to the project's root. The text is changed as the module is loaded, before tsx compiles it; nothing on disk changes.
-// It must come before tsx, and works on every Node that Rhea runs on (module.registerHooks is too new for that).
+// Plants one bug: `node --import ./sim/scripts/mutant-loader.mjs --import tsx ...` with RHEA_MUTANT =
+// {"file", "find", "replace", "also": [the same]}, files relative to the project's root. The text is changed as the
+// module is loaded, before tsx compiles it; nothing on disk changes. It must come before tsx, and works on every Node
+// that Rhea runs on (module.registerHooks is too new for that).
 import { register } from "node:module";
 import { isMainThread } from "node:worker_threads";
 import { fileURLToPath } from "node:url";

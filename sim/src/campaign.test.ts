@@ -1,4 +1,7 @@
-/** The whole store in every test run: simulations that must hold. `WORLD=n` runs that simulation alone, `FOCUS=splits` with it one that is about splits. Consensus alone: raft-campaign.test.ts. */
+/**
+ * The whole store in every test run: simulations that must hold. `WORLD=n` runs that simulation alone, `FOCUS=splits`
+ * with it one that is about splits. Consensus alone: raft-campaign.test.ts.
+ */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf, type CampaignPart } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";

@@ -1,4 +1,7 @@
-/** Operator, PD, stores and clients on a simulated Kubernetes. `WORLD=n` runs that simulation alone and tells its story, `SCENARIO=losses` with it one of that scenario. */
+/**
+ * Operator, PD, stores and clients on a simulated Kubernetes. `WORLD=n` runs that simulation alone and tells its story,
+ * `SCENARIO=losses` with it one of that scenario.
+ */
 import assert from "node:assert/strict";
 import { CLUSTER_SCENARIOS, runClusterSimulation, type ClusterScenario } from "./cluster/run-cluster-simulation.js";
 import { CAMPAIGN_TIMEOUT_MS, runPart } from "./env-node/campaign-process.js";

@@ -1,4 +1,7 @@
-/** Consensus alone, in fixed simulations and in others that the seed of the test run selects. `WORLD=n` runs that simulation, twice. */
+/**
+ * Consensus alone, in fixed simulations and in others that the seed of the test run selects. `WORLD=n` runs that
+ * simulation, twice.
+ */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";

@@ -1,4 +1,7 @@
-/** A few simulations of each main kind. The campaigns (`npm run test:sim` and `test:long`) run these seeds and hundreds more. */
+/**
+ * A few simulations of each main kind. The campaigns (`npm run test:sim` and `test:long`) run these seeds and hundreds
+ * more.
+ */
 import assert from "node:assert/strict";
 import { runPart } from "./env-node/campaign-process.js";
 

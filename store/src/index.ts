@@ -1,6 +1,7 @@
 /**
- * store: the region engine (raft groups over one ordered key-value engine) and the store process. PD embeds the engine for its
- * metadata; the simulator runs it on a virtual environment. Node's implementations (classic-level) are `@rhea/store/env-node`.
+ * store: the region engine (raft groups over one ordered key-value engine) and the store process. PD embeds the engine
+ * for its metadata; the simulator runs it on a virtual environment. Node's implementations (classic-level) are
+ * `@rhea/store/env-node`.
  */
 export { openStoreEngine } from "./engine/open-engine.js";
 export type {

@@ -1,6 +1,6 @@
 /**
- * testkit: virtual time, randomness, network and disk, all driven by one event queue and one seed. For tests only: no program imports it.
- * It knows the interfaces of `@rhea/common` and nothing of raft, stores or clusters.
+ * testkit: virtual time, randomness, network and disk, all driven by one event queue and one seed. For tests only: no
+ * program imports it. It knows the interfaces of `@rhea/common` and nothing of raft, stores or clusters.
  */
 export { folderPerTest } from "./env-node/folder-per-test.js";
 export { freePort } from "./env-node/free-port.js";

@@ -4,7 +4,10 @@ import { RheaError, sleep, type Scheduler } from "@rhea/common";
 
 const RETRY_MS = 20;
 
-/** Returns a function that retries `attempt` until it yields a value. After sleeping `limitMs` in total, it rejects with the last error as the cause. */
+/**
+ * Returns a function that retries `attempt` until it yields a value. After sleeping `limitMs` in total, it rejects with
+ * the last error as the cause.
+ */
 export function polling(scheduler: Scheduler, limitMs: number) {
   return async <T>(what: string, attempt: () => T | undefined | Promise<T | undefined>): Promise<T> => {
     let last: unknown;

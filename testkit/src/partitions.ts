@@ -1,4 +1,7 @@
-/** Reference-counted partitions of the simulated network, so that healing one fault does not reopen a link that another still blocks. */
+/**
+ * Reference-counted partitions of the simulated network, so that healing one fault does not reopen a link that another
+ * still blocks.
+ */
 import type { SimNet } from "./sim-net.js";
 
 /** A direction between two nodes. */

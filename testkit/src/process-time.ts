@@ -1,6 +1,7 @@
 /**
- * Simulates one process's clock and event loop. As in Node, an iteration runs timers, then I/O callbacks ("arrivals"), then immediates ("tasks"). The
- * seed decides how long an iteration lasts, and the order of the callbacks that are due after a stall.
+ * Simulates one process's clock and event loop. As in Node, an iteration runs timers, then I/O callbacks ("arrivals"),
+ * then immediates ("tasks"). The seed decides how long an iteration lasts, and the order of the callbacks that are due
+ * after a stall.
  */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 import type { EventQueue } from "./event-queue.js";
@@ -22,7 +23,10 @@ export interface ProcessLoad {
 export interface ProcessTime {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Delivers a message or disk completion, as soon as the process can run. Callbacks from the same source keep their order. */
+  /**
+   * Delivers a message or disk completion, as soon as the process can run. Callbacks from the same source keep their
+   * order.
+   */
   arrive(source: object, run: () => void): void;
   /** Cancels all of the process's callbacks. */
   kill(): void;
@@ -193,7 +197,9 @@ class Loop {
   }
 }
 
-/** `rate` is the speed of the process's clock relative to simulated time; 1 means no drift. The default load is idle. */
+/**
+ * `rate` is the speed of the process's clock relative to simulated time; 1 means no drift. The default load is idle.
+ */
 export function createProcessTime(
   queue: EventQueue,
   random: SimRandom,

@@ -176,8 +176,8 @@ class Drive {
   }
 
   /**
-   * Snapshots the durable state, and returns a function that rolls the disk back to it while no process runs. A `files` copy creates new files, while a
-   * `blocks` copy is indistinguishable from the original.
+   * Snapshots the durable state, and returns a function that rolls the disk back to it while no process runs. A `files`
+   * copy creates new files, while a `blocks` copy is indistinguishable from the original.
    */
   image(of: "files" | "blocks" = "blocks"): () => void {
     const image = copyOf(this.#durableDirectories, (inode) =>

@@ -1,8 +1,8 @@
 /**
  * A network with faults. Nodes are named by the host part of addresses. Messages go through their codecs, so that both
  * ends share nothing. Within a stream messages arrive in order (as in TCP) unless the stream's method is declared
- * unreliable, then they may also be lost, doubled and reordered. A blocked direction holds everything back, also what is on
- * its way already; streams that it holds too long break on both ends, new ones are refused after a while.
+ * unreliable, then they may also be lost, doubled and reordered. A blocked direction holds everything back, also what
+ * is on its way already; streams that it holds too long break on both ends, new ones are refused after a while.
  */
 import {
   RheaError,
@@ -35,7 +35,8 @@ class Network extends NetworkState {
   nextPort = 40_000;
 
   /**
-   * The network as seen by a process on `node`. Events go through its event loop if one is given. `kill` resets its connections and closes its servers.
+   * The network as seen by a process on `node`. Events go through its event loop if one is given. `kill` resets its
+   * connections and closes its servers.
    */
   processNet(node: string, process?: Pick<ProcessTime, "arrive">): { readonly net: Net; kill(): void } {
     let isAlive = true;

@@ -16,7 +16,10 @@ export interface NetFaults {
   /** Extra delay of slow messages, and how many of them are slow. */
   tailMs: number;
   tailRatio: number;
-  /** Probability that a killed process's message on such a stream becomes a straggler, which arrives much later, perhaps after the restart. */
+  /**
+   * Probability that a killed process's message on such a stream becomes a straggler, which arrives much later, perhaps
+   * after the restart.
+   */
   stragglerRatio: number;
   /** The maximum delay of a straggler. */
   stragglerMs: number;

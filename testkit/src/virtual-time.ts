@@ -41,7 +41,10 @@ export class VirtualTime extends EventQueue {
     }
   }
 
-  /** Lets time pass until the promise has ended and nothing more happens at that moment; gives its outcome. Throws after `limitMs`. */
+  /**
+   * Lets time pass until the promise has ended and nothing more happens at that moment; gives its outcome. Throws after
+   * `limitMs`.
+   */
   async finish<T>(promise: Promise<T>, limitMs = 120_000): Promise<T> {
     let hasEnded = false;
     const end = (): boolean => (hasEnded = true);

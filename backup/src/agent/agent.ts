@@ -1,6 +1,7 @@
 /**
- * The continuous backup agent. Each round archives a consistent cut (a cluster-wide snapshot) into a chain: a full base backup followed by increments.
- * Three loops run concurrently, so that neither PD nor maintenance delays a restore point.
+ * The continuous backup agent. Each round archives a consistent cut (a cluster-wide snapshot) into a chain: a full base
+ * backup followed by increments. Three loops run concurrently, so that neither PD nor maintenance delays a restore
+ * point.
  */
 import { RheaError, type Environment } from "@rhea/common";
 import { parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";

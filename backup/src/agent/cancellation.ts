@@ -15,7 +15,10 @@ export function pause(scheduler: Scheduler, delayMs: number, signal: AbortSignal
   });
 }
 
-/** Once `signal` is aborted, requests fail with CANCELLED. That ends a copy, a verification or retention at its next object. */
+/**
+ * Once `signal` is aborted, requests fail with CANCELLED. That ends a copy, a verification or retention at its next
+ * object.
+ */
 export function cancellable({ store, codec }: Repository, signal: AbortSignal | undefined): Repository {
   const checked = () => {
     if (signal?.aborted === true) throw new RheaError("CANCELLED", "the backup was interrupted");

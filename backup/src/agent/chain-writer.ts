@@ -1,4 +1,7 @@
-/** Appends restore points to a chain (a base backup and its increments). Each round archives one consistent cut, a cluster-wide snapshot. */
+/**
+ * Appends restore points to a chain (a base backup and its increments). Each round archives one consistent cut, a
+ * cluster-wide snapshot.
+ */
 import { EMPTY_BYTES, RheaError, type Environment } from "@rhea/common";
 import type { Cut, CutSource } from "../cut/cut.js";
 import { describeGaps } from "../cut/key-ranges.js";
@@ -100,8 +103,9 @@ export class ChainWriter {
   }
 
   /**
-   * Archives a cut, and returns the chain's state, whose last point may have gaps. It starts a new chain if the cut cannot continue this one.
-   * It may be called again after a failure, but not concurrently. `force` writes a point even if the cluster is idle.
+   * Archives a cut, and returns the chain's state, whose last point may have gaps. It starts a new chain if the cut
+   * cannot continue this one. It may be called again after a failure, but not concurrently. `force` writes a point even
+   * if the cluster is idle.
    */
   async round({ force = false } = {}): Promise<ChainState> {
     await this.#flush();
@@ -141,7 +145,10 @@ export class ChainWriter {
     [this.#state, this.#pending] = [this.#pending, undefined];
   }
 
-  /** Returns `state` if its revisions are comparable with the cut's, it has the current key, and no retention can have deleted it. */
+  /**
+   * Returns `state` if its revisions are comparable with the cut's, it has the current key, and no retention can have
+   * deleted it.
+   */
   #ifUsable(state: ChainState | undefined, cut: Cut): ChainState | undefined {
     const isUsable =
       state?.last.clusterId === cut.clusterId &&

@@ -4,7 +4,10 @@ import { headName, parseManifestName, type SegmentId } from "../repository/names
 import { readObject } from "../repository/read-blocks.js";
 import type { Repository } from "../repository/restore-point.js";
 
-/** Throws INVALID_CONFIG unless the keys can read what the last writer stored, so that a forgotten key never puts plain text among encrypted backups. */
+/**
+ * Throws INVALID_CONFIG unless the keys can read what the last writer stored, so that a forgotten key never puts plain
+ * text among encrypted backups.
+ */
 export async function checkKey(repository: Repository): Promise<void> {
   const { store } = repository;
   let newest: SegmentId | undefined;

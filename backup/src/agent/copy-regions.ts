@@ -1,4 +1,7 @@
-/** Copies regions' rows or changes from a consistent cut (a cluster-wide snapshot) into backup objects, as `planRegion` decided. */
+/**
+ * Copies regions' rows or changes from a consistent cut (a cluster-wide snapshot) into backup objects, as `planRegion`
+ * decided.
+ */
 import { RheaError } from "@rhea/common";
 import type { Cut, RowBlock } from "../cut/cut.js";
 import { byStart } from "../cut/key-ranges.js";

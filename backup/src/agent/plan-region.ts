@@ -12,7 +12,10 @@ export type RegionPlan = { readonly region: CutRegion } & (
   | { readonly kind: "reuse"; readonly blocks: readonly BlockRef[] }
 );
 
-/** Decides how to bring a region's backup up to a consistent cut (a cluster-wide snapshot). The maps' revisions must be comparable with the cut's. */
+/**
+ * Decides how to bring a region's backup up to a consistent cut (a cluster-wide snapshot). The maps' revisions must be
+ * comparable with the cut's.
+ */
 export function planRegion(region: CutRegion, archived: RangeMap, reusable: RangeMap | undefined): RegionPlan {
   const known = archived.containing(region);
   if (known === undefined) {

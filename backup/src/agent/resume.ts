@@ -6,8 +6,8 @@ import type { Repository } from "../repository/restore-point.js";
 import type { ChainState } from "./chain-writer.js";
 
 /**
- * Loads the newest continuous chain (base backup and increments) for a restarted agent, preferring one with a complete point. Undefined if none is
- * readable.
+ * Loads the newest continuous chain (base backup and increments) for a restarted agent, preferring one with a complete
+ * point. Undefined if none is readable.
  */
 export async function loadNewestChain(
   repository: Repository,

@@ -10,7 +10,10 @@ const SUMMARIES: Partial<Record<ErrorCode, string>> = {
   VERSION_UNSUPPORTED: "the stores or the backups are of an unsupported version",
 };
 
-/** Anybody can read `/status`, and messages may name keys, keyspaces, buckets or roles. An error's `details.summary` names none. */
+/**
+ * Anybody can read `/status`, and messages may name keys, keyspaces, buckets or roles. An error's `details.summary`
+ * names none.
+ */
 function publicSummary(error: RheaError): string {
   for (let each: unknown = error; each instanceof RheaError; each = each.cause) {
     const summary = each.details.summary;

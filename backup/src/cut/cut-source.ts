@@ -1,6 +1,6 @@
 /**
- * Takes consistent cuts (cluster-wide snapshots): probes the stores, pauses their writes (a "hold"), releases them, and retries until every range is
- * covered.
+ * Takes consistent cuts (cluster-wide snapshots): probes the stores, pauses their writes (a "hold"), releases them, and
+ * retries until every range is covered.
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
@@ -9,7 +9,9 @@ import { openCut } from "./open-cut.js";
 import { selectRegions } from "./select-regions.js";
 import { StoreConnections, type StoreDirectory, type StoreConnection } from "./store-connections.js";
 
-/** A hold ends with the release, usually after a few milliseconds. This limit matters when a store or the agent stalls. */
+/**
+ * A hold ends with the release, usually after a few milliseconds. This limit matters when a store or the agent stalls.
+ */
 const MIN_HOLD_MS = 200;
 /** The limit shrinks slowly, because a machine that has stalled will stall again. */
 const HOLD_DECAY_RATIO = 0.9;
@@ -36,8 +38,8 @@ interface Attempt {
 }
 
 /**
- * `take` throws UNAVAILABLE if no store answers, VERSION_UNSUPPORTED if one is too old, OPERATION_REFUSED during a restore, PERMISSION_DENIED or CANCELLED.
- * `close` ends the connections to the stores, and leaves `admin` open.
+ * `take` throws UNAVAILABLE if no store answers, VERSION_UNSUPPORTED if one is too old, OPERATION_REFUSED during a
+ * restore, PERMISSION_DENIED or CANCELLED. `close` ends the connections to the stores, and leaves `admin` open.
  */
 export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): CutSource & { close(): void } {
   const { clock, scheduler } = env;

@@ -1,4 +1,7 @@
-/** A consistent cut is a snapshot of all regions at one instant, pinned on their leaders' stores. Keys are Latin-1 strings. */
+/**
+ * A consistent cut is a snapshot of all regions at one instant, pinned on their leaders' stores. Keys are Latin-1
+ * strings.
+ */
 import type { KeyRange } from "@rhea/common";
 
 /** The counters of a region at a cut. */
@@ -30,15 +33,18 @@ export interface Cut {
   readonly restoredFrom?: string;
   /** The instant of the cut in Unix time, by the caller's clock. */
   readonly timeMs: number;
-  /** Identifies each store process that took part. Revisions of two cuts are comparable only if they share a process, since disks can be rolled back. */
+  /**
+   * Identifies each store process that took part. Revisions of two cuts are comparable only if they share a process,
+   * since disks can be rolled back.
+   */
   readonly storeBoots: readonly string[];
   /** In key order, without overlaps. */
   readonly regions: readonly CutRegion[];
   /** The ranges that `regions` does not cover. The cut is complete if there are none. */
   readonly gaps: readonly (KeyRange & { readonly reason: string })[];
   /**
-   * Reads all rows of a region in engine key order, or with `sinceRevision` the changes after that revision, which must be at least
-   * `trackedFromRevision`. Throws if the store has lost the cut.
+   * Reads all rows of a region in engine key order, or with `sinceRevision` the changes after that revision, which must
+   * be at least `trackedFromRevision`. Throws if the store has lost the cut.
    */
   read(region: CutRegion, sinceRevision?: number): AsyncIterable<RowBlock>;
   /** Unpins the cut. Never throws. */

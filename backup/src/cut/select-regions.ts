@@ -1,6 +1,7 @@
 /**
- * Decides which regions belong to a consistent cut (a cluster-wide snapshot). Stores pause writes from a hold request until a release request, and a
- * region counts if it was pinned in its state at T, the instant the release was sent. docs/internals/backup.md gives the argument.
+ * Decides which regions belong to a consistent cut (a cluster-wide snapshot). Stores pause writes from a hold request
+ * until a release request, and a region counts if it was pinned in its state at T, the instant the release was sent.
+ * docs/internals/backup.md gives the argument.
  */
 import { toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import { PeerRole, type CutLeader, type Peer, type ReleaseCutResponse } from "@rhea/proto";
@@ -81,7 +82,10 @@ function hasQuorum(peers: readonly Peer[], confirms: (peer: Peer) => boolean): b
   });
 }
 
-/** A frozen source's log does not show whether the merge has committed. Only its target can rule out newer writes to its keys. */
+/**
+ * A frozen source's log does not show whether the merge has committed. Only its target can rule out newer writes to its
+ * keys.
+ */
 function rejectMergedSources(candidates: readonly Candidate[]): void {
   const merges = new Map(candidates.map(({ regionId, leader }) => [regionId, leader.merge]));
   for (const candidate of candidates) {

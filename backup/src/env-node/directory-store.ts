@@ -1,4 +1,7 @@
-/** Objects as files that only their owner can read. A file is written in `.partial`, synced, and then renamed into place. */
+/**
+ * Objects as files that only their owner can read. A file is written in `.partial`, synced, and then renamed into
+ * place.
+ */
 import { randomUUID } from "node:crypto";
 import { lstat, mkdir, readFile, readdir, rename, rm, rmdir, stat, unlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";

@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Scratch } from "../restore/scratch.js";
 
-/** Scratch files hold decrypted rows, so each is unlinked as soon as it is open: nothing is left behind, even after a kill. */
+/**
+ * Scratch files hold decrypted rows, so each is unlinked as soon as it is open: nothing is left behind, even after a
+ * kill.
+ */
 export function scratchFiles(directory: string): Scratch {
   const fail = (cause: unknown): never => {
     const advice = "choose a writable directory with free space (--scratch-dir)";

@@ -10,8 +10,8 @@ export interface ObjectCodec {
   readonly keyId?: string | undefined;
   encode(name: string, plain: Uint8Array): Promise<Buffer>;
   /**
-   * The result may share memory with `stored`. Throws CORRUPTION (truncated, altered or renamed), VERSION_UNSUPPORTED (a newer format)
-   * or INVALID_CONFIG (a wrong or missing key, or an unencrypted object although a key was given).
+   * The result may share memory with `stored`. Throws CORRUPTION (truncated, altered or renamed), VERSION_UNSUPPORTED
+   * (a newer format) or INVALID_CONFIG (a wrong or missing key, or an unencrypted object although a key was given).
    */
   decode(name: string, stored: Uint8Array): Promise<Buffer>;
 }
@@ -39,8 +39,8 @@ function chunkSize(plainBytes: number): number {
 }
 
 /**
- * Picks a zlib strategy from samples of a large input, or undefined if they do not compress. The search for matches is slowest
- * where it finds none, as in ciphertext or base64, so it is skipped if Huffman coding alone does as well.
+ * Picks a zlib strategy from samples of a large input, or undefined if they do not compress. The search for matches is
+ * slowest where it finds none, as in ciphertext or base64, so it is skipped if Huffman coding alone does as well.
  */
 async function chooseStrategy(plain: Uint8Array, gzip: ZlibFunction): Promise<number | undefined> {
   const { Z_BEST_SPEED: level, Z_DEFAULT_STRATEGY, Z_HUFFMAN_ONLY } = constants;

@@ -1,6 +1,8 @@
 import { RheaError } from "@rhea/common";
 
-/** Refuses a name that could leave the repository, since names are also read from manifests. Throws INVALID_ARGUMENT. */
+/**
+ * Refuses a name that could leave the repository, since names are also read from manifests. Throws INVALID_ARGUMENT.
+ */
 export function checkObjectName(name: string): void {
   if (name.split("/").every((part) => !["", ".", ".."].includes(part)) && !/[\\\p{Cc}]/u.test(name)) return;
   throw new RheaError(

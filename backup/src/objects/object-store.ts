@@ -6,7 +6,10 @@ export interface ObjectInfo {
   readonly bytes: number;
 }
 
-/** Names are relative paths with `/` as the separator. Transient failures are retried, and all others are thrown as a `RheaError`. */
+/**
+ * Names are relative paths with `/` as the separator. Transient failures are retried, and all others are thrown as a
+ * `RheaError`.
+ */
 export interface ObjectStore {
   /** The path or URL, for messages. It contains no credentials. */
   readonly location: string;

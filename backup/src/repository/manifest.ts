@@ -1,4 +1,7 @@
-/** A manifest describes one restore point. It is a line of JSON, followed by row blocks too small for an object of their own. */
+/**
+ * A manifest describes one restore point. It is a line of JSON, followed by row blocks too small for an object of their
+ * own.
+ */
 import { RheaError, type KeyRange } from "@rhea/common";
 import type { Cut, RangeState } from "../cut/cut.js";
 import { corruptObject } from "../objects/object-header.js";

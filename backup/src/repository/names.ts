@@ -1,4 +1,7 @@
-/** Object names. They carry what listing and retention need, and sort by time. A name that does not parse here is never deleted. */
+/**
+ * Object names. They carry what listing and retention need, and sort by time. A name that does not parse here is never
+ * deleted.
+ */
 import type { Rng } from "@rhea/common";
 
 const TIME = String.raw`\d{8}T\d{9}Z`;

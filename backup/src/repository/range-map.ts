@@ -1,5 +1,6 @@
 /**
- * Maps each key range to its archived blocks, by replaying the manifests of a backup chain (a base backup and its increments).
+ * Maps each key range to its archived blocks, by replaying the manifests of a backup chain (a base backup and its
+ * increments).
  *
  * For example, with a split at "m" after the first increment:
  *
@@ -67,7 +68,10 @@ export class RangeMap {
     }
   }
 
-  /** The ranges of the point of `manifest`, which was applied last. Throws CORRUPTION unless they and its gaps cover all keys. */
+  /**
+   * The ranges of the point of `manifest`, which was applied last. Throws CORRUPTION unless they and its gaps cover all
+   * keys.
+   */
   pointRanges({ gaps, entry }: Manifest): PointRange[] {
     const ranges = this.#ranges.filter((range) => {
       const gap = gaps[firstWhere(gaps, (each) => endsAfter(each, range.start))];

@@ -1,4 +1,6 @@
-/** Yields `load(item)` in order, with up to `limit` units of `weight` loading or waiting. One item is always admitted. */
+/**
+ * Yields `load(item)` in order, with up to `limit` units of `weight` loading or waiting. One item is always admitted.
+ */
 export async function* readAhead<T, R>(
   items: Iterable<T>,
   limit: number,

@@ -53,7 +53,10 @@ export async function* readBlocks(repository: Repository, blocks: readonly Block
     for (const block of run.blocks) yield sliceBlock(content, block);
 }
 
-/** Yields the blocks of `ranges`, reading each object once. Ranges are interleaved, and each range's blocks keep their order. */
+/**
+ * Yields the blocks of `ranges`, reading each object once. Ranges are interleaved, and each range's blocks keep their
+ * order.
+ */
 export async function* readPoint(
   repository: Repository,
   point: RestorePoint,

@@ -16,8 +16,8 @@ function summarize({ entry, clusterId, timeMs, gaps, highestRevision, metadata }
 }
 
 /**
- * Reads and checks the point's manifests, but not its data objects. Throws NOT_FOUND, INVALID_ARGUMENT for a time outside the window or an
- * ambiguous cluster, CORRUPTION or VERSION_UNSUPPORTED.
+ * Reads and checks the point's manifests, but not its data objects. Throws NOT_FOUND, INVALID_ARGUMENT for a time
+ * outside the window or an ambiguous cluster, CORRUPTION or VERSION_UNSUPPORTED.
  */
 export async function resolvePoint(repository: Repository, selector: PointSelector = {}): Promise<RestorePoint> {
   const chains = await listChains(repository.store, selector.clusterId);

@@ -1,5 +1,6 @@
 /**
- * Deletes one cluster's expired chains (a base backup and its increments). It can be interrupted, and can run concurrently with other agents.
+ * Deletes one cluster's expired chains (a base backup and its increments). It can be interrupted, and can run
+ * concurrently with other agents.
  *
  * For example, on day 20 with a retention of 7 days, every time since day 13 must stay restorable:
  *
@@ -20,7 +21,10 @@ import { mapConcurrently } from "./read-ahead.js";
 import { missing } from "./read-blocks.js";
 import type { Repository } from "./restore-point.js";
 
-/** Another process may still be writing a chain for this long after its last manifest, or after its start if it has none. */
+/**
+ * Another process may still be writing a chain for this long after its last manifest, or after its start if it has
+ * none.
+ */
 export const WRITER_GRACE_MS = 24 * 3_600_000;
 
 interface RetentionOptions {

@@ -76,7 +76,10 @@ async function restoreLineages(repository: Repository, clusters: readonly Cluste
   return clusters.length < 2 ? [[...clusters]] : lineagesOf(await identifyClusters(repository, clusters));
 }
 
-/** Each original cluster, followed by its successors. A restored cluster that began while its predecessor still archived is a copy, and is left out. */
+/**
+ * Each original cluster, followed by its successors. A restored cluster that began while its predecessor still archived
+ * is a copy, and is left out.
+ */
 function lineagesOf(clusters: readonly ArchivedCluster[]): ArchivedCluster[][] {
   const members = clusters.map((cluster) => ({
     cluster,
@@ -122,7 +125,9 @@ export async function relatedChains(repository: Repository, chains: readonly Cha
   return chains.filter(({ clusterId }) => ids.includes(clusterId));
 }
 
-/** Chooses among `usable`, which are some of the clusters in `chains`. Throws INVALID_ARGUMENT if that would be a guess. */
+/**
+ * Chooses among `usable`, which are some of the clusters in `chains`. Throws INVALID_ARGUMENT if that would be a guess.
+ */
 export async function selectCluster(
   repository: Repository,
   chains: readonly Chain[],

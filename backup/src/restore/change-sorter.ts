@@ -1,6 +1,6 @@
 /**
- * An external merge sort of the increments, which keeps the last change of each key. LevelDB would do, but it has no range tombstones,
- * its mapped files count as resident memory, and its directory would outlive a killed process.
+ * An external merge sort of the increments, which keeps the last change of each key. LevelDB would do, but it has no
+ * range tombstones, its mapped files count as resident memory, and its directory would outlive a killed process.
  */
 import { RowBlockWriter, createOrderedMap, decodeRowBlock, type RowChange, type KeyRange } from "@rhea/common";
 import { changesIn, mergeLayers, overlapping, unionOf, type Batches, type KeyChange, type Layer } from "./layers.js";

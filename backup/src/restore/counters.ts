@@ -1,4 +1,7 @@
-/** Keeps fencing tokens, sequences and timestamps from going back. A margin stands for the numbers issued after the newest point. */
+/**
+ * Keeps fencing tokens, sequences and timestamps from going back. A margin stands for the numbers issued after the
+ * newest point.
+ */
 import { timestampParts, type RheaClient } from "@rhea/client";
 import { fromLatin1 } from "@rhea/common";
 import { defaultMargins } from "@rhea/proto";

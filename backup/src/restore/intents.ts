@@ -1,6 +1,6 @@
 /**
- * Completes the transactions that were in flight at a restore point. A point is one instant in all regions, so an intent is committed
- * exactly if the point also holds its transaction record (docs/internals/transactions.md).
+ * Completes the transactions that were in flight at a restore point. A point is one instant in all regions, so an
+ * intent is committed exactly if the point also holds its transaction record (docs/internals/transactions.md).
  */
 import { RheaError, asBuffer, fromLatin1, isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import { TxnIntent, TxnOp, TxnRecord } from "@rhea/proto";

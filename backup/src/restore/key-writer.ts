@@ -20,7 +20,10 @@ function* commandsOf(rows: readonly MaterializedRow[]): Generator<readonly Mater
   }
 }
 
-/** A method resolves once its writes are sent, and throws if an earlier write has failed. Await each call before the next. */
+/**
+ * A method resolves once its writes are sent, and throws if an earlier write has failed. Await each call before the
+ * next.
+ */
 export class KeyWriter {
   /** How many keys `putIfAbsent` found with a value. */
   presentCount = 0;

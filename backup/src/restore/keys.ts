@@ -59,7 +59,10 @@ function isSame(archived: MaterializedRow, live: MaterializedRow, ageMs: number)
   return usedMs >= -TTL_TOLERANCE_MS && usedMs <= ageMs + TTL_TOLERANCE_MS;
 }
 
-/** Passes the differences to `onBatch` in key order. `onBatch` may write them, because the scan of the target is always past them. */
+/**
+ * Passes the differences to `onBatch` in key order. `onBatch` may write them, because the scan of the target is always
+ * past them.
+ */
 export async function compareKeys(
   dependencies: RestoreDependencies,
   { scope, onConflict }: RestoreRequest,

@@ -1,5 +1,6 @@
 /**
- * Sorted rows in layers, where a newer layer hides the older ones, as in an LSM tree. Keys are engine keys, and no range has an empty end.
+ * Sorted rows in layers, where a newer layer hides the older ones, as in an LSM tree. Keys are engine keys, and no
+ * range has an empty end.
  *
  * For example, a full copy overlaid with its increments:
  *
@@ -13,7 +14,9 @@
 import { firstWhere, type RowChange, type KeyRange } from "@rhea/common";
 
 export type KeyChange = Exclude<RowChange, { kind: "deleteRange" }>;
-/** Rows are passed in batches, because an `await` for each would cost more than the work on it. A batch may be empty. */
+/**
+ * Rows are passed in batches, because an `await` for each would cost more than the work on it. A batch may be empty.
+ */
 export type Batches<T> = AsyncIterable<readonly T[]>;
 
 export interface Layer {
@@ -87,7 +90,10 @@ class Cursor<T> {
   }
 }
 
-/** A full outer merge join of two sorted streams. `combine` is called once for each key, and drops it by returning undefined. */
+/**
+ * A full outer merge join of two sorted streams. `combine` is called once for each key, and drops it by returning
+ * undefined.
+ */
 export async function* mergeJoin<L extends { readonly key: string }, R extends { readonly key: string }, T>(
   leftBatches: Batches<L>,
   rightBatches: Batches<R>,

@@ -1,6 +1,6 @@
 /**
- * Merges a restore point's full copies and increments into sorted rows. Full copies are sorted already and are streamed; only the increments go through
- * scratch space.
+ * Merges a restore point's full copies and increments into sorted rows. Full copies are sorted already and are
+ * streamed; only the increments go through scratch space.
  */
 import { decodeRowBlock, firstWhere, isInRange, type RowChange, type KeyRange } from "@rhea/common";
 import { readBlocks, readPoint } from "../repository/read-blocks.js";
@@ -61,7 +61,10 @@ function engineRange(namespace: string, { start, end }: KeyRange): KeyRange {
 
 const isSameBlock = (a: BlockRef, b: BlockRef): boolean => a.offset === b.offset && a.object.name === b.object.name;
 
-/** Reads and checks every object that the range needs, so a damaged backup fails here. Its values hold each transaction whole or not at all. */
+/**
+ * Reads and checks every object that the range needs, so a damaged backup fails here. Its values hold each transaction
+ * whole or not at all.
+ */
 export async function materializePoint(
   repository: Repository,
   point: RestorePoint,

@@ -1,4 +1,6 @@
-/** Splits the target at the source's region boundaries while it is empty, when splitting and scattering move no data. */
+/**
+ * Splits the target at the source's region boundaries while it is empty, when splitting and scattering move no data.
+ */
 import { RheaError, firstWhere, fromLatin1, toLatin1, type KeyRange } from "@rhea/common";
 import { ALL_KEYSPACES } from "@rhea/proto";
 import type { RestoreDependencies } from "./request.js";

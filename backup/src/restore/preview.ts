@@ -39,7 +39,10 @@ function addExample(examples: string[], key: string): void {
   if (examples.length < MAX_EXAMPLES) examples.push(key);
 }
 
-/** Read-only. Takes one consistent cut (snapshot) of the target if the plan replaces or deletes a keyspace that has keys. */
+/**
+ * Read-only. Takes one consistent cut (snapshot) of the target if the plan replaces or deletes a keyspace that has
+ * keys.
+ */
 export async function previewRestore(
   dependencies: RestoreDependencies,
   plan: RestorePlan,
@@ -80,7 +83,10 @@ async function compareKeyspaces(
   }
 }
 
-/** Returns why each unreadable keyspace could not be read. That is no error, because it may be the reason for the restore. */
+/**
+ * Returns why each unreadable keyspace could not be read. That is no error, because it may be the reason for the
+ * restore.
+ */
 async function sortLiveKeys(
   dependencies: RestoreDependencies,
   sorter: ChangeSorter,
@@ -117,7 +123,9 @@ function readLive(cut: Cut, name: string): Promise<KeyspaceContents | undefined>
   });
 }
 
-/** Stores each key with a digest of its value and with its lease. Keys of a revoked lease do not count, as in loading. */
+/**
+ * Stores each key with a digest of its value and with its lease. Keys of a revoked lease do not count, as in loading.
+ */
 async function sortKeys(
   sorter: ChangeSorter,
   name: string,

@@ -17,7 +17,9 @@ export interface ArchivedKey {
   readonly ttlMs?: number | undefined;
 }
 
-/** Yields the keys of `range` in order: native keys, or those of `keyspace`. Throws NOT_FOUND if the point lacks that. */
+/**
+ * Yields the keys of `range` in order: native keys, or those of `keyspace`. Throws NOT_FOUND if the point lacks that.
+ */
 export async function* readKeys(
   dependencies: Pick<RestoreDependencies, "repository" | "scratch" | "startPhase">,
   point: RestorePoint,

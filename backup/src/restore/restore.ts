@@ -1,4 +1,7 @@
-/** A restore in two steps: planning checks the backup and the target and changes nothing, and applying can be repeated after any interruption. */
+/**
+ * A restore in two steps: planning checks the backup and the target and changes nothing, and applying can be repeated
+ * after any interruption.
+ */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { ClusterConfigInit } from "@rhea/proto";
 import { resolvePoint } from "../repository/resolve.js";
@@ -98,7 +101,10 @@ async function checkPrefixKeys({ scope }: RestoreRequest, { chosen }: RestoreSou
   return hasKeys;
 }
 
-/** Planning and the confirmation take time, so call this just before `applyRestore`. Throws ALREADY_EXISTS if an empty target has got data. */
+/**
+ * Planning and the confirmation take time, so call this just before `applyRestore`. Throws ALREADY_EXISTS if an empty
+ * target has got data.
+ */
 export async function recheckTarget({ client }: RestoreDependencies, { request }: RestorePlan): Promise<void> {
   if (request.onConflict !== "refuse") return;
   const { conflict } = await inspectTarget(client, request.scope);

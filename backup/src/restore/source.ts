@@ -1,4 +1,7 @@
-/** The backup's side of a restore: the chosen restore point for the data, and the newest one for counters and permissions. */
+/**
+ * The backup's side of a restore: the chosen restore point for the data, and the newest one for counters and
+ * permissions.
+ */
 import { RheaError, type KeyRange } from "@rhea/common";
 import { newestPoints, resolvePoint } from "../repository/resolve.js";
 import type { PointSummary, Repository, RestorePoint } from "../repository/restore-point.js";

@@ -13,7 +13,9 @@ export interface ManifestFile {
 const MANIFEST_NAME = /\.(?:ya?ml|json)$/;
 const KUSTOMIZATION_NAME = /^(?:kustomization\.ya?ml|Kustomization)$/;
 
-/** `stdin` is the content of the path `-`. A file that several paths lead to is returned once. Throws INVALID_CONFIG. */
+/**
+ * `stdin` is the content of the path `-`. A file that several paths lead to is returned once. Throws INVALID_CONFIG.
+ */
 export function readManifestFiles(
   cwd: string,
   paths: readonly string[],

@@ -1,4 +1,7 @@
-/** Connects to the store that a RheaData document names, after checking that the connection leads to the document's cluster. */
+/**
+ * Connects to the store that a RheaData document names, after checking that the connection leads to the document's
+ * cluster.
+ */
 import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import { RheaError } from "@rhea/common";

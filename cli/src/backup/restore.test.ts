@@ -10,7 +10,10 @@ await Promise.all([import("./restore.js"), import("@rhea/resources/data")]);
 
 const FIXTURE = new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url).href;
 
-/** Restores the prefix "a" into a cluster whose only key was written after the backup, and after its first `emptyScans` scans. */
+/**
+ * Restores the prefix "a" into a cluster whose only key was written after the backup, and after its first `emptyScans`
+ * scans.
+ */
 async function restore(
   flags: string,
   input: string,

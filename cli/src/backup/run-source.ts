@@ -1,4 +1,7 @@
-/** The connections of `rheactl backup run` to its cluster. They are made on first use, so an agent can start before the cluster does. */
+/**
+ * The connections of `rheactl backup run` to its cluster. They are made on first use, so an agent can start before the
+ * cluster does.
+ */
 import { cutSource, type ClusterMetadata, type CutSource } from "@rhea/backup";
 import { RheaError } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";

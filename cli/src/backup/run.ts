@@ -35,7 +35,10 @@ export function runBackup(context: CommandContext, flags: RunFlags): Promise<voi
   return flags.once === true ? runOnce(context, flags) : runAgent(context, flags);
 }
 
-/** Opens the repository and the cluster for `work`. An interrupt runs `beforeAbort`, and then aborts `work`. Resolves to undefined if that does not end it soon. */
+/**
+ * Opens the repository and the cluster for `work`. An interrupt runs `beforeAbort`, and then aborts `work`. Resolves to
+ * undefined if that does not end it soon.
+ */
 function withBackupOptions<T>(
   context: CommandContext,
   flags: RunFlags,

@@ -7,7 +7,10 @@ import { createValues, generateLoad } from "../load/index.js";
 import { renderReport, reportOf, BenchStats } from "./report.js";
 import { keyChooser, kindAt, workloadOf, type BenchOptions, type CallKind, type Workload } from "./workload.js";
 
-/** Limits on in-flight writes while preloading. Stores take large writes one by one, and each write's deadline runs while it waits. */
+/**
+ * Limits on in-flight writes while preloading. Stores take large writes one by one, and each write's deadline runs
+ * while it waits.
+ */
 const PRELOAD_CALLS = 256;
 const PRELOAD_BYTES = 1 << 20;
 
@@ -74,7 +77,10 @@ async function preload(calls: Calls, { keys, valueBytes }: Workload, scratch: Sc
   if (failure !== undefined) throw failure;
 }
 
-/** Runs the load and returns its duration in seconds. Transient errors are counted. Any other ends the run, once in-flight calls have finished. */
+/**
+ * Runs the load and returns its duration in seconds. Transient errors are counted. Any other ends the run, once
+ * in-flight calls have finished.
+ */
 async function measure(calls: Calls, workload: Workload, scratch: Scratch, stats: BenchStats): Promise<number> {
   const { mix, loadModel, seconds, maxInFlight } = workload;
   const nextKey = keyChooser(workload.distribution, workload.keys, Math.random);

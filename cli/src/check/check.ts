@@ -11,7 +11,10 @@ export interface CheckOptions {
   readonly prefix?: string;
 }
 
-/** Runs the command. After the result it throws CORRUPTION for a violation, CANCELLED if it was interrupted, UNAVAILABLE if undecided. */
+/**
+ * Runs the command. After the result it throws CORRUPTION for a violation, CANCELLED if it was interrupted, UNAVAILABLE
+ * if undecided.
+ */
 export async function check(context: CommandContext, options: CheckOptions): Promise<void> {
   const { cli } = context;
   const seconds =

@@ -1,8 +1,10 @@
 /**
- * The workload of `rheactl check`: random calls on a few keys, checked for linearizability in rounds so that memory and search stay bounded.
+ * The workload of `rheactl check`: random calls on a few keys, checked for linearizability in rounds so that memory and
+ * search stay bounded.
  *
- * A round ends with no call in flight. Each key is then read and its history checked. That read starts the key's next history, so a write lost between
- * rounds is detected. A write with an unknown outcome may take effect at any later time, so the next round then uses new keys.
+ * A round ends with no call in flight. Each key is then read and its history checked. That read starts the key's next
+ * history, so a write lost between rounds is detected. A write with an unknown outcome may take effect at any later
+ * time, so the next round then uses new keys.
  */
 import type { RheaError } from "@rhea/common";
 import { Mix, type Called, type MixCaller, type MixClient } from "@rhea/history";

@@ -1,4 +1,6 @@
-/** Commands that change regions and stores through PD: split, merge, transfer-leader, add-peer, remove-peer, drain, ... */
+/**
+ * Commands that change regions and stores through PD: split, merge, transfer-leader, add-peer, remove-peer, drain, ...
+ */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type Operation, type OperationRequest, type StoreInfo } from "@rhea/client";
 import { warn } from "../diagnostics.js";

@@ -1,4 +1,6 @@
-/** The context that every `rheactl` command receives, with shared functions for output, prompts and argument parsing. */
+/**
+ * The context that every `rheactl` command receives, with shared functions for output, prompts and argument parsing.
+ */
 import { createInterface } from "node:readline";
 import { RheaError, invisibleHint } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";

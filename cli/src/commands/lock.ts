@@ -84,8 +84,8 @@ async function runWithLock(
 }
 
 /**
- * Starts a shell that reads a process group id, and kills that group unless a second line follows: if this process dies, the pipe closes. It is slow to
- * start, so it starts before the command. Without a shell there is no watchdog.
+ * Starts a shell that reads a process group id, and kills that group unless a second line follows: if this process
+ * dies, the pipe closes. It is slow to start, so it starts before the command. Without a shell there is no watchdog.
  */
 function startWatchdog(): Writable {
   const script = 'read -r group && { read -r _ || kill -s KILL -- "-$group"; }';

@@ -1,4 +1,7 @@
-/** `pd rebuild`: rebuilds the placement driver's lost metadata from the stores' reports, after a preview and confirmation. */
+/**
+ * `pd rebuild`: rebuilds the placement driver's lost metadata from the stores' reports, after a preview and
+ * confirmation.
+ */
 import { RheaError } from "@rhea/common";
 import type { PdSurvey, SurveyedStore } from "@rhea/client";
 import { keyText, renderTable, write } from "../output.js";
@@ -17,7 +20,10 @@ export interface RebuildOptions {
   readonly incomplete?: boolean;
 }
 
-/** Throws OPERATION_REFUSED if PD still has its metadata, or if the stores' reports (`preview` in the API) are incomplete or conflict. */
+/**
+ * Throws OPERATION_REFUSED if PD still has its metadata, or if the stores' reports (`preview` in the API) are
+ * incomplete or conflict.
+ */
 export async function rebuild(context: CommandContext, options: RebuildOptions): Promise<void> {
   const { cli, output } = context;
   const admin = await context.admin();
@@ -55,7 +61,9 @@ async function pollPreview(context: CommandContext): Promise<PdSurvey> {
   }
 }
 
-/** Describes the stores and key ranges that have not reported yet. The API's `heard` means that a store has reported. */
+/**
+ * Describes the stores and key ranges that have not reported yet. The API's `heard` means that a store has reported.
+ */
 function missingParts({ gaps, stores, regionCount }: PdSurvey): string[] {
   const unreachable = stores.filter(({ heard }) => !heard).map(nameOf);
   return [

@@ -11,7 +11,10 @@ export async function storeIdOf(context: CommandContext, store: string): Promise
   return (await knownStore(context, store, "see rheactl stores")).storeId;
 }
 
-/** The address of a store that is given by id, name or address. Throws NOT_FOUND, and UNAVAILABLE where another store answers by now. */
+/**
+ * The address of a store that is given by id, name or address. Throws NOT_FOUND, and UNAVAILABLE where another store
+ * answers by now.
+ */
 export async function storeAddressOf(context: CommandContext, store: string): Promise<string> {
   if (store.includes(":")) return store;
   const { storeId, address } = await knownStore(context, store, "see rheactl stores, or give its host:port").catch(

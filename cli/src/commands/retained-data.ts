@@ -1,4 +1,7 @@
-/** `rheactl kept`: manages retained data ("kept" in the public API), which a store holds for a while after its replica of a region was removed. */
+/**
+ * `rheactl kept`: manages retained data ("kept" in the public API), which a store holds for a while after its replica
+ * of a region was removed.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import type { KeptRange, StoreKept } from "@rhea/client";
 import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
@@ -95,7 +98,10 @@ export async function dropRetained(context: CommandContext, store: string, id: s
   await printText(context, { store, id: Number(id), dropped: true }, "");
 }
 
-/** `kept export STORE ID`: JSON lines that `import` reads. Rejects with CORRUPTION, after all that is good, where rows are damaged. */
+/**
+ * `kept export STORE ID`: JSON lines that `import` reads. Rejects with CORRUPTION, after all that is good, where rows
+ * are damaged.
+ */
 export async function exportRetained(context: CommandContext, store: string, id: string): Promise<void> {
   const retainedId = wholeNumber(id, "ID");
   await withStore(context, store, async (retained) => {

@@ -1,4 +1,7 @@
-/** Gives `bench` and `check` a unique temporary key prefix and deletes it afterwards, because they run on clusters with real data. */
+/**
+ * Gives `bench` and `check` a unique temporary key prefix and deletes it afterwards, because they run on clusters with
+ * real data.
+ */
 import { randomBytes } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import { startProgress, type Progress } from "../diagnostics.js";
@@ -26,8 +29,8 @@ export interface ScratchResult<Result> {
 }
 
 /**
- * Runs `work` under a new prefix that begins with `base`, and removes all keys there when it ends, fails or is interrupted.
- * `work` must not end before its last write has.
+ * Runs `work` under a new prefix that begins with `base`, and removes all keys there when it ends, fails or is
+ * interrupted. `work` must not end before its last write has.
  */
 export async function withScratch<Result>(
   context: CommandContext,

@@ -1,6 +1,6 @@
 /**
- * `end-wait STORE`: overrides the stale-disk check, in which a restarted store waits for PD or its peers to confirm that its disk was not rolled back.
- * Needs no PD if STORE is an address.
+ * `end-wait STORE`: overrides the stale-disk check, in which a restarted store waits for PD or its peers to confirm
+ * that its disk was not rolled back. Needs no PD if STORE is an address.
  */
 import { RheaError } from "@rhea/common";
 import { warn } from "../diagnostics.js";

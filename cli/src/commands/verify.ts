@@ -12,13 +12,19 @@ const ROUNDS = 10;
 
 /** What is printed of a region. */
 interface Finding extends Omit<RegionComparison, "verdict"> {
-  /** `incomplete`: the replicas that responded are equal. `replaced`: a minority diverged. `disputed`: no quorum agrees. `failed`: nothing was compared. */
+  /**
+   * `incomplete`: the replicas that responded are equal. `replaced`: a minority diverged. `disputed`: no quorum agrees.
+   * `failed`: nothing was compared.
+   */
   readonly result: "equal" | "incomplete" | "replaced" | "disputed" | "failed";
   /** What is wrong; empty if nothing is. */
   readonly message: string;
 }
 
-/** Compares the regions that are named, else all. Rejects with CORRUPTION if replicas differ, with UNAVAILABLE if some were not compared. */
+/**
+ * Compares the regions that are named, else all. Rejects with CORRUPTION if replicas differ, with UNAVAILABLE if some
+ * were not compared.
+ */
 export async function verify(context: CommandContext, regions: readonly string[]): Promise<void> {
   const named = regions.map((text) => wholeNumber(text, "region"));
   const admin = await context.admin();

@@ -1,4 +1,7 @@
-/** Lists the field names of a JSON object with their repetitions, which `JSON.parse` hides. `json` must be a valid JSON object. */
+/**
+ * Lists the field names of a JSON object with their repetitions, which `JSON.parse` hides. `json` must be a valid JSON
+ * object.
+ */
 export function fieldNames(json: string): string[] {
   const names: string[] = [];
   let depth = 0;

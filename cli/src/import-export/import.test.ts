@@ -7,7 +7,10 @@ import type { RheaClient } from "@rhea/client";
 import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
-/** A client whose writes take the given numbers of event-loop turns, so that they overtake each other as retried writes do. */
+/**
+ * A client whose writes take the given numbers of event-loop turns, so that they overtake each other as retried writes
+ * do.
+ */
 function reorderingClient(delays: readonly number[] = [1]) {
   const state = { values: new Map<string, Buffer>(), sequences: new Map<string, number>(), writes: 0 };
   const inner = fakeClient(state.values);

@@ -1,4 +1,7 @@
-/** Splits a stream into lines in bounded memory. Node's readline is unsuitable: from version 24 on it also splits at U+2028, which JSON allows in strings. */
+/**
+ * Splits a stream into lines in bounded memory. Node's readline is unsuitable: from version 24 on it also splits at
+ * U+2028, which JSON allows in strings.
+ */
 import { isUtf8 } from "node:buffer";
 import { RheaError, fromLatin1, toLatin1, toUtf8Stream } from "@rhea/common";
 import { bytesText } from "../output.js";

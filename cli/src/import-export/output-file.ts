@@ -8,8 +8,8 @@ import { outputError } from "../output-error.js";
 type Producer = (append: (text: string | Uint8Array) => Promise<void>) => Promise<void>;
 
 /**
- * Replaces `path` atomically and durably with what `produce` appends. Only the owner may read the file. Devices and pipes are written directly.
- * After an error that `mayRestart` accepts, a file is produced again from its start.
+ * Replaces `path` atomically and durably with what `produce` appends. Only the owner may read the file. Devices and
+ * pipes are written directly. After an error that `mayRestart` accepts, a file is produced again from its start.
  * @throws RheaError DISK_FULL, DISK_FAILED, INVALID_ARGUMENT for an unusable path, and those of `produce`
  */
 export async function withOutputFile(

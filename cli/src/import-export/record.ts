@@ -14,7 +14,10 @@ const KNOWN_FIELDS: Readonly<Record<ImportRecord["kind"], readonly string[]>> = 
   key: ["key", "keyBase64", "value", "valueBase64", "ttlMs"],
   sequence: ["sequence", "sequenceBase64", "next"],
 };
-/** Matches the letters of names such as `ttl`, `ttl_ms` and `expiresAt`. Ignoring such a field would store the key forever. */
+/**
+ * Matches the letters of names such as `ttl`, `ttl_ms` and `expiresAt`. Ignoring such a field would store the key
+ * forever.
+ */
 const EXPIRY_NAME = /^(p?ttl|tll|p?expir(?!ed$)|timetolive|(ex|px|exp)$)/;
 
 const ONE_PER_LINE = "expected one object on each line (jq -c . converts indented JSON, jq -c '.[]' an array)";

@@ -1,4 +1,7 @@
-/** Exports one replica's rows as JSON lines that `import` reads, for `kept export` (data retained from a removed replica) and `offline data export`. */
+/**
+ * Exports one replica's rows as JSON lines that `import` reads, for `kept export` (data retained from a removed
+ * replica) and `offline data export`.
+ */
 import { RheaError } from "@rhea/common";
 import { keyspaceAt, type KeptRow } from "@rhea/client";
 import { startProgress, type Progress, type Reporting } from "../diagnostics.js";
@@ -10,8 +13,8 @@ export function startExportProgress(context: Reporting, isStdout: boolean): Prog
 }
 
 /**
- * Throws OPERATION_REFUSED for the range (Latin-1) of an etcd keyspace, whose rows JSON lines cannot hold. Call it after {@link exportRows}, so
- * that ordinary keys in that range can still be recovered.
+ * Throws OPERATION_REFUSED for the range (Latin-1) of an etcd keyspace, whose rows JSON lines cannot hold. Call it
+ * after {@link exportRows}, so that ordinary keys in that range can still be recovered.
  */
 export function refuseKeyspace(replica: string, start: string, end: string): void {
   const name = keyspaceAt(start, end);

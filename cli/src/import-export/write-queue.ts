@@ -1,6 +1,7 @@
 /**
- * Writes records concurrently, with the same result as writing them in order. Retries reorder concurrent calls, so each key has at most
- * one write in flight. Records that wait behind it are coalesced, so a key on many lines costs neither memory nor a round trip per line.
+ * Writes records concurrently, with the same result as writing them in order. Retries reorder concurrent calls, so each
+ * key has at most one write in flight. Records that wait behind it are coalesced, so a key on many lines costs neither
+ * memory nor a round trip per line.
  */
 import { RheaError, toLatin1 } from "@rhea/common";
 import type { RheaClient } from "@rhea/client";

@@ -111,7 +111,9 @@ export class EtcdClient {
     });
   }
 
-  /** Delivers watch events, revision by revision, until `onEvents` returns false. After a failure the watch restarts. */
+  /**
+   * Delivers watch events, revision by revision, until `onEvents` returns false. After a failure the watch restarts.
+   */
   async watch(createRequest: WatchCreateRequestInit, onEvents: (events: readonly Event[]) => boolean): Promise<void> {
     await this.#withRetries("Watch/Watch", async (client, metadata, deadline) => {
       const stream = client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", identity, identity, metadata, {

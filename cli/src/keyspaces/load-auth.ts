@@ -41,7 +41,10 @@ export function readPasswords(cwd: string, { passwordsFile, withoutAuth }: AuthO
   return passwords;
 }
 
-/** `source` is undefined for a snapshot that does not record auth. A password for root then turns auth on, with root as the only user. */
+/**
+ * `source` is undefined for a snapshot that does not record auth. A password for root then turns auth on, with root as
+ * the only user.
+ */
 export async function authToLoad(
   keyspace: string,
   source: ImageAuth | undefined,

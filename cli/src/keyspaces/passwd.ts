@@ -1,4 +1,6 @@
-/** `keyspace passwd`: the cluster's administrator sets the password of an etcd user. Only its hash leaves this process. */
+/**
+ * `keyspace passwd`: the cluster's administrator sets the password of an etcd user. Only its hash leaves this process.
+ */
 import { createInterface } from "node:readline";
 import { RheaError } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";

@@ -1,4 +1,7 @@
-/** `keyspace proxy`: a local TCP proxy to the stores' plaintext etcd port. It starts each connection with a line that selects the keyspace. */
+/**
+ * `keyspace proxy`: a local TCP proxy to the stores' plaintext etcd port. It starts each connection with a line that
+ * selects the keyspace.
+ */
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import type { Admin } from "@rhea/client";

@@ -1,4 +1,7 @@
-/** Runs `rheactl`'s commands against a cluster in Kubernetes, through a tunnel and with the cluster's client certificate. */
+/**
+ * Runs `rheactl`'s commands against a cluster in Kubernetes, through a tunnel and with the cluster's client
+ * certificate.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
@@ -23,7 +26,10 @@ export interface ClusterConnection {
   close(): Promise<void>;
 }
 
-/** Reads the cluster's addresses and client certificate and opens a tunnel; nothing is connected before a command needs it. */
+/**
+ * Reads the cluster's addresses and client certificate and opens a tunnel; nothing is connected before a command needs
+ * it.
+ */
 export async function connectCluster(
   context: PluginContext,
   name: string,

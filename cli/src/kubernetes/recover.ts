@@ -15,7 +15,10 @@ import { resetPdIfLost, type ResetPdOptions } from "./reset-pd.js";
 
 const POLL_MS = 1_000;
 
-/** Returns the exit code. A script that passes no flag gets only a report, which needs no more than read access to the RheaCluster. */
+/**
+ * Returns the exit code. A script that passes no flag gets only a report, which needs no more than read access to the
+ * RheaCluster.
+ */
 export async function recoverCluster(
   context: PluginContext,
   name: string,

@@ -1,4 +1,6 @@
-/** `report NAME`: writes a support bundle with a cluster's objects, events and logs. It has no Secrets or stored data. */
+/**
+ * `report NAME`: writes a support bundle with a cluster's objects, events and logs. It has no Secrets or stored data.
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";

@@ -53,7 +53,10 @@ export async function showPlan(context: PluginContext, name: string): Promise<vo
   await printText(context, plan, steps.join("") || "nothing to do\n");
 }
 
-/** `explain NAME [STORE]`: why the cluster, or a store, is as it is: its conditions, its pod and the last events about it. */
+/**
+ * `explain NAME [STORE]`: why the cluster, or a store, is as it is: its conditions, its pod and the last events about
+ * it.
+ */
 export async function explain(context: PluginContext, name: string, storeName: string | undefined): Promise<void> {
   const { kube, wallMs } = context;
   const cluster = await findRheaCluster(kube, name);

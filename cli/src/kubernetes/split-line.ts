@@ -2,7 +2,8 @@
 import { RheaError } from "@rhea/common";
 
 /**
- * Splits at blanks; 'single' and "double" quotes group, a backslash takes the next character as it is (not within single quotes).
+ * Splits at blanks; 'single' and "double" quotes group, a backslash takes the next character as it is (not within
+ * single quotes).
  *
  * @throws {RheaError} INVALID_ARGUMENT for a quote that is not closed
  */

@@ -1,6 +1,7 @@
 /**
- * Tunnels from this machine to a cluster's pods. Each address that a client dials gets a local Unix socket, and each connection a port-forward. So the
- * in-cluster names that PD returns work unchanged, and TLS still verifies the pod's name.
+ * Tunnels from this machine to a cluster's pods. Each address that a client dials gets a local Unix socket, and each
+ * connection a port-forward. So the in-cluster names that PD returns work unchanged, and TLS still verifies the pod's
+ * name.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
@@ -15,7 +16,8 @@ export interface Tunnel {
 }
 
 /**
- * Opens a tunnel. `forward` carries one connection to a port of a pod; what it rejects with is handed to `onError` and ends the connection.
+ * Opens a tunnel. `forward` carries one connection to a port of a pod; what it rejects with is handed to `onError` and
+ * ends the connection.
  */
 export function openTunnel(
   forward: (pod: string, port: number, socket: Duplex) => Promise<unknown>,

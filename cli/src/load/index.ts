@@ -1,6 +1,6 @@
 /**
- * load: the load generator and latency histogram, for `rheactl bench` and this repository's benchmarks. It runs on the real clock, and is independent
- * of the workload.
+ * load: the load generator and latency histogram, for `rheactl bench` and this repository's benchmarks. It runs on the
+ * real clock, and is independent of the workload.
  */
 export { Latencies } from "./latencies.js";
 export { generateLoad, runLoad } from "./run-load.js";

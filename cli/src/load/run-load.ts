@@ -1,4 +1,7 @@
-/** The load generator for benchmarks: closed-loop (each response starts the next call) or open-loop (calls start on a schedule). */
+/**
+ * The load generator for benchmarks: closed-loop (each response starts the next call) or open-loop (calls start on a
+ * schedule).
+ */
 import { RheaError } from "@rhea/common";
 import { Latencies } from "./latencies.js";
 
@@ -10,7 +13,9 @@ export interface Operation {
   check?(response: unknown): void;
 }
 
-/** `outstanding` calls at a time, or `perSecond` calls however many wait. Ends after `seconds`, or earlier on `signal`. */
+/**
+ * `outstanding` calls at a time, or `perSecond` calls however many wait. Ends after `seconds`, or earlier on `signal`.
+ */
 export type Load = { readonly seconds: number; readonly signal?: AbortSignal } & (
   | { readonly outstanding: number }
   | { readonly perSecond: number }
@@ -33,7 +38,10 @@ interface Slot {
   readonly onResponse: (response: unknown) => void;
 }
 
-/** As {@link generateLoad}, with latencies. In an open loop they count from the planned start, so they include up to 1 ms of waiting for the timer. */
+/**
+ * As {@link generateLoad}, with latencies. In an open loop they count from the planned start, so they include up to 1
+ * ms of waiting for the timer.
+ */
 export async function runLoad(load: Load, operation: Operation): Promise<LoadResult> {
   const latencies = new Latencies();
   const result = await generateLoad(load, operation, latencies);

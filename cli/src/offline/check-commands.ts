@@ -1,6 +1,6 @@
 /**
- * `rheactl offline data verify` and `offline region list`. In their output, `kept` is data retained from a removed replica, and `stray` is orphaned
- * rows.
+ * `rheactl offline data verify` and `offline region list`. In their output, `kept` is data retained from a removed
+ * replica, and `stray` is orphaned rows.
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";

@@ -44,8 +44,10 @@ export async function dataList(context: Reporting, directory: string): Promise<v
 }
 
 /**
- * `offline data export DIR KIND ID`: the rows of one replica as JSON lines that `import` reads, or its keyspace as the file `snapshot`.
- * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION; OPERATION_REFUSED for a keyspace's region without `snapshot`, or another with it.
+ * `offline data export DIR KIND ID`: the rows of one replica as JSON lines that `import` reads, or its keyspace as the
+ * file `snapshot`.
+ * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION; OPERATION_REFUSED for a keyspace's region without `snapshot`, or
+ *   another with it.
  */
 export async function dataExport(
   context: Reporting,
@@ -95,7 +97,10 @@ async function saveKeyspace(
   warn(context, `saved ${keys} keys at revision ${revision} to ${file}`, { keys, revision, file });
 }
 
-/** Describes log entries or a snapshot that a killed store had not applied. Undefined if there are none, or the log is elsewhere. */
+/**
+ * Describes log entries or a snapshot that a killed store had not applied. Undefined if there are none, or the log is
+ * elsewhere.
+ */
 async function describeUnapplied(directory: string, { id, appliedIndex }: StoppedReplica): Promise<string | undefined> {
   const logDirectory = `${directory}/log`;
   if ((await nodeDisk.stat(logDirectory)) === undefined) return undefined;

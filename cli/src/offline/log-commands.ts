@@ -24,7 +24,8 @@ interface SegmentCount {
 }
 
 /**
- * `offline log verify DIR`: summarizes each WAL segment, and what opening the log would do. The JSON field `corruptGroups` lists groups marked corrupt.
+ * `offline log verify DIR`: summarizes each WAL segment, and what opening the log would do. The JSON field
+ * `corruptGroups` lists groups marked corrupt.
  * @throws RheaError CORRUPTION when an open would refuse the store or a group; LOCKED, NOT_FOUND.
  */
 export async function logVerify(context: Reporting, directory: string, options: LogOptions): Promise<void> {
@@ -116,7 +117,8 @@ export interface LogDumpOptions extends LogOptions {
 }
 
 /**
- * `offline log dump DIR`: every frame and record, or those of one group; `from` and `to` leave out other entries. JSON: one document per line.
+ * `offline log dump DIR`: every frame and record, or those of one group; `from` and `to` leave out other entries. JSON:
+ * one document per line.
  * @throws RheaError CORRUPTION, after everything that can be read, when something could not; LOCKED, NOT_FOUND.
  */
 export async function logDump(context: Reporting, directory: string, options: LogDumpOptions): Promise<void> {

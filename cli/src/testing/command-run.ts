@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { Readable, Writable } from "node:stream";
 import type { CliEnvironment } from "../environment.js";
 
-// The await makes mocha import a test instead of requiring it. Otherwise the commands that are loaded on demand get a second copy of every
-// module, with a different RheaError class than the test's.
+// The await makes mocha import a test instead of requiring it. Otherwise the commands that are loaded on demand get a
+// second copy of every module, with a different RheaError class than the test's.
 const { runCli } = await import("../program.js");
 
 /** Runs a command line in virtual time, which passes only in `sleep`. */

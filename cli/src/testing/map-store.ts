@@ -9,7 +9,10 @@ interface Call {
   readonly isRead: boolean;
 }
 
-/** A correct store in a map, until a test replaces {@link MapStore.serve}. No time passes in it: TTLs and leases never end. */
+/**
+ * A correct store in a map, until a test replaces {@link MapStore.serve}. No time passes in it: TTLs and leases never
+ * end.
+ */
 export class MapStore {
   readonly values = new Map<string, string>();
   readonly sequences = new Map<string, number>();

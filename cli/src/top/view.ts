@@ -32,7 +32,9 @@ function storeView(info: StoreInfo) {
   };
 }
 
-/** The stores, the `limit` busiest regions (among equals the unhealthy, then the largest), and sums over all regions. */
+/**
+ * The stores, the `limit` busiest regions (among equals the unhealthy, then the largest), and sums over all regions.
+ */
 export function viewOf({ stores, operations, ...scan }: ClusterState, limit: number) {
   const regions = summarizeRegions(scan);
   type Region = (typeof regions)[number];

@@ -1,4 +1,7 @@
-/** Administration through PD: what operators, `rheactl` and tools ask for. Every call is idempotent and follows the leading member. */
+/**
+ * Administration through PD: what operators, `rheactl` and tools ask for. Every call is idempotent and follows the
+ * leading member.
+ */
 import { RheaError, fromLatin1, sleep, type Environment, type Scheduler } from "@rhea/common";
 import {
   numbersOutOfRange,
@@ -35,7 +38,10 @@ import { createRetainedDataCalls, type StoreKept } from "./retained-data.js";
 /** Who asks for a change: recorded with every operation. */
 export type Origin = "operator" | "user";
 
-/** Kinds of operations that can be asked for. `add-learner` adds a read replica that stays on its store until `remove-peer`. */
+/**
+ * Kinds of operations that can be asked for. `add-learner` adds a read replica that stays on its store until
+ * `remove-peer`.
+ */
 export type OperationKind =
   | "add-peer"
   | "add-learner"
@@ -54,7 +60,10 @@ export interface ChangeOptions extends CallOptions {
 export interface OperationRequest {
   readonly kind: OperationKind;
   readonly regionId: number;
-  /** add-peer, add-learner, transfer-leader: the target; remove-peer: whose peer; replace-peer: the new store, absent = PD chooses. */
+  /**
+   * add-peer, add-learner, transfer-leader: the target; remove-peer: whose peer; replace-peer: the new store, absent =
+   * PD chooses.
+   */
   readonly storeId?: number | undefined;
   /** replace-peer: the store whose peer goes. */
   readonly fromStoreId?: number | undefined;
@@ -85,7 +94,10 @@ export interface PdMemberInfo {
   readonly featureLevel: number;
 }
 
-/** The regions of a restarted store that stay out of raft until the stale-disk check shows that its disk was not rolled back. */
+/**
+ * The regions of a restarted store that stay out of raft until the stale-disk check shows that its disk was not rolled
+ * back.
+ */
 export interface StoreWait {
   readonly storeId: number;
   readonly regions: number;
@@ -105,8 +117,8 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   drainStore(storeId: number, options?: ChangeOptions): Promise<StoreInfo>;
   cancelDrain(storeId: number, options?: ChangeOptions): Promise<StoreInfo>;
   /**
-   * Makes a store without regions a tombstone. `force`: although it is up, or a region that has had no leader for `schedule.maxDownTimeMs` may have a
-   * peer there that PD never learned of.
+   * Makes a store without regions a tombstone. `force`: although it is up, or a region that has had no leader for
+   * `schedule.maxDownTimeMs` may have a peer there that PD never learned of.
    */
   removeStore(storeId: number, options?: ChangeOptions & { readonly force?: boolean }): Promise<StoreInfo>;
   /** Tells PD that a store's disk is gone: the store counts as dead from now on. */
@@ -122,8 +134,9 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** Ends {@link Admin.evictLeaders} at once. */
   releaseLeaders(storeId: number, options?: ChangeOptions): Promise<StoreInfo>;
   /**
-   * Overrides the labels (zone, rack, host) that a store registers with, also across its restarts. An empty value removes an override. Rejects with
-   * NOT_FOUND, OPERATION_REFUSED (a tombstone), INVALID_ARGUMENT (a label without a name).
+   * Overrides the labels (zone, rack, host) that a store registers with, also across its restarts. An empty value
+   * removes an override. Rejects with NOT_FOUND, OPERATION_REFUSED (a tombstone), INVALID_ARGUMENT (a label without a
+   * name).
    */
   setStoreLabels(
     storeId: number,
@@ -133,15 +146,19 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** PD's members that are not removed, by id. */
   members(options?: CallOptions): Promise<PdMemberInfo[]>;
   /**
-   * Takes a member out of PD permanently; resolves when it is out. Unknown or removed already is fine. Rejects with OPERATION_REFUSED where the voters
-   * left would have no live majority.
+   * Takes a member out of PD permanently; resolves when it is out. Unknown or removed already is fine. Rejects with
+   * OPERATION_REFUSED where the voters left would have no live majority.
    */
   removeMember(name: string, options?: ChangeOptions): Promise<void>;
-  /** Moves PD's leadership to a member. Rejects with NOT_FOUND, OPERATION_REFUSED (not a voter, or unreachable), TRANSFER_FAILED. */
+  /**
+   * Moves PD's leadership to a member. Rejects with NOT_FOUND, OPERATION_REFUSED (not a voter, or unreachable),
+   * TRANSFER_FAILED.
+   */
   transferPdLeader(name: string, options?: ChangeOptions): Promise<void>;
   /**
-   * Regions in key order. An absent bound is the end of the keyspace; `limit` default 10,000. For a moment after a split one half is missing. If
-   * that is the region of `startKey` it is waited for, up to 2 s, except with `withHealth`, which shows what PD knows now.
+   * Regions in key order. An absent bound is the end of the keyspace; `limit` default 10,000. For a moment after a
+   * split one half is missing. If that is the region of `startKey` it is waited for, up to 2 s, except with
+   * `withHealth`, which shows what PD knows now.
    */
   regions(
     options?: CallOptions & {
@@ -164,35 +181,41 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** Asks for a change. Repeating one that is done or in progress succeeds. */
   addOperation(request: OperationRequest, options?: CallOptions): Promise<AddOperationResponse>;
   /**
-   * Asks to merge a region into a neighbour: `into`, or one that PD chooses. The region moves to the neighbour's stores first, and its id ends with the
-   * merge. Resolves when PD has accepted it: follow it with {@link Admin.operations}. Rejects with NOT_FOUND, CONF_CHANGE_BUSY, or OPERATION_REFUSED
-   * (no neighbours, too large together, a peer is down, the cluster is not upgraded yet).
+   * Asks to merge a region into a neighbour: `into`, or one that PD chooses. The region moves to the neighbour's stores
+   * first, and its id ends with the merge. Resolves when PD has accepted it: follow it with {@link Admin.operations}.
+   * Rejects with NOT_FOUND, CONF_CHANGE_BUSY, or OPERATION_REFUSED (no neighbours, too large together, a peer is down,
+   * the cluster is not upgraded yet).
    */
   merge(
     regionId: number,
     options?: ChangeOptions & { readonly into?: number | undefined },
   ): Promise<AddOperationResponse>;
   cancelOperation(operationId: number, options?: ChangeOptions): Promise<Operation | null>;
-  /** Asks a store directly how many of its regions wait for the stale-disk check. `address` is its client `host:port`. */
+  /**
+   * Asks a store directly how many of its regions wait for the stale-disk check. `address` is its client `host:port`.
+   */
   storeWait(address: string, options?: CallOptions): Promise<StoreWait>;
   /**
-   * Skips a store's stale-disk check. If its disk was rolled back, acknowledged writes may be lost: use this only if the disk is known to be current,
-   * and neither PD nor the missing stores can be brought back. Returns what was waiting.
+   * Skips a store's stale-disk check. If its disk was rolled back, acknowledged writes may be lost: use this only if
+   * the disk is known to be current, and neither PD nor the missing stores can be brought back. Returns what was
+   * waiting.
    */
   endStoreWait(address: string, storeId: number, options?: ChangeOptions): Promise<StoreWait>;
   /** The data of removed replicas that the store at `host:port` still retains. Works without PD. */
   keptOn(address: string): StoreKept;
   /**
-   * For a PD that has lost its metadata: returns what the stores report, and with `preview: false` rebuilds the metadata from it. `incomplete` allows
-   * that while stores are unreachable or ranges have no leader. `since` identifies the loss that a preview showed. Rejects with OPERATION_REFUSED if PD
-   * has its metadata, or the reports conflict.
+   * For a PD that has lost its metadata: returns what the stores report, and with `preview: false` rebuilds the
+   * metadata from it. `incomplete` allows that while stores are unreachable or ranges have no leader. `since`
+   * identifies the loss that a preview showed. Rejects with OPERATION_REFUSED if PD has its metadata, or the reports
+   * conflict.
    */
   rebuildRecords(
     options: CallOptions & { readonly preview: boolean; readonly incomplete?: boolean; readonly since?: number },
   ): Promise<RebuildRecordsResponse>;
   /**
-   * Has the replicas of a region compared with each other, at the same log index, and those that differ replaced. Reads all of the region on every
-   * store, in the background: `timeoutMs` default 900,000. Rejects with NOT_FOUND, OPERATION_REFUSED (a store is too old), LEADER_NOT_AVAILABLE.
+   * Has the replicas of a region compared with each other, at the same log index, and those that differ replaced. Reads
+   * all of the region on every store, in the background: `timeoutMs` default 900,000. Rejects with NOT_FOUND,
+   * OPERATION_REFUSED (a store is too old), LEADER_NOT_AVAILABLE.
    */
   compareRegion(regionId: number, options?: Pick<CallOptions, "timeoutMs">): Promise<RegionComparison>;
   close(): void;
@@ -234,7 +257,9 @@ function memberInfo(member: PdMember): PdMemberInfo {
   };
 }
 
-/** Creates the admin API. `timeoutMs` is the default for each call; `net` is for the calls that go directly to stores. */
+/**
+ * Creates the admin API. `timeoutMs` is the default for each call; `net` is for the calls that go directly to stores.
+ */
 export function createAdminCalls(
   pd: PdClient,
   timeoutMs: number,

@@ -4,7 +4,10 @@ import { PdMethods, VerifyMethods } from "@rhea/proto";
 import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
 import { createAdmin } from "../client.js";
 
-/** Compares region 5. PD names `leaders` in turn, then the last again; 0: none. Store 1 refuses with `refusal`, store 2 answers. */
+/**
+ * Compares region 5. PD names `leaders` in turn, then the last again; 0: none. Store 1 refuses with `refusal`, store 2
+ * answers.
+ */
 async function compare(leaders: number[], refusal: RheaError) {
   const time = new VirtualTime();
   const net = new TestNet(time, 0);

@@ -1,4 +1,7 @@
-/** The consistency check behind `admin.compareRegion`: asks the region's leader to compare its replicas, and retries across leader changes. */
+/**
+ * The consistency check behind `admin.compareRegion`: asks the region's leader to compare its replicas, and retries
+ * across leader changes.
+ */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { PdMethods, VerifyMethods } from "@rhea/proto";
 import type { PdClient } from "./pd-client.js";
@@ -16,8 +19,8 @@ export interface ComparedReplica {
 export interface RegionComparison {
   readonly regionId: number;
   /**
-   * `equal`: all compared replicas match. `replaced`: a quorum matches, and the divergent replicas are out of service until PD replaces them.
-   * `disputed`: no quorum matches, so nothing was done.
+   * `equal`: all compared replicas match. `replaced`: a quorum matches, and the divergent replicas are out of service
+   * until PD replaces them. `disputed`: no quorum matches, so nothing was done.
    */
   readonly verdict: "equal" | "replaced" | "disputed";
   /** The log index at which they were compared. */

@@ -29,7 +29,10 @@ export interface GuestRequest {
   readonly name?: string | undefined;
   /** With TLS: the CAs that sign its certificates, in PEM. They are trusted for this cluster alone. */
   readonly authorities?: string | undefined;
-  /** True if its stores hold data: it is then served after `rebuildRecords`. Required by a PD that has ever lost its metadata. */
+  /**
+   * True if its stores hold data: it is then served after `rebuildRecords`. Required by a PD that has ever lost its
+   * metadata.
+   */
   readonly hasData?: boolean | undefined;
   /** Default "user". */
   readonly origin?: "operator" | "user";
@@ -43,7 +46,10 @@ export interface GuestAdmin {
    * where a member of PD is too old, PD has 100 guests, or the id was removed.
    */
   addGuest(guest: GuestRequest, options?: CallOptions): Promise<void>;
-  /** Deletes a guest cluster's metadata; its id is never served again. `force`: although its stores are running. Rejects with NOT_FOUND, OPERATION_REFUSED. */
+  /**
+   * Deletes a guest cluster's metadata; its id is never served again. `force`: although its stores are running. Rejects
+   * with NOT_FOUND, OPERATION_REFUSED.
+   */
   removeGuest(
     clusterId: number,
     options?: CallOptions & { readonly force?: boolean; readonly origin?: "operator" | "user" },

@@ -1,4 +1,7 @@
-/** Admin calls for keyspaces (virtual etcd clusters, one region each). Any store forwards them to the keyspace's leader. All are idempotent. */
+/**
+ * Admin calls for keyspaces (virtual etcd clusters, one region each). Any store forwards them to the keyspace's leader.
+ * All are idempotent.
+ */
 import { RheaError, randomClusterId, fromLatin1, sleep, toLatin1, type Environment } from "@rhea/common";
 import {
   ALL_KEYSPACES,
@@ -50,7 +53,10 @@ export interface KeyspaceChange extends KeyspaceSettingsInit {
   readonly owner?: string | undefined;
 }
 
-/** Calls reject with INVALID_ARGUMENT, VERSION_UNSUPPORTED (the cluster is not upgraded yet), or the last store's error when their time is over. */
+/**
+ * Calls reject with INVALID_ARGUMENT, VERSION_UNSUPPORTED (the cluster is not upgraded yet), or the last store's error
+ * when their time is over.
+ */
 export interface KeyspaceAdmin {
   /** Rejects with ALREADY_EXISTS, also while one of that name is being deleted. */
   create(name: string, keyspace?: NewKeyspace, options?: CallOptions): Promise<KeyspaceInfo>;
@@ -60,11 +66,15 @@ export interface KeyspaceAdmin {
   names(options?: CallOptions): Promise<string[]>;
   /** Rejects with NOT_FOUND. */
   configure(keyspace: KeyspaceRef, change: KeyspaceChange, options?: CallOptions): Promise<KeyspaceInfo>;
-  /** Resolves when the keyspace has stopped serving; its rows are deleted in the background. Succeeds if it does not exist. */
+  /**
+   * Resolves when the keyspace has stopped serving; its rows are deleted in the background. Succeeds if it does not
+   * exist.
+   */
   delete(keyspace: KeyspaceRef, options?: CallOptions): Promise<void>;
   /**
-   * Adds encoded etcd `LeaseGrantRequest`s and `KeyValue`s, under 2 MiB and 1,024 together, to one that is loading. A key's lease must be there before it or
-   * come with it. Rejects with NOT_FOUND, OPERATION_REFUSED (not loading, or over its quota).
+   * Adds encoded etcd `LeaseGrantRequest`s and `KeyValue`s, under 2 MiB and 1,024 together, to one that is loading. A
+   * key's lease must be there before it or come with it. Rejects with NOT_FOUND, OPERATION_REFUSED (not loading, or
+   * over its quota).
    * `endedLeases` are encoded `LeaseRevokeRequest`s, which delete loaded leases with their keys (feature level 9).
    */
   load(
@@ -76,11 +86,19 @@ export interface KeyspaceAdmin {
     },
     options?: CallOptions,
   ): Promise<KeyspaceInfo>;
-  /** Gives a loading keyspace all its users and roles and its auth switch, once. Needs feature level 8. Rejects with NOT_FOUND, OPERATION_REFUSED. */
+  /**
+   * Gives a loading keyspace all its users and roles and its auth switch, once. Needs feature level 8. Rejects with
+   * NOT_FOUND, OPERATION_REFUSED.
+   */
   loadAuth(keyspace: KeyspaceRef, auth: KeyspaceAuthInit, options?: CallOptions): Promise<KeyspaceInfo>;
-  /** Sets the password of an etcd user from its bcrypt hash, which ends that user's tokens. Needs feature level 8. Rejects with NOT_FOUND. */
+  /**
+   * Sets the password of an etcd user from its bcrypt hash, which ends that user's tokens. Needs feature level 8.
+   * Rejects with NOT_FOUND.
+   */
   setPasswordHash(keyspace: KeyspaceRef, user: string, hash: string, options?: CallOptions): Promise<KeyspaceInfo>;
-  /** Ends the loading. It serves from `revision` on, which is above that of every key; all before counts as compacted. */
+  /**
+   * Ends the loading. It serves from `revision` on, which is above that of every key; all before counts as compacted.
+   */
   open(keyspace: KeyspaceRef, revision: number, options?: CallOptions): Promise<KeyspaceInfo>;
 }
 
@@ -144,7 +162,10 @@ function levelNeededBy(request: ManageKeyspaceRequestInit): { level: number; wha
     : undefined;
 }
 
-/** Starts with the store that responded last: a restore makes hundreds of calls, and must not wait for a hung store each time. */
+/**
+ * Starts with the store that responded last: a restore makes hundreds of calls, and must not wait for a hung store each
+ * time.
+ */
 async function callAnyStore(
   pd: PdClient,
   { scheduler, rng, clock, last }: Dependencies & { readonly last: { address: string } },

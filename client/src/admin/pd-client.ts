@@ -1,5 +1,6 @@
 /**
- * Calls PD: finds its leader, follows leader hints, and retries within a deadline. Used by the admin API, the router and timestamps.
+ * Calls PD: finds its leader, follows leader hints, and retries within a deadline. Used by the admin API, the router
+ * and timestamps.
  */
 import { isWrongEndpoint, RheaError, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
@@ -36,9 +37,9 @@ export class PdClient {
   }
 
   /**
-   * Calls PD's leader, and retries on broken connections, leader changes and retryable errors; all of PD's calls are idempotent. An address that
-   * belongs to another cluster or service is skipped. Rejects with PD's error, CLUSTER_MISMATCH if there are only such addresses, or DEADLINE_EXCEEDED
-   * naming what was tried.
+   * Calls PD's leader, and retries on broken connections, leader changes and retryable errors; all of PD's calls are
+   * idempotent. An address that belongs to another cluster or service is skipped. Rejects with PD's error,
+   * CLUSTER_MISMATCH if there are only such addresses, or DEADLINE_EXCEEDED naming what was tried.
    */
   call<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
@@ -161,12 +162,18 @@ export class PdClient {
     return true;
   }
 
-  /** Only the first call that fails at an address advances: if each did, concurrent calls could wrap around to the same member. */
+  /**
+   * Only the first call that fails at an address advances: if each did, concurrent calls could wrap around to the same
+   * member.
+   */
   #advanceFrom(address: string): void {
     if (this.#addresses[this.#leader] === address) this.#leader = (this.#leader + 1) % this.#addresses.length;
   }
 
-  /** A channel that is still connecting is kept: when many clients connect at once, restarting handshakes slows all of them. */
+  /**
+   * A channel that is still connecting is kept: when many clients connect at once, restarting handshakes slows all of
+   * them.
+   */
   #isOpening(address: string): boolean {
     const channel = this.#channels.get(address);
     const openedMs = channel && this.#openedMs.get(channel);

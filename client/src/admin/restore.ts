@@ -6,13 +6,19 @@ import type { PdClient } from "./pd-client.js";
 /** The calls that `rheactl restore` makes to PD. `clusterInfo` reports their state as `restore` and `restoredFrom`. */
 export interface RestoreAdmin {
   /**
-   * Closes the cluster: PD issues no timestamps, and stores answer SERVER_BUSY to clients without `forRestore`. `backup` names what is restored.
-   * Rejects with OPERATION_REFUSED while a restore of another backup is unfinished, unless `force` is set, and with VERSION_UNSUPPORTED below feature level 8.
+   * Closes the cluster: PD issues no timestamps, and stores answer SERVER_BUSY to clients without `forRestore`.
+   * `backup` names what is restored. Rejects with OPERATION_REFUSED while a restore of another backup is unfinished,
+   * unless `force` is set, and with VERSION_UNSUPPORTED below feature level 8.
    */
   beginRestore(backup: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
-  /** Opens the cluster again. Rejects with OPERATION_REFUSED while a restore of another backup is unfinished, unless `force` is set. */
+  /**
+   * Opens the cluster again. Rejects with OPERATION_REFUSED while a restore of another backup is unfinished, unless
+   * `force` is set.
+   */
   endRestore(backup: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
-  /** Ensures that later timestamps are at `physicalMs` (Unix ms) or above. It never lowers them, and cannot be undone. */
+  /**
+   * Ensures that later timestamps are at `physicalMs` (Unix ms) or above. It never lowers them, and cannot be undone.
+   */
   raiseTimestamps(physicalMs: number, options?: CallOptions): Promise<void>;
 }
 

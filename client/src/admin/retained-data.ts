@@ -1,8 +1,14 @@
-/** Admin calls for retained data: the rows of removed replicas that a store has not deleted yet. They go directly to the store, so they work without PD. */
+/**
+ * Admin calls for retained data: the rows of removed replicas that a store has not deleted yet. They go directly to the
+ * store, so they work without PD.
+ */
 import { RheaError, errorFromWire, type Net, type RpcChannel } from "@rhea/common";
 import { KvMethods, type KeptRange, type KeptRequestInit, type KeptRow, type KeptRowsRequestInit } from "@rhea/proto";
 
-/** One store's retained data: the rows of its removed replicas. Calls reject with the store's error (NOT_FOUND), UNAVAILABLE or DEADLINE_EXCEEDED. */
+/**
+ * One store's retained data: the rows of its removed replicas. Calls reject with the store's error (NOT_FOUND),
+ * UNAVAILABLE or DEADLINE_EXCEEDED.
+ */
 export interface StoreKept {
   list(): Promise<KeptRange[]>;
   /** Retains the data for `ms` from now; by default until it is dropped. */

@@ -4,8 +4,8 @@ import type { CallOptions } from "../options.js";
 import type { PdClient } from "./pd-client.js";
 
 /**
- * Rejects with INVALID_ARGUMENT or VERSION_UNSUPPORTED. The servers' checks are not enough: the codec truncates a fraction, and an older
- * server ignores the field.
+ * Rejects with INVALID_ARGUMENT or VERSION_UNSUPPORTED. The servers' checks are not enough: the codec truncates a
+ * fraction, and an older server ignores the field.
  */
 export async function checkWeights(
   pd: PdClient,

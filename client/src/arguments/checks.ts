@@ -1,7 +1,9 @@
 /** Type checks for single arguments, for callers without a compiler. */
 import { RheaError } from "@rhea/common";
 
-/** Throws INVALID_ARGUMENT unless the value is acceptable. `path` names it in the message, such as `put: options.ttlMs`. */
+/**
+ * Throws INVALID_ARGUMENT unless the value is acceptable. `path` names it in the message, such as `put: options.ttlMs`.
+ */
 export type Check = (value: unknown, path: string) => void;
 
 /** Whether the value can be read as named properties. Instances of the caller's own classes can. */
@@ -56,7 +58,10 @@ export const labels = expecting(
   'a string for each label, such as { zone: "a" }',
   (value) => isObject(value) && Object.values(value).every((label) => typeof label === "string"),
 );
-/** An unsigned integer that is encoded as it is. The encoder reads a string of digits correctly, and turns anything else into another number. */
+/**
+ * An unsigned integer that is encoded as it is. The encoder reads a string of digits correctly, and turns anything else
+ * into another number.
+ */
 export const unsigned = expecting(
   "a whole number from 0 to 2^53 - 1",
   (value) => typeof value !== "bigint" && /^\d+$/.test(String(value)) && Number.isSafeInteger(Number(value)),

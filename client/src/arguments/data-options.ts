@@ -91,7 +91,10 @@ const ORDER_NAMES = "reverse reversed desc descending backward backwards order s
 const isDescending = (value: unknown, { reverse, desc }: Readonly<Record<string, unknown>>): boolean =>
   (reverse ?? desc) === 1 || /^(?:true|-1$|desc|rev|back|prev)/i.test(String(value));
 
-/** Options with which etcd turns a call on one key into a call on a range. The options of a scan may be reused for its keys, so they pass. */
+/**
+ * Options with which etcd turns a call on one key into a call on a range. The options of a scan may be reused for its
+ * keys, so they pass.
+ */
 export function rangeRefusals(call: string): UnsupportedOption[] {
   return [
     {

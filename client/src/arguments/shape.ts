@@ -1,13 +1,17 @@
 /**
- * Checks the properties of an options object or list entry. An unknown property is refused only if it evidently asks for something that
- * would not happen. All others pass, because callers add fields of their own and share one object between calls.
+ * Checks the properties of an options object or list entry. An unknown property is refused only if it evidently asks
+ * for something that would not happen. All others pass, because callers add fields of their own and share one object
+ * between calls.
  */
 import { RheaError } from "@rhea/common";
 import { isObject, mismatch, type Check } from "./checks.js";
 
 type Properties = Readonly<Record<string, unknown>>;
 
-/** A property's check, optionally with the names that other libraries use for it, separated by spaces. Null and undefined are not checked. */
+/**
+ * A property's check, optionally with the names that other libraries use for it, separated by spaces. Null and
+ * undefined are not checked.
+ */
 export type Field = Check | readonly [check: Check, aliases: string];
 
 /** Properties that a call must not ignore. */
@@ -31,7 +35,10 @@ const UNIT = /^(?:in)?(?:[mnu]?s|m?secs?|(?:milli)?seconds?|millis|mins?|minutes
 const normalize = (name: string): string => name.toLowerCase().replace(/[-_.]/g, "");
 const listed = (names: string): string[] => names.split(" ").map(normalize);
 
-/** Whether one letter is inserted, deleted, replaced or swapped with the next. `label` for `labels` is another word, not a typo. */
+/**
+ * Whether one letter is inserted, deleted, replaced or swapped with the next. `label` for `labels` is another word, not
+ * a typo.
+ */
 function isTypo(given: string, name: string): boolean {
   if (`${given}s` === name) return false;
   let at = 0;

@@ -47,8 +47,8 @@ export function crossRegionOperation(
 }
 
 /**
- * For commands that older clusters run within one region. If the keys lie in several, the command becomes a transaction; below
- * feature level 8 it is rejected with INVALID_ARGUMENT and `advice`.
+ * For commands that older clusters run within one region. If the keys lie in several, the command becomes a
+ * transaction; below feature level 8 it is rejected with INVALID_ARGUMENT and `advice`.
  */
 export function sendAtomic(
   ctx: CallContext,

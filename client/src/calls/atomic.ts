@@ -1,4 +1,7 @@
-/** `atomic`: builds a transaction and sends it as one command. The stores coordinate it, so a client that dies blocks nothing. */
+/**
+ * `atomic`: builds a transaction and sends it as one command. The stores coordinate it, so a client that dies blocks
+ * nothing.
+ */
 import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
 import { TRANSACTION_LIMITS, TxnOp, TxnResult } from "@rhea/proto";
 import { isObject } from "../arguments/checks.js";
@@ -43,8 +46,9 @@ export interface TransactionResult {
 }
 
 /**
- * A transaction under construction. Each method adds an operation and returns the same object, or throws for an invalid argument.
- * Checks and gets see the state before the writes, in whatever order they were added. The last write of a key wins.
+ * A transaction under construction. Each method adds an operation and returns the same object, or throws for an invalid
+ * argument. Checks and gets see the state before the writes, in whatever order they were added. The last write of a key
+ * wins.
  */
 export interface Transaction {
   /** Requires the key to have this value or `{ version }`, or with undefined, to be absent. Needs only a read grant. */
@@ -60,15 +64,18 @@ export interface Transaction {
   put(key: Key, value: Value, options?: { readonly ttlMs?: number | undefined }): Transaction;
   delete(key: Key): Transaction;
   /**
-   * Applies all operations or none, at most once for each call. Rejects with BATCH_TOO_LARGE beyond {@link TRANSACTION_LIMITS}, which
-   * changes nothing, and otherwise as any write does.
+   * Applies all operations or none, at most once for each call. Rejects with BATCH_TOO_LARGE beyond
+   * {@link TRANSACTION_LIMITS}, which changes nothing, and otherwise as any write does.
    */
   commit(options?: CallOptions): Promise<TransactionResult>;
 }
 
 /** The client's call for transactions. */
 export interface AtomicCalls {
-  /** Begins a strictly serializable transaction on keys of any regions. Nothing is sent before `commit`. Needs feature level 8. */
+  /**
+   * Begins a strictly serializable transaction on keys of any regions. Nothing is sent before `commit`. Needs feature
+   * level 8.
+   */
   atomic(): Transaction;
 }
 

@@ -40,9 +40,9 @@ export type BatchValue = Buffer | boolean | number | Sequence | undefined;
 /** The batch call of the client. */
 export interface BatchCalls {
   /**
-   * Runs operations of several kinds; results in call order, each settled on its own; not atomic. Reads and writes form groups that run
-   * one after the other, in parallel within a group; a write to a key that the group has already begins a new one, so that operations on
-   * the same key happen in call order.
+   * Runs operations of several kinds; results in call order, each settled on its own; not atomic. Reads and writes form
+   * groups that run one after the other, in parallel within a group; a write to a key that the group has already begins
+   * a new one, so that operations on the same key happen in call order.
    */
   batch(
     operations: readonly BatchOperation[],

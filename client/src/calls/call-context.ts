@@ -1,4 +1,7 @@
-/** What the data calls share: their dependencies, and helpers that submit an operation, encode its command and decode its result. */
+/**
+ * What the data calls share: their dependencies, and helpers that submit an operation, encode its command and decode
+ * its result.
+ */
 import { RheaError, type Clock, type Scheduler, errorFromWire } from "@rhea/common";
 import {
   Command,

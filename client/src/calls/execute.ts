@@ -1,4 +1,7 @@
-/** `execute`: calls a stored procedure, a JavaScript function that every replica runs. One that escapes the sandbox can make replicas diverge. */
+/**
+ * `execute`: calls a stored procedure, a JavaScript function that every replica runs. One that escapes the sandbox can
+ * make replicas diverge.
+ */
 import { RheaError, asBuffer, toLatin1 } from "@rhea/common";
 import { CommandKind, callProblem } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key } from "../keys.js";
@@ -20,9 +23,9 @@ export interface ProcedureCall {
 /** The client's call for procedures. */
 export interface ExecuteCalls {
   /**
-   * Runs a procedure atomically, at most once, and resolves with what it returns (docs/guides/procedures.md). Rejects with PROCEDURE_FAILED if it throws or
-   * goes over a limit, which changes nothing; PROCEDURE_NOT_FOUND if a store of the region lacks it; INVALID_ARGUMENT for keys in several regions
-   * below feature level 8.
+   * Runs a procedure atomically, at most once, and resolves with what it returns (docs/guides/procedures.md). Rejects
+   * with PROCEDURE_FAILED if it throws or goes over a limit, which changes nothing; PROCEDURE_NOT_FOUND if a store of
+   * the region lacks it; INVALID_ARGUMENT for keys in several regions below feature level 8.
    */
   execute(call: ProcedureCall, options?: CallOptions): Promise<string | undefined>;
 }

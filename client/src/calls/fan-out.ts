@@ -58,7 +58,10 @@ export interface FanOutWork<P extends Piece> {
   onResponse(pieces: readonly P[], result: KvResult, operation: Operation): void;
 }
 
-/** Runs a call on all its regions, and resolves with the failed parts once all have ended. A read's first failure cancels its other parts. */
+/**
+ * Runs a call on all its regions, and resolves with the failed parts once all have ended. A read's first failure
+ * cancels its other parts.
+ */
 export function fanOut<P extends Piece>(
   ctx: CallContext,
   pieces: readonly P[],

@@ -1,6 +1,7 @@
 /**
- * `putAll` and `deleteAll` of any length. Each region's part is one atomic command if it fits into one. A part that does not fit is sent in
- * batches, one after the other, so the stores' limits on a command hold and the last entry of a key wins.
+ * `putAll` and `deleteAll` of any length. Each region's part is one atomic command if it fits into one. A part that
+ * does not fit is sent in batches, one after the other, so the stores' limits on a command hold and the last entry of a
+ * key wins.
  */
 import { setMaxListeners } from "node:events";
 import { RheaError } from "@rhea/common";
@@ -59,7 +60,10 @@ function batchSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
   return derived;
 }
 
-/** Stops at the first batch that fails, and reports the entries after it as not written. `deadlineMs`: monotonic, or Infinity. */
+/**
+ * Stops at the first batch that fails, and reports the entries after it as not written. `deadlineMs`: monotonic, or
+ * Infinity.
+ */
 async function writeInBatches(
   ctx: CallContext,
   part: Failure,

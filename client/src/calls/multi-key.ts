@@ -42,21 +42,26 @@ export interface MultiKeyCalls {
   /** Values in the order of `keys`, undefined where a key is absent. By default all are of one instant. */
   multiGet(keys: readonly Key[], options?: ConsistentReadOptions): Promise<(Buffer | undefined)[]>;
   /**
-   * Writes any number of entries; if a key is listed twice, its last entry wins. The entries of one region are written atomically if they are
-   * at most 16,384 keys and 8 MiB with the same TTL. Otherwise they are sent in several batches: the call's `timeoutMs` covers all of them, and
-   * without it each batch gets the client's. Rejects with `PartialWriteError` if any part failed.
+   * Writes any number of entries; if a key is listed twice, its last entry wins. The entries of one region are written
+   * atomically if they are at most 16,384 keys and 8 MiB with the same TTL. Otherwise they are sent in several batches:
+   * the call's `timeoutMs` covers all of them, and without it each batch gets the client's. Rejects with
+   * `PartialWriteError` if any part failed.
    */
   putAll(entries: readonly PutEntry[], options?: WriteOptions): Promise<void>;
   /** Deletes any number of keys. Atomicity, timeouts and errors are those of {@link MultiKeyCalls.putAll}. */
   deleteAll(keys: readonly Key[], options?: CallOptions): Promise<void>;
-  /** Deletes a range, atomically per region, not across. The range needs at least one field; `{ prefix: "" }` is all keys. */
+  /**
+   * Deletes a range, atomically per region, not across. The range needs at least one field; `{ prefix: "" }` is all
+   * keys.
+   */
   deleteRange(range: KeyRange, options?: CallOptions): Promise<void>;
   /** Deletes [start, end), atomically per region, not across. An absent bound is the end of the keyspace. */
   deleteRange(start: Key | undefined, end: Key | undefined, options?: CallOptions): Promise<void>;
   /**
-   * Writes all updates if all expectations hold, and says whether it did. Atomic across regions; at most 16,384 keys and 8 MiB.
-   * Below feature level 8 all keys must lie in one region, else INVALID_ARGUMENT.
-   * `perRegion`: decides and writes region by region instead; true only if all of them did. The limits then apply per region.
+   * Writes all updates if all expectations hold, and says whether it did. Atomic across regions; at most 16,384 keys
+   * and 8 MiB. Below feature level 8 all keys must lie in one region, else INVALID_ARGUMENT.
+   * `perRegion`: decides and writes region by region instead; true only if all of them did. The limits then apply per
+   * region.
    */
   compareAndPutAll(
     entries: readonly CompareAndPutEntry[],
@@ -87,7 +92,10 @@ function commonTtl(entries: readonly CompareAndPutEntry[], callTtlMs: number | u
 
 type RangeDeletion = KeyRange & CallOptions;
 
-/** Merges the arguments of either form of `deleteRange`. A range field counts wherever it is given: dropping it would delete too much. */
+/**
+ * Merges the arguments of either form of `deleteRange`. A range field counts wherever it is given: dropping it would
+ * delete too much.
+ */
 function rangeDeletion(first: Key | RangeDeletion | undefined, second: unknown, third?: RangeDeletion): RangeDeletion {
   const range = isObject(first) ? (first as RangeDeletion) : ({ start: first, end: second } as RangeDeletion);
   const options = (range === first ? (second as RangeDeletion | undefined) : third) ?? {};

@@ -1,8 +1,9 @@
 /**
- * Reads a whole range, several regions at a time. Routes only choose the split points: each page reports what is left of its part, so a stale route
- * costs time but never skips a key.
+ * Reads a whole range, several regions at a time. Routes only choose the split points: each page reports what is left
+ * of its part, so a stale route costs time but never skips a key.
  *
- * Invariant: the pages that were read, the parts in progress and the parts that wait cover the range, and no two overlap.
+ * Invariant: the pages that were read, the parts in progress and the parts that wait cover the range, and no two
+ * overlap.
  */
 import { RheaError, coversRange } from "@rhea/common";
 import type { Range } from "../keys.js";

@@ -20,7 +20,9 @@ export interface WriteTarget {
 export interface WriteOutcome {
   /** Certainly written. */
   readonly applied: readonly WriteTarget[];
-  /** Certainly not written, and never will be by this call: an expectation did not hold, or nothing of it reached a log. */
+  /**
+   * Certainly not written, and never will be by this call: an expectation did not hold, or nothing of it reached a log.
+   */
   readonly notApplied: readonly WriteTarget[];
   /** Perhaps written: read them back before they are written again. */
   readonly unknown: readonly WriteTarget[];
@@ -37,14 +39,18 @@ export interface RegionFailure {
 }
 
 /**
- * A write over several regions of which some failed. `code` is that of the first failure; `failures` has one item per failed part, `outcome` says of
- * every key what became of it. `details.maybeApplied` is true unless it is certain that nothing was written.
+ * A write over several regions of which some failed. `code` is that of the first failure; `failures` has one item per
+ * failed part, `outcome` says of every key what became of it. `details.maybeApplied` is true unless it is certain that
+ * nothing was written.
  */
 export class PartialWriteError extends RheaError {
   readonly failures: readonly RegionFailure[];
   readonly outcome: WriteOutcome;
 
-  /** `outcome` may be the number of keys in the call instead. The lists of {@link PartialWriteError.outcome} are then empty. */
+  /**
+   * `outcome` may be the number of keys in the call instead. The lists of {@link PartialWriteError.outcome} are then
+   * empty.
+   */
   constructor(
     name: string,
     outcome: WriteOutcome | number,

@@ -9,7 +9,10 @@ import { writeList } from "./list-write.js";
 
 /** Which regions to raise (default: all), and how far. Every number defaults to 0, which changes nothing. */
 export interface RaiseOptions extends KeyRange, CallOptions {
-  /** Later revisions and fencing tokens are above this; at most 2^51. In a region that was below it, watches fail with COMPACTED. */
+  /**
+   * Later revisions and fencing tokens are above this; at most 2^51. In a region that was below it, watches fail with
+   * COMPACTED.
+   */
   readonly revision?: number | undefined;
   /** Sequences that were never used start at least here. */
   readonly sequenceFloor?: number | undefined;
@@ -19,9 +22,15 @@ export interface RaiseOptions extends KeyRange, CallOptions {
   readonly keyspaceMargin?: number | undefined;
 }
 
-/** Calls for administrators, from feature level 8. They never lower a number. After a failure, repeat them with the same arguments. */
+/**
+ * Calls for administrators, from feature level 8. They never lower a number. After a failure, repeat them with the same
+ * arguments.
+ */
 export interface RaiseCalls {
-  /** Raises the counters of every region that overlaps the range, including for its keys outside the range. It cannot be undone. */
+  /**
+   * Raises the counters of every region that overlaps the range, including for its keys outside the range. It cannot be
+   * undone.
+   */
   raiseCounters(request: RaiseOptions): Promise<void>;
   /** Makes each sequence continue at `next` or above. Batches, timeouts and errors are those of `putAll`. */
   raiseSequences(

@@ -1,4 +1,6 @@
-/** Evaluates a transaction without writes in the client, on a consistent read. That takes no log entry and no intent. */
+/**
+ * Evaluates a transaction without writes in the client, on a consistent read. That takes no log entry and no intent.
+ */
 import { toLatin1 } from "@rhea/common";
 import { TRANSACTION_LIMITS, TxnOp, type KeyValue } from "@rhea/proto";
 import type { CallOptions } from "../options.js";

@@ -9,7 +9,10 @@ import { collectPages, iteratePages, readCurrentPage, withEntries } from "./scan
 
 /** The scanning calls of the client. */
 export interface ScanCalls {
-  /** All entries of a range in key order, by default at one instant. For ranges that do not fit in memory use {@link ScanCalls.iterator}. */
+  /**
+   * All entries of a range in key order, by default at one instant. For ranges that do not fit in memory use
+   * {@link ScanCalls.iterator}.
+   */
   scan(options?: ScanOptions): Promise<Entry[]>;
   /** The same range, greatest key first. */
   reverseScan(options?: ScanOptions): Promise<Entry[]>;

@@ -13,14 +13,17 @@ export interface SequenceEntry {
   readonly next: number;
 }
 
-/** Which sequences to list: those with a prefix, or those in [start, end). Default: all. `timeoutMs` is the time for one page. */
+/**
+ * Which sequences to list: those with a prefix, or those in [start, end). Default: all. `timeoutMs` is the time for one
+ * page.
+ */
 export interface SequencesOptions extends KeyRange, CallOptions {}
 
 /** The client's call for listing sequences. */
 export interface SequenceCalls {
   /**
-   * Lists, in key order, the sequences that were used since their last reset. Each page is linearizable; the whole list is not a snapshot.
-   * Rejects with VERSION_UNSUPPORTED if a store is too old to list sequences.
+   * Lists, in key order, the sequences that were used since their last reset. Each page is linearizable; the whole list
+   * is not a snapshot. Rejects with VERSION_UNSUPPORTED if a store is too old to list sequences.
    */
   sequences(options?: SequencesOptions): AsyncGenerator<SequenceEntry, void, undefined>;
 }

@@ -84,8 +84,8 @@ export interface SingleKeyCalls {
     options?: WriteOptions & Partial<VersionCondition>,
   ): Promise<{ readonly version: Version }>;
   /**
-   * Appends "," and `value` to the key's value, or writes `value` if the key is absent. Without `ttlMs` the key keeps its expiry. Rejects with
-   * VALUE_TOO_LARGE, and changes nothing, if the result would be over 6 MiB.
+   * Appends "," and `value` to the key's value, or writes `value` if the key is absent. Without `ttlMs` the key keeps
+   * its expiry. Rejects with VALUE_TOO_LARGE, and changes nothing, if the result would be over 6 MiB.
    */
   merge(key: Key, value: Value, options?: WriteOptions): Promise<void>;
   /** Writes only if the key is absent. Returns the existing value, undefined if the write took place. */
@@ -93,8 +93,8 @@ export interface SingleKeyCalls {
   /** Writes and returns the previous value, undefined if there was none. */
   getAndPut(key: Key, value: Value, options?: WriteOptions): Promise<Buffer | undefined>;
   /**
-   * Writes `update` if the value equals `expect`; returns whether it did. `expect` undefined: only if the key is absent. `update`
-   * undefined: delete.
+   * Writes `update` if the value equals `expect`; returns whether it did. `expect` undefined: only if the key is
+   * absent. `update` undefined: delete.
    */
   compareAndPut(
     key: Key,
@@ -105,8 +105,8 @@ export interface SingleKeyCalls {
   /** Deletes the key; fine if it is absent. With `version`, rejects with CONDITION_FAILED unless the key has it. */
   delete(key: Key, options?: CallOptions & Partial<VersionCondition>): Promise<void>;
   /**
-   * Takes `step` (1 to 2^53-1, default 1) numbers: [start, end), rising over all clients. Sequences have a namespace of their own and saturate at
-   * 2^53-1 instead of wrapping: then the block is shorter than asked for, in the end empty.
+   * Takes `step` (1 to 2^53-1, default 1) numbers: [start, end), rising over all clients. Sequences have a namespace of
+   * their own and saturate at 2^53-1 instead of wrapping: then the block is shorter than asked for, in the end empty.
    */
   getSequence(key: Key, step?: number, options?: CallOptions): Promise<Sequence>;
   /** Returns the next number that {@link SingleKeyCalls.getSequence} would give, without taking it. */

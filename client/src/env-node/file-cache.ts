@@ -1,4 +1,7 @@
-/** Caches store addresses in a file, so that a client can start while PD is down. It is rarely accessed, so synchronous I/O is fine. */
+/**
+ * Caches store addresses in a file, so that a client can start while PD is down. It is rarely accessed, so synchronous
+ * I/O is fine.
+ */
 import { createHash, randomUUID } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -9,7 +9,9 @@ import type { ClientEnvironment } from "../environment.js";
 import type { ConnectOptions } from "../options.js";
 import { fileCache } from "./file-cache.js";
 
-/** Timers that keep the process alive: the client sets them only while a call is outstanding, and a caller awaits it. */
+/**
+ * Timers that keep the process alive: the client sets them only while a call is outstanding, and a caller awaits it.
+ */
 const callScheduler: Scheduler = {
   setTimer(delayMs, run) {
     const timer = setTimeout(run, delayMs);
@@ -26,16 +28,19 @@ const warn = ({ message, code }: RheaError): void => process.emitWarning(message
 
 /** How a client in Node connects. */
 export interface Connection {
-  /** Mutual TLS: the cluster's CA, your certificate and key. The files are read again when they change. Absent: plain text. */
+  /**
+   * Mutual TLS: the cluster's CA, your certificate and key. The files are read again when they change. Absent: plain
+   * text.
+   */
   readonly tls?: TlsFiles | undefined;
   /**
-   * For tunnels: maps a cluster address to the address to connect to. Certificate checks and messages still use the cluster address. Called before each
-   * connection; default: no mapping.
+   * For tunnels: maps a cluster address to the address to connect to. Certificate checks and messages still use the
+   * cluster address. Called before each connection; default: no mapping.
    */
   readonly dial?: ((address: string) => string) | undefined;
   /**
-   * A folder in which `connect` keeps the addresses of the stores, so that a later client with the same options works while PD is down.
-   * It is made if it is missing. Absent or empty: nothing is kept.
+   * A folder in which `connect` keeps the addresses of the stores, so that a later client with the same options works
+   * while PD is down. It is made if it is missing. Absent or empty: nothing is kept.
    */
   readonly cacheDir?: string | undefined;
 }
@@ -54,8 +59,8 @@ function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientE
 /**
  * Connects to a cluster: resolves once it answers a first route lookup.
  *
- * @throws RheaError INVALID_ARGUMENT for wrong options, INVALID_CONFIG for TLS files that are invalid, CLUSTER_MISMATCH, DEADLINE_EXCEEDED
- * with the cause when nobody answers within `timeoutMs`.
+ * @throws RheaError INVALID_ARGUMENT for wrong options, INVALID_CONFIG for TLS files that are invalid,
+ *   CLUSTER_MISMATCH, DEADLINE_EXCEEDED with the cause when nobody answers within `timeoutMs`.
  */
 export async function connect(
   options: ConnectOptions & Connection,
@@ -74,7 +79,10 @@ export async function connect(
   return client;
 }
 
-/** Creates only the admin API, without connecting to stores. Throws INVALID_ARGUMENT for wrong options, INVALID_CONFIG for invalid TLS files. */
+/**
+ * Creates only the admin API, without connecting to stores. Throws INVALID_ARGUMENT for wrong options, INVALID_CONFIG
+ * for invalid TLS files.
+ */
 export function connectAdmin(
   options: Pick<ConnectOptions, "clusterId" | "timeoutMs"> & Connection & { readonly pd: readonly string[] },
   environment: Partial<ClientEnvironment> = {},

@@ -23,8 +23,9 @@ export interface Leadership {
 
 export interface Election {
   /**
-   * Waits until this candidate leads; by default without a limit. `candidate` (up to 1,024 bytes) is what `leader` shows as `context`. Each call
-   * is a candidate of its own. Rejects with LOCK_HELD after `timeoutMs`, and with CANCELLED.
+   * Waits until this candidate leads; by default without a limit. `candidate` (up to 1,024 bytes) is what `leader`
+   * shows as `context`. Each call is a candidate of its own. Rejects with LOCK_HELD after `timeoutMs`, and with
+   * CANCELLED.
    */
   campaign(candidate: Value, options?: Omit<AcquireOptions, "context">): Promise<Leadership>;
   /** Who leads; undefined: nobody. */

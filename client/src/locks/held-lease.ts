@@ -1,4 +1,7 @@
-/** Tracks and renews the lease of an acquired `Lock`, from the grant until it is released or lost. An ended lease never resumes. */
+/**
+ * Tracks and renews the lease of an acquired `Lock`, from the grant until it is released or lost. An ended lease never
+ * resumes.
+ */
 import { RheaError, type Clock, type Scheduler, type TimerHandle } from "@rhea/common";
 
 /** The share of a lease that the holder relies on. The rest covers clock drift and late timers. */
@@ -33,7 +36,10 @@ export class HeldLease {
   /** Why the last renewal failed, if it did. */
   #failure: RheaError | undefined;
 
-  /** `requestedMs` is a monotonic time before the request was first sent, because a deduplicated response can be of any age. */
+  /**
+   * `requestedMs` is a monotonic time before the request was first sent, because a deduplicated response can be of any
+   * age.
+   */
   constructor(options: HeldLeaseOptions, fencingToken: number, requestedMs: number) {
     this.#options = options;
     this.fencingToken = fencingToken;

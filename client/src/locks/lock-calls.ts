@@ -11,9 +11,14 @@ const ELECTION_LEASE_MS = 10_000;
 
 /** `lock` and `elect` send nothing, and throw INVALID_ARGUMENT or KEY_TOO_LARGE at once. */
 export interface LockCalls extends DetachedLockCalls {
-  /** Makes an acquirer of the lock `target`. Locks have a namespace of their own, and need the grant to write that key. */
+  /**
+   * Makes an acquirer of the lock `target`. Locks have a namespace of their own, and need the grant to write that key.
+   */
   lock(target: Key, options: LockOptions): Lock;
-  /** The election that is held through the lock `name`. `leaseMs` (default 10,000): how long a leader that died is waited for. */
+  /**
+   * The election that is held through the lock `name`. `leaseMs` (default 10,000): how long a leader that died is
+   * waited for.
+   */
   elect(name: Key, options?: { readonly leaseMs?: number | undefined }): Election;
 }
 

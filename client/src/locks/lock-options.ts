@@ -5,11 +5,15 @@ import { encodeValue, type Value } from "../keys.js";
 import { numberOption } from "../option-range.js";
 
 export interface LockOptions {
-  /** How long the lock stays taken after it was granted or renewed: 100 to 86,400,000 ms. The holder counts on 95 % of it. */
+  /**
+   * How long the lock stays taken after it was granted or renewed: 100 to 86,400,000 ms. The holder counts on 95 % of
+   * it.
+   */
   readonly leaseMs: number;
   /**
-   * Renews the lease until the lock is released: every third of the lease, or every `intervalMs` (10 to four fifths of the lease). What is left
-   * of the lease must outlast a change of the region's leader, about a second. Default false: the lease is a time limit.
+   * Renews the lease until the lock is released: every third of the lease, or every `intervalMs` (10 to four fifths of
+   * the lease). What is left of the lease must outlast a change of the region's leader, about a second. Default false:
+   * the lease is a time limit.
    */
   readonly watchdog?: boolean | { readonly intervalMs: number } | undefined;
 }
@@ -17,7 +21,10 @@ export interface LockOptions {
 export interface AcquireOptions {
   /** Shown to those who ask for the lock while you hold it; up to 1,024 bytes. A nested call does not change it. */
   readonly context?: Value | undefined;
-  /** How long to wait for the lock, in ms. 0: ask once, within the client's `timeoutMs`. Default: 0 for `tryLock`, no limit for `lock`. */
+  /**
+   * How long to wait for the lock, in ms. 0: ask once, within the client's `timeoutMs`. Default: 0 for `tryLock`, no
+   * limit for `lock`.
+   */
   readonly timeoutMs?: number | undefined;
   /** Cancels the call with CANCELLED. It has no effect on a lock that was granted. */
   readonly signal?: AbortSignal | undefined;
@@ -49,7 +56,10 @@ export function resolveLease(options: (LockOptions & AcquireOptions) | undefined
   };
 }
 
-/** Throws INVALID_ARGUMENT for an option that was given only to the wrong one of `kv.lock` and `tryLock`. One object may be passed to both. */
+/**
+ * Throws INVALID_ARGUMENT for an option that was given only to the wrong one of `kv.lock` and `tryLock`. One object may
+ * be passed to both.
+ */
 export function refuseMisplaced(lease: Lease, options: AcquireOptions & Partial<LockOptions>): void {
   const dropped = lease.unused.find((name) => options[name] === undefined);
   if (dropped !== undefined)

@@ -67,7 +67,10 @@ export class LockRequests {
     );
   }
 
-  /** Waits at the leader for a few seconds, at most until `untilMs`; true if the lock seems free. `sinceMs`: when the caller began. Both monotonic. */
+  /**
+   * Waits at the leader for a few seconds, at most until `untilMs`; true if the lock seems free. `sinceMs`: when the
+   * caller began. Both monotonic.
+   */
   waitUntilFree(sinceMs: number, untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { clock } = this.#ctx;
     const beganMs = clock.monotonicMs();

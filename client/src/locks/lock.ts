@@ -1,4 +1,7 @@
-/** The client side of a distributed lock. Reentrancy is counted here, not by the store, so a lost response cannot corrupt the count. */
+/**
+ * The client side of a distributed lock. Reentrancy is counted here, not by the store, so a lost response cannot
+ * corrupt the count.
+ */
 import { EventEmitter } from "node:events";
 import { RheaError, sleep, type ErrorCode, type Rng, type Scheduler } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
@@ -50,8 +53,8 @@ interface Attempt {
 }
 
 /**
- * One acquirer of a lock; made by `kv.lock`. It is reentrant, so tasks that share this object do not exclude each other: give each its own.
- * Emits `lost` with a LOCK_LOST error when its lease ends before the last `unlock`.
+ * One acquirer of a lock; made by `kv.lock`. It is reentrant, so tasks that share this object do not exclude each
+ * other: give each its own. Emits `lost` with a LOCK_LOST error when its lease ends before the last `unlock`.
  */
 export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   readonly #shared: LockContext;
@@ -60,7 +63,10 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   #acquirer: Buffer;
   readonly #key: Buffer;
   readonly #name: () => string;
-  /** The sequence number of the newest lock command (`claim` on the wire). Invariant: while the lock is held, that of the grant. */
+  /**
+   * The sequence number of the newest lock command (`claim` on the wire). Invariant: while the lock is held, that of
+   * the grant.
+   */
   #claim = 0;
   /** The most recent lease, which may have ended. */
   #hold: HeldLease | undefined;
@@ -89,12 +95,18 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     return this.#hold?.isHeld() ?? false;
   }
 
-  /** The fencing token of the newest grant, also after it has ended; 0 before the first. Higher than that of every earlier holder of this lock. */
+  /**
+   * The fencing token of the newest grant, also after it has ended; 0 before the first. Higher than that of every
+   * earlier holder of this lock.
+   */
   get fencingToken(): number {
     return this.#hold?.fencingToken ?? 0;
   }
 
-  /** Aborted when the present grant ends: with LOCK_LOST, or with CANCELLED by the last `unlock`. Each grant has its own, so read it after acquiring. */
+  /**
+   * Aborted when the present grant ends: with LOCK_LOST, or with CANCELLED by the last `unlock`. Each grant has its
+   * own, so read it after acquiring.
+   */
   get signal(): AbortSignal {
     return this.#hold?.signal ?? AbortSignal.abort(new RheaError("CANCELLED", `lock ${this.#name()} is not held yet`));
   }
@@ -111,17 +123,17 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   }
 
   /**
-   * Takes the lock, with at least 45 % of its lease left; false if another acquirer held it for all of `timeoutMs`. If this acquirer holds it
-   * already, it is counted once more. Rejects with DEADLINE_EXCEEDED if the cluster did not answer, and with INVALID_ARGUMENT while another call
-   * on this object is still acquiring.
+   * Takes the lock, with at least 45 % of its lease left; false if another acquirer held it for all of `timeoutMs`. If
+   * this acquirer holds it already, it is counted once more. Rejects with DEADLINE_EXCEEDED if the cluster did not
+   * answer, and with INVALID_ARGUMENT while another call on this object is still acquiring.
    */
   tryLock(options: AcquireOptions = {}): Promise<boolean> {
     return this.#acquire("tryLock", options, 0);
   }
 
   /**
-   * As {@link Lock.tryLock}, but waits without a limit by default, also while the cluster is unreachable. Rejects with LOCK_HELD instead of returning
-   * false.
+   * As {@link Lock.tryLock}, but waits without a limit by default, also while the cluster is unreachable. Rejects with
+   * LOCK_HELD instead of returning false.
    */
   async lock(options: AcquireOptions = {}): Promise<void> {
     if (await this.#acquire("lock", options, Infinity)) return;
@@ -131,8 +143,9 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   }
 
   /**
-   * Undoes one `lock` or successful `tryLock`; the last one releases the lock. Rejects with {@link InvalidLockAcquirerError} if this acquirer
-   * does not hold it, also after a lost lease. If the cluster does not answer, the lock is given up anyway, and is free when its lease ends.
+   * Undoes one `lock` or successful `tryLock`; the last one releases the lock. Rejects with
+   * {@link InvalidLockAcquirerError} if this acquirer does not hold it, also after a lost lease. If the cluster does
+   * not answer, the lock is given up anyway, and is free when its lease ends.
    */
   async unlock(options?: CallOptions): Promise<void> {
     checkOptions(CALL, options, "unlock");

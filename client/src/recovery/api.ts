@@ -2,11 +2,17 @@
 
 /** What to recover from. */
 export interface RecoveryOptions {
-  /** Permanently lost stores, by name or id. By default `planRecovery` proposes those that are down, and `recover` assumes none. */
+  /**
+   * Permanently lost stores, by name or id. By default `planRecovery` proposes those that are down, and `recover`
+   * assumes none.
+   */
   readonly lost?: readonly (string | number)[] | undefined;
   /** The volumes are copies of a running cluster, so all regions are reset. Implied if a store's disk may be stale. */
   readonly fromCopies?: boolean | undefined;
-  /** Added to region and keyspace revisions; at least 1. Default: 1,000,000 per second since the last surviving write, plus 5 minutes. */
+  /**
+   * Added to region and keyspace revisions; at least 1. Default: 1,000,000 per second since the last surviving write,
+   * plus 5 minutes.
+   */
   readonly revisionMargin?: number | undefined;
   /** Added to sequences. Default: 10,000 per second since the last surviving write, plus 5 minutes. */
   readonly sequenceMargin?: number | undefined;
@@ -18,7 +24,10 @@ export interface RecoveryOptions {
 export interface RecoveryStore {
   readonly storeId: number;
   readonly name: string;
-  /** `waiting`: its disk is not verified yet. `stale`: its disk was rejected, and will be accepted. `recovering`: it is in recovery mode. */
+  /**
+   * `waiting`: its disk is not verified yet. `stale`: its disk was rejected, and will be accepted. `recovering`: it is
+   * in recovery mode.
+   */
   readonly state: "up" | "waiting" | "stale" | "recovering" | "lost";
   /** Whether it is lost and PD has recorded the loss of its disk. Any other lost store may only be starting. */
   readonly isDiskLost: boolean;
@@ -63,18 +72,20 @@ export interface RecoveryPlan {
 /** Recovery from a lost quorum. It needs PD's leader and all surviving stores. */
 export interface RecoveryAdmin {
   /**
-   * Says what {@link RecoveryAdmin.recover} would do, and changes nothing. Rejects with OPERATION_REFUSED if some keys have no surviving replica,
-   * a store named as lost is running, or another one is down; with UNAVAILABLE without PD; and with VERSION_UNSUPPORTED for older servers.
+   * Says what {@link RecoveryAdmin.recover} would do, and changes nothing. Rejects with OPERATION_REFUSED if some keys
+   * have no surviving replica, a store named as lost is running, or another one is down; with UNAVAILABLE without PD;
+   * and with VERSION_UNSUPPORTED for older servers.
    */
   planRecovery(options?: RecoveryOptions): Promise<RecoveryPlan>;
   /**
-   * Bans the lost stores and resets regions without a quorum to their best surviving replica. **This can lose acknowledged writes, or parts of transactions.** No store
-   * serves meanwhile, so call it again after a failure, and never twice at once. Resolves when the stores have restarted; PD then adds replicas.
+   * Bans the lost stores and resets regions without a quorum to their best surviving replica. **This can lose
+   * acknowledged writes, or parts of transactions.** No store serves meanwhile, so call it again after a failure, and
+   * never twice at once. Resolves when the stores have restarted; PD then adds replicas.
    */
   recover(options?: RecoveryOptions): Promise<RecoveryPlan>;
   /**
-   * Takes the stores of an interrupted recovery out of recovery mode. Returns their names, and those of the stores that did not answer.
-   * Rejects with OPERATION_REFUSED once the recovery may have changed PD or a replica.
+   * Takes the stores of an interrupted recovery out of recovery mode. Returns their names, and those of the stores that
+   * did not answer. Rejects with OPERATION_REFUSED once the recovery may have changed PD or a replica.
    */
   abortRecovery(): Promise<{ readonly aborted: readonly string[]; readonly unreachable: readonly string[] }>;
 }

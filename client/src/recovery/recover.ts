@@ -1,4 +1,6 @@
-/** The steps of a forced recovery. Each follows from what the stores report, so an interrupted run is simply repeated. */
+/**
+ * The steps of a forced recovery. Each follows from what the stores report, so an interrupted run is simply repeated.
+ */
 import { RheaError, sleep } from "@rhea/common";
 import { PdMethods, RAISE_LEVEL, RecoveryMethods, type RepairReplicasRequestInit, type Store } from "@rhea/proto";
 import type { RecoveryAdmin, RecoveryOptions, RecoveryPlan } from "./api.js";

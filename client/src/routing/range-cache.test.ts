@@ -7,7 +7,10 @@ function route(regionId: number, start: string, end: string, version = 1, confVe
   return { regionId, start, end, version, confVer, replicas: [{ storeId: 1, isLearner: false }] };
 }
 
-/** A keyspace that is split and merged at random; yields every region that ever was, as a store or PD could name it, early or late. */
+/**
+ * A keyspace that is split and merged at random; yields every region that ever was, as a store or PD could name it,
+ * early or late.
+ */
 function history(seeds: readonly number[]): { all: Route[]; current: Route[] } {
   let nextId = 2;
   let current: Route[] = [route(1, "", "")];

@@ -35,8 +35,8 @@ export class RangeCache {
   }
 
   /**
-   * Inserts a newer route, evicting all that it overlaps. An older route is rejected, and an equal one leaves the cached object in place. Returns
-   * whether the cache now has this route or an equal one.
+   * Inserts a newer route, evicting all that it overlaps. An older route is rejected, and an equal one leaves the
+   * cached object in place. Returns whether the cache now has this route or an equal one.
    */
   insert(route: Route): boolean {
     const known = this.#byId.get(route.regionId);
@@ -46,7 +46,8 @@ export class RangeCache {
     }
     const overlaps = this.#overlaps(route);
     for (const other of overlaps) {
-      // Of different regions that overlap, the one with the higher version was split or merged later (confVer does not compare).
+      // Of different regions that overlap, the one with the higher version was split or merged later (confVer does not
+      // compare).
       if (other.regionId !== route.regionId && other.version > route.version) return false;
     }
     if (known !== undefined) this.#remove(known);
@@ -59,7 +60,9 @@ export class RangeCache {
     return true;
   }
 
-  /** Removes the entry if it is still this exact one: a late error about an older version does not evict a fresh entry. */
+  /**
+   * Removes the entry if it is still this exact one: a late error about an older version does not evict a fresh entry.
+   */
   evict(route: Route): boolean {
     if (this.#byId.get(route.regionId) !== route) return false;
     this.#remove(route);
@@ -67,7 +70,8 @@ export class RangeCache {
   }
 
   /**
-   * Identifies the gap in the cache in which `key` lies: the end of the entry before it. All keys of one gap may wait for one lookup.
+   * Identifies the gap in the cache in which `key` lies: the end of the entry before it. All keys of one gap may wait
+   * for one lookup.
    */
   gapAt(key: string): string {
     const pair = this.#tree.getPairOrNextLower(key, this.#pair);

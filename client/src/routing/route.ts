@@ -9,8 +9,8 @@ export interface Replica {
 }
 
 /**
- * A region's range, epoch and replicas. Immutable: a newer epoch is a new object, so the object itself is the eviction token that
- * says which version of the entry an attempt was made with.
+ * A region's range, epoch and replicas. Immutable: a newer epoch is a new object, so the object itself is the eviction
+ * token that says which version of the entry an attempt was made with.
  */
 export interface Route {
   readonly regionId: number;

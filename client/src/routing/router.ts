@@ -1,4 +1,7 @@
-/** Maps keys to regions, leaders and store addresses for the sender, like TiKV's region cache. Misses are looked up at PD or the stores. */
+/**
+ * Maps keys to regions, leaders and store addresses for the sender, like TiKV's region cache. Misses are looked up at
+ * PD or the stores.
+ */
 import { RheaError, fromLatin1, type Clock, type ErrorDetails, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { RegionRoute, Store } from "@rhea/proto";
 import { RangeCache } from "./range-cache.js";
@@ -121,7 +124,10 @@ export class Router {
     if (storeId !== 0 && address !== "") this.#addresses.set(storeId, address);
   }
 
-  /** Caches a region from an epoch error. `leader` is assumed to lead it if no leader is known: a split's child campaigns on its parent's leader. */
+  /**
+   * Caches a region from an epoch error. `leader` is assumed to lead it if no leader is known: a split's child
+   * campaigns on its parent's leader.
+   */
   learnRegion(route: Route, leader: number | undefined): void {
     if (this.#cache.insert(route) && leader !== undefined && !this.#leaders.has(route.regionId))
       this.#leaders.set(route.regionId, leader);
@@ -133,7 +139,10 @@ export class Router {
     this.#leaders.set(regionId, leader.storeId);
   }
 
-  /** Fills the cache at `key`, with up to `count` regions from there on. Rejects with the last source's error; a key that is known already costs nothing. */
+  /**
+   * Fills the cache at `key`, with up to `count` regions from there on. Rejects with the last source's error; a key
+   * that is known already costs nothing.
+   */
   lookup(key: string, count = PREFETCH): Promise<void> {
     if (this.#cache.get(key) !== undefined) return Promise.resolve();
     const gap = this.#cache.gapAt(key);
@@ -146,8 +155,8 @@ export class Router {
   }
 
   /**
-   * Refreshes a route in the background; the cached one stays usable meanwhile. Refreshes are rate-limited and run one at a time, so that an outage
-   * does not flood PD.
+   * Refreshes a route in the background; the cached one stays usable meanwhile. Refreshes are rate-limited and run one
+   * at a time, so that an outage does not flood PD.
    */
   refresh(key: string, route: Route): void {
     const now = this.#clock.monotonicMs();
@@ -272,7 +281,8 @@ export class Router {
 }
 
 /**
- * Combines the errors of all sources, with the code of the preferred one. PD_RECORDS_LOST is skipped, because a retry at the stores may succeed.
+ * Combines the errors of all sources, with the code of the preferred one. PD_RECORDS_LOST is skipped, because a retry
+ * at the stores may succeed.
  */
 function combine(failures: readonly Failure[]): RheaError {
   const first = failures.find(({ error }) => error.code !== "PD_RECORDS_LOST") ?? failures[0];

@@ -12,7 +12,10 @@ const PD_TIMEOUT_MS = 1_500;
 /** Time for one store's answer. */
 const STORE_TIMEOUT_MS = 1_000;
 
-/** Routes from PD. A PD that has lost its metadata still lists the stores; they are passed to `learn`, so that they can be queried instead. */
+/**
+ * Routes from PD. A PD that has lost its metadata still lists the stores; they are passed to `learn`, so that they can
+ * be queried instead.
+ */
 export function pdRoutes(pd: PdClient, learn: (stores: readonly Store[]) => void): RouteSource {
   const { header } = pd;
   const options = { timeoutMs: PD_TIMEOUT_MS };

@@ -1,4 +1,7 @@
-/** Fallback store addresses for route lookups while PD is down: the stores' Kubernetes Service, and addresses cached by an earlier client. */
+/**
+ * Fallback store addresses for route lookups while PD is down: the stores' Kubernetes Service, and addresses cached by
+ * an earlier client.
+ */
 import type { StoreCache } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import { isAddress } from "../options.js";
@@ -22,7 +25,10 @@ export function serviceHint(pd: readonly string[]): StoreHint {
   return { clusterId: 0, addresses: there.map((address) => address.replace(PD_ON_KUBERNETES, "$1-stores.$2:7410")) };
 }
 
-/** Persists store addresses for the next client. Routes are not persisted: they contain user keys, and one lookup restores them. */
+/**
+ * Persists store addresses for the next client. Routes are not persisted: they contain user keys, and one lookup
+ * restores them.
+ */
 export class CachedStores {
   readonly #cache: StoreCache | undefined;
   readonly #cluster: KnownCluster;

@@ -9,8 +9,9 @@ const MAX_CONCURRENT = 32;
 const LEADER_WAIT_MS = 150;
 
 /**
- * Queries the stores at `addresses`, and those that they list. A follower's routes may be stale, so only the response of the region's leader ends the
- * search early; otherwise the router picks the newest epoch from all responses. Rejects with the last error if no store responds.
+ * Queries the stores at `addresses`, and those that they list. A follower's routes may be stale, so only the response
+ * of the region's leader ends the search early; otherwise the router picks the newest epoch from all responses. Rejects
+ * with the last error if no store responds.
  */
 export function searchStores(
   key: Buffer,
@@ -83,7 +84,10 @@ function routeContaining({ routes }: RouteResponse, key: Buffer): RegionRoute | 
   );
 }
 
-/** Merges the responses. The leader's, if any, is last, and must win: the router uses the first leader and the last address that it sees. */
+/**
+ * Merges the responses. The leader's, if any, is last, and must win: the router uses the first leader and the last
+ * address that it sees.
+ */
 function joined(responses: readonly RouteResponse[]): RouteResponse {
   return {
     routes: responses.toReversed().flatMap(({ routes }) => routes),

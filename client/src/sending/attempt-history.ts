@@ -14,8 +14,8 @@ export function recordFailure(operation: Operation, storeId: number, what: strin
 }
 
 /**
- * Makes the error of a call that ends without a response: what, on which key, how often and where it was tried, the last error, and
- * whether a write may have happened.
+ * Makes the error of a call that ends without a response: what, on which key, how often and where it was tried, the
+ * last error, and whether a write may have happened.
  */
 export function describeFailure(operation: Operation, code: ErrorCode, why: string): RheaError {
   const { lastError, attempts } = operation;

@@ -12,8 +12,9 @@ export interface KnownStores {
 }
 
 /**
- * Picks, in order: the leader hint, the cached leader, a voter that has not failed in this round, any other replica. An unresponsive store costs a
- * whole attempt, so it is the last resort. `first` is the replica to start at, modulo their number.
+ * Picks, in order: the leader hint, the cached leader, a voter that has not failed in this round, any other replica. An
+ * unresponsive store costs a whole attempt, so it is the last resort. `first` is the replica to start at, modulo their
+ * number.
  */
 export function chooseStore(
   operation: Operation,

@@ -1,6 +1,7 @@
 /**
- * An adaptive limit on outstanding calls per store. An overload queues up in the client, which retries whatever a store rejects, so only the client can
- * fail calls early. The limit applies only once the backlog keeps growing or calls time out: otherwise a burst, a fixed number of workers or an outage does not activate it.
+ * An adaptive limit on outstanding calls per store. An overload queues up in the client, which retries whatever a store
+ * rejects, so only the client can fail calls early. The limit applies only once the backlog keeps growing or calls time
+ * out: otherwise a burst, a fixed number of workers or an outage does not activate it.
  */
 import { RheaError } from "@rhea/common";
 
@@ -8,7 +9,9 @@ const WINDOW_MS = 500;
 /** The limit is what the store serves in this time (Little's law). */
 const TARGET_LATENCY_MS = 400;
 const MIN_LIMIT = 256;
-/** An overload begins after this many consecutive windows with a growing backlog and a mean latency above the target. */
+/**
+ * An overload begins after this many consecutive windows with a growing backlog and a mean latency above the target.
+ */
 const OVERLOAD_WINDOWS = 3;
 /** It ends this long after the last rejection. */
 const COOLDOWN_MS = 2_000;
@@ -29,7 +32,10 @@ export class StoreLoad {
     this.#storeId = storeId;
   }
 
-  /** The error for a new call, if it exceeds the limit. A window's rejections share it, because a stack trace costs as much as a call. */
+  /**
+   * The error for a new call, if it exceeds the limit. A window's rejections share it, because a stack trace costs as
+   * much as a call.
+   */
   rejection(nowMs: number): RheaError | undefined {
     if (nowMs >= this.#limitedUntilMs || this.outstanding < this.#limit) return undefined;
     this.#limitedUntilMs = nowMs + COOLDOWN_MS;
@@ -60,7 +66,10 @@ export class StoreLoad {
 export class ConcurrencyLimiter {
   readonly #stores = new Map<number, StoreLoad>();
   #windowStartMs = 0;
-  /** The largest backlog since it last drained. It covers all stores, because a fixed number of workers gathers at the slowest. */
+  /**
+   * The largest backlog since it last drained. It covers all stores, because a fixed number of workers gathers at the
+   * slowest.
+   */
   #peak = 0;
   #hasDropped = false;
   #full: { readonly count: number; readonly error: RheaError } | undefined;
@@ -76,7 +85,9 @@ export class ConcurrencyLimiter {
     this.#hasDropped = true;
   }
 
-  /** Returns the error for a call of `count` operations that exceeds `maxOutstanding`. A window's rejections share it. */
+  /**
+   * Returns the error for a call of `count` operations that exceeds `maxOutstanding`. A window's rejections share it.
+   */
   onFull(outstanding: number, maxOutstanding: number, count: number): RheaError {
     this.onDropped();
     if (this.#full?.count === count) return this.#full.error;

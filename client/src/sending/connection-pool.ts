@@ -30,7 +30,10 @@ export class ConnectionPool {
     this.#batcher = new SendBatcher(deps.env, () => this.#connections.values());
   }
 
-  /** Undefined if the store's address is unknown. A new address replaces the connection, unless the store still responds at the old one. */
+  /**
+   * Undefined if the store's address is unknown. A new address replaces the connection, unless the store still responds
+   * at the old one.
+   */
   get(storeId: number): StoreConnection | undefined {
     return this.#getFrom(this.#connections, storeId);
   }

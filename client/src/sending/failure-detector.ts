@@ -1,4 +1,7 @@
-/** Detects attempts that wait on an unresponsive store or a deposed leader, and fails them over. The sender calls it on every tick. */
+/**
+ * Detects attempts that wait on an unresponsive store or a deposed leader, and fails them over. The sender calls it on
+ * every tick.
+ */
 import { RheaError } from "@rhea/common";
 import type { Router } from "../routing/router.js";
 import type { AttemptConnection, Operation } from "./operation.js";
@@ -49,8 +52,8 @@ export class FailureDetector {
   }
 
   /**
-   * Fails over if the store does not respond to pings. A store that does is only slow, so staying in its queue beats starting over; a leader
-   * search finds out whether it has been replaced.
+   * Fails over if the store does not respond to pings. A store that does is only slow, so staying in its queue beats
+   * starting over; a leader search finds out whether it has been replaced.
    */
   #checkLiveness(operation: Operation, connection: AttemptConnection, now: number): void {
     const wasSent = operation.state === "sent";
@@ -99,8 +102,8 @@ export class FailureDetector {
   }
 
   /**
-   * Resends the region's operations on `stalled` after a leader search has succeeded. Either another store leads now, or the same store responded
-   * to the search and so has lost the earlier responses, which it sends in order.
+   * Resends the region's operations on `stalled` after a leader search has succeeded. Either another store leads now,
+   * or the same store responded to the search and so has lost the earlier responses, which it sends in order.
    */
   #onLeaderFound(search: Operation, regionId: number, stalled: AttemptConnection): void {
     const answeredFor = search.route?.regionId ?? regionId;

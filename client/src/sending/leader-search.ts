@@ -1,7 +1,7 @@
 /**
- * Finds a region's new leader while the cached one is unresponsive. A hung or partitioned leader is replaced within a second, but operations sent to it
- * would notice only at their attempt timeout. So a no-op write is sent to the other replicas until one commits it, which proves who leads. Only then
- * are the operations resent.
+ * Finds a region's new leader while the cached one is unresponsive. A hung or partitioned leader is replaced within a
+ * second, but operations sent to it would notice only at their attempt timeout. So a no-op write is sent to the other
+ * replicas until one commits it, which proves who leads. Only then are the operations resent.
  */
 import { errorFromWire, type RheaError } from "@rhea/common";
 import { Command, CommandKind, CommandResult } from "@rhea/proto";
@@ -9,8 +9,8 @@ import { Operation, type AttemptConnection } from "./operation.js";
 import { recordFailure } from "./attempt-history.js";
 
 /**
- * A search starts when a response is this late: shorter than an election, longer than a typical pause. For a slow store the threshold is twice its
- * average latency, since a search only adds load.
+ * A search starts when a response is this late: shorter than an election, longer than a typical pause. For a slow store
+ * the threshold is twice its average latency, since a search only adds load.
  */
 const UNRESPONSIVE_MS = 450;
 const LATEST_MS = 2_000;

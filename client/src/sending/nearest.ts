@@ -14,7 +14,10 @@ export interface Distance {
 /** A follower needs a ReadIndex from its leader, so it must be nearer by more than measurement noise. */
 const LEADER_AHEAD_MS = 1;
 
-/** Counts the labels that agree, up to the first that differs: rack 1 of another zone is another rack. One that the store lacks is ignored. */
+/**
+ * Counts the labels that agree, up to the first that differs: rack 1 of another zone is another rack. One that the
+ * store lacks is ignored.
+ */
 export function sharedLabels(location: Location, labels: Readonly<Record<string, string>> | undefined): number {
   let shared = 0;
   for (const [label, value] of location) {

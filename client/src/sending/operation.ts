@@ -1,4 +1,6 @@
-/** The state of one request to one region, across all its attempts. Calls create operations, and the sender drives them. */
+/**
+ * The state of one request to one region, across all its attempts. Calls create operations, and the sender drives them.
+ */
 import type { RheaError } from "@rhea/common";
 import type { KvResult, ReadInit } from "@rhea/proto";
 import type { ReadMode } from "../read-mode.js";
@@ -22,7 +24,8 @@ export interface Span {
   /** Whether everything that the operation touches lies in the route's range. */
   fits(route: Route): boolean;
   /**
-   * Called when the operation does not fit one region. The call must split or reject it, and release its seq; the sender no longer tracks it.
+   * Called when the operation does not fit one region. The call must split or reject it, and release its seq; the
+   * sender no longer tracks it.
    */
   divide(operation: Operation): void;
 }
@@ -54,7 +57,10 @@ export interface OperationInit {
   readonly name: string;
   /** Latin-1 key by which the operation is routed. */
   readonly routeKey: string;
-  /** For writes: fills in `command` and `identity` before the first attempt that fits a region. Throwing rejects the call. */
+  /**
+   * For writes: fills in `command` and `identity` before the first attempt that fits a region. Throwing rejects the
+   * call.
+   */
   readonly encode?: ((operation: Operation) => void) | undefined;
   /** Marks an encoded command that changes nothing, so that it is retried and reported as a read. */
   readonly isReadOnly?: boolean;
@@ -69,7 +75,10 @@ export interface OperationInit {
   readonly isStale?: boolean;
   /** A read whose response the store delays on purpose, so its latency says nothing about the store's health. */
   readonly isLongPoll?: boolean;
-  /** Under overload, a sheddable operation may be rejected unsent, and an urgent one bypasses the client's queues and limits. Default: normal. */
+  /**
+   * Under overload, a sheddable operation may be rejected unsent, and an urgent one bypasses the client's queues and
+   * limits. Default: normal.
+   */
   readonly priority?: "sheddable" | "normal" | "urgent";
   /** For reads: the replica to ask first; absent: the leader. */
   readonly prefers?: ReadMode["prefers"];
@@ -141,7 +150,10 @@ export class Operation {
   isFollowerRead = false;
   /** The store that another one named as the leader. */
   hint = 0;
-  /** An unresponsive store. It is skipped until `avoidedUntilMs` (monotonic), even if hinted, unless it has responded since `avoidedSinceMs`. */
+  /**
+   * An unresponsive store. It is skipped until `avoidedUntilMs` (monotonic), even if hinted, unless it has responded
+   * since `avoidedSinceMs`.
+   */
   avoided = 0;
   avoidedSinceMs = 0;
   avoidedUntilMs = 0;
@@ -170,7 +182,10 @@ export class Operation {
     this.reject = init.reject;
   }
 
-  /** Changes a write's timestamp. Returns false if an attempt may have been applied: a store that has forgotten it would apply the write twice. */
+  /**
+   * Changes a write's timestamp. Returns false if an attempt may have been applied: a store that has forgotten it would
+   * apply the write twice.
+   */
   reissue(issuedAt: number): boolean {
     if (this.maybeApplied || this.identity === undefined) return false;
     this.identity = { ...this.identity, issuedAt };

@@ -1,5 +1,6 @@
 /**
- * Follower reads: chooses the replica for the sender, and decides how long to wait for it. Consistency is enforced by the replica, not here.
+ * Follower reads: chooses the replica for the sender, and decides how long to wait for it. Consistency is enforced by
+ * the replica, not here.
  */
 import type { ReadResult } from "@rhea/proto";
 import type { Route } from "../routing/route.js";
@@ -9,7 +10,10 @@ import { isNearer, sharedLabels, type Distance, type Location } from "./nearest.
 import type { AttemptConnection, Operation } from "./operation.js";
 import type { StoreConnection } from "./store-connection.js";
 
-/** A follower read times out after this share of `attemptTimeoutMs` or this multiple of the store's average latency, whichever is longer. */
+/**
+ * A follower read times out after this share of `attemptTimeoutMs` or this multiple of the store's average latency,
+ * whichever is longer.
+ */
 const TIMEOUT_FACTOR = { ofAttempt: 1 / 4, ofLatency: 4 } as const;
 /** A replica that failed a read is skipped for this long, or every read would wait for it first. */
 const SKIP_MS = 5_000;

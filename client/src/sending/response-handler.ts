@@ -1,6 +1,6 @@
 /**
- * Acts on the outcome of each attempt for the sender: updates the route and leader caches from it, and decides whether the operation
- * completes, is retried at once, or backs off.
+ * Acts on the outcome of each attempt for the sender: updates the route and leader caches from it, and decides whether
+ * the operation completes, is retried at once, or backs off.
  */
 import { RheaError, type Clock, errorFromWire } from "@rhea/common";
 import type { KvResult } from "@rhea/proto";
@@ -157,7 +157,10 @@ export class ResponseHandler {
     }
   }
 
-  /** Sends a failed follower read to the leader. The follower's leader hint is ignored, because the follower may be stale. */
+  /**
+   * Sends a failed follower read to the leader. The follower's leader hint is ignored, because the follower may be
+   * stale.
+   */
   #fallBack(operation: Operation, route: Route, from: AttemptConnection, isHealthy = false): void {
     if (!isHealthy) this.#deps.replicas.skip(route, from.storeId, this.#deps.clock.monotonicMs());
     operation.prefers = undefined;

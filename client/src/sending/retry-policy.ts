@@ -48,12 +48,18 @@ export function classifyError(code: ErrorCode): RetryDecision {
   }
 }
 
-/** As {@link classifyError}, but a read can be retried anywhere, so an error that only shows a broken replica is not final. */
+/**
+ * As {@link classifyError}, but a read can be retried anywhere, so an error that only shows a broken replica is not
+ * final.
+ */
 export function classifyReadError(code: ErrorCode): RetryDecision {
   return code === "OPERATION_REFUSED" || code === "INTERNAL" ? "unreachable" : classifyError(code);
 }
 
-/** The error code of a call that timed out. The last attempt's code is used if it names the cause better than DEADLINE_EXCEEDED. */
+/**
+ * The error code of a call that timed out. The last attempt's code is used if it names the cause better than
+ * DEADLINE_EXCEEDED.
+ */
 export function timeoutCode(last: ErrorCode | undefined): ErrorCode {
   switch (last) {
     case "DISK_FULL":
@@ -71,8 +77,8 @@ export function timeoutCode(last: ErrorCode | undefined): ErrorCode {
 }
 
 /**
- * Whether a write that failed with this code may have been applied. A rejection before the proposal or at apply is definite; a store that stops, times
- * out or fails may already have proposed the write.
+ * Whether a write that failed with this code may have been applied. A rejection before the proposal or at apply is
+ * definite; a store that stops, times out or fails may already have proposed the write.
  */
 export function isAmbiguous(code: ErrorCode): boolean {
   if (code === "CLUSTER_MISMATCH") return false; // rejected in the handshake, before any operation was read

@@ -1,10 +1,15 @@
-/** Estimates a store's round-trip time from pings (hello messages), which involve neither disks nor other stores. The connection sends them. */
+/**
+ * Estimates a store's round-trip time from pings (hello messages), which involve neither disks nor other stores. The
+ * connection sends them.
+ */
 
 /** A measurement is repeated this often while reads ask for it. */
 const EVERY_MS = 2_000;
 
 export class RoundTrip {
-  /** The smaller of the last two samples, which filters out a pause or the connection setup. Infinity before the first. */
+  /**
+   * The smaller of the last two samples, which filters out a pause or the connection setup. Infinity before the first.
+   */
   ms = Infinity;
   #lastMs = Infinity;
   #dueMs = -Infinity;

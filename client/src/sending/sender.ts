@@ -1,7 +1,7 @@
 /**
- * Owns every outstanding operation of a client: routes it to a store, enforces its deadline, backs off, and settles it. The calls in
- * `calls/` submit operations. `ResponseHandler` interprets each attempt's outcome, and `FailureDetector` handles attempts that get none.
- * An operation's state never changes from within a stream's `send`.
+ * Owns every outstanding operation of a client: routes it to a store, enforces its deadline, backs off, and settles it.
+ * The calls in `calls/` submit operations. `ResponseHandler` interprets each attempt's outcome, and `FailureDetector`
+ * handles attempts that get none. An operation's state never changes from within a stream's `send`.
  */
 import { RheaError, TransientMap, type TimerHandle } from "@rhea/common";
 import { backoffMs, type ClientEnvironment } from "../environment.js";
@@ -104,8 +104,9 @@ export class Sender {
   }
 
   /**
-   * Throws, with nothing sent, if the client is closed (SHUTTING_DOWN), too much is outstanding (SERVER_BUSY) or the signal has fired
-   * (CANCELLED). `sinceMs` is the start of the call, if that was earlier; `timeoutMs` still counts from now.
+   * Throws, with nothing sent, if the client is closed (SHUTTING_DOWN), too much is outstanding (SERVER_BUSY) or the
+   * signal has fired (CANCELLED). `sinceMs` is the start of the call, if that was earlier; `timeoutMs` still counts
+   * from now.
    */
   submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined, sinceMs?: number): void {
     const now = this.#env.clock.monotonicMs();
@@ -119,8 +120,8 @@ export class Sender {
   }
 
   /**
-   * Submits an operation that continues `parent`, and inherits its deadline, signal and `maybeApplied`. It bypasses `maxOutstanding`, because
-   * other parts of the call may already be applied. Throws SHUTTING_DOWN, CANCELLED.
+   * Submits an operation that continues `parent`, and inherits its deadline, signal and `maybeApplied`. It bypasses
+   * `maxOutstanding`, because other parts of the call may already be applied. Throws SHUTTING_DOWN, CANCELLED.
    */
   resubmit(operation: Operation, parent: Operation): void {
     operation.startedMs = parent.startedMs;
@@ -136,7 +137,10 @@ export class Sender {
     this.#start(operation);
   }
 
-  /** Submits a later step of a call, which `maxOutstanding` must not stop halfway. Times are monotonic. Throws SHUTTING_DOWN. */
+  /**
+   * Submits a later step of a call, which `maxOutstanding` must not stop halfway. Times are monotonic. Throws
+   * SHUTTING_DOWN.
+   */
   submitStep(operation: Operation, sinceMs: number, deadlineMs: number): void {
     this.#admit(operation, undefined);
     operation.startedMs = sinceMs;

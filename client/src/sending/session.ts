@@ -1,15 +1,21 @@
-/** Client sessions (raft thesis, section 6.3): the client id and sequence number by which stores deduplicate a retried write. Pure. */
+/**
+ * Client sessions (raft thesis, section 6.3): the client id and sequence number by which stores deduplicate a retried
+ * write. Pure.
+ */
 import type { Rng } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 
 /** Seqs between the lowest outstanding and the newest that a store remembers per client. */
 export const SESSION_WINDOW: number = LIMITS.sessionWindow;
-/** A write that is a session's oldest for this long is stuck. Stores rewrite all later results with every write, and limit their size. */
+/**
+ * A write that is a session's oldest for this long is stuck. Stores rewrite all later results with every write, and
+ * limit their size.
+ */
 const STUCK_MS = 1_000;
 
 /**
- * One client id with its sequence numbers. A seq stays outstanding until its write has an answer or was given up; stores forget the
- * results below the lowest outstanding one.
+ * One client id with its sequence numbers. A seq stays outstanding until its write has an answer or was given up;
+ * stores forget the results below the lowest outstanding one.
  * Invariant: lowest <= every outstanding seq < next, and next - lowest <= {@link SESSION_WINDOW}.
  */
 export class Session {
@@ -62,9 +68,9 @@ export class Session {
 }
 
 /**
- * The sessions of one client. A stuck write blocks its session's window, so further writes use another session, and an unavailable region does not
- * block the others. Stores retain a session's last results until a later write of that session acknowledges them, so sessions are used round robin, and
- * a new one is created only if none has capacity.
+ * The sessions of one client. A stuck write blocks its session's window, so further writes use another session, and an
+ * unavailable region does not block the others. Stores retain a session's last results until a later write of that
+ * session acknowledges them, so sessions are used round robin, and a new one is created only if none has capacity.
  */
 export class Sessions {
   /** Offset added to the wall clock for `issuedAt`. It is set when a store rejects a write because of clock skew. */

@@ -1,6 +1,7 @@
 /**
  * The connection to one store: a channel, one bidirectional stream and a send queue. Queued operations are sent in one
- * message, grouped by region. It never retries: failures go to the sender. The hello message is both handshake and ping.
+ * message, grouped by region. It never retries: failures go to the sender. The hello message is both handshake and
+ * ping.
  */
 import {
   RheaError,
@@ -42,7 +43,10 @@ const URGENT_MESSAGE_BYTES = 2 << 10;
 /** The lowest bandwidth assumed for a link to a store. */
 const SLOW_BYTES_PER_MS = 1_000;
 
-/** Traffic that proves liveness while a ping is queued behind it: more than keepalives, and more than HTTP/2 sends without a window update. */
+/**
+ * Traffic that proves liveness while a ping is queued behind it: more than keepalives, and more than HTTP/2 sends
+ * without a window update.
+ */
 const PROGRESS_BYTES = { received: 4_096, sent: 128 << 10 } as const;
 /** gRPC may still buffer this many bytes after it reports them as sent. */
 const TRANSPORT_BUFFER_BYTES = 1 << 20;
@@ -107,7 +111,9 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   slowCause = "";
   /** Until then it is not dialled again. */
   reconnectAtMs = 0;
-  /** Until then even leader hints to this store are ignored: it was unresponsive, and another try costs a whole attempt. */
+  /**
+   * Until then even leader hints to this store are ignored: it was unresponsive, and another try costs a whole attempt.
+   */
   unresponsiveUntilMs = 0;
 
   readonly #options: ConnectionOptions;
@@ -117,7 +123,10 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   /** The request id under which each queued operation joined: an operation that left meanwhile has another one. */
   #queuedIds: number[] = [];
   readonly #inflight = new TransientMap<number, Operation>(1_024);
-  /** In-flight long polls. They do not count towards `maxInflight`, because the unlock that they wait for may be queued behind them. */
+  /**
+   * In-flight long polls. They do not count towards `maxInflight`, because the unlock that they wait for may be queued
+   * behind them.
+   */
   #longPolls = 0;
   /** When the pending ping should have reached the store; undefined if none is pending. */
   #pingedMs: number | undefined;
@@ -195,8 +204,8 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   }
 
   /**
-   * Sends a ping unless one is pending, and returns how long it has been pending, in ms. A store responds without waiting for disks or other stores, so
-   * a late ping means that it is down, not slow.
+   * Sends a ping unless one is pending, and returns how long it has been pending, in ms. A store responds without
+   * waiting for disks or other stores, so a late ping means that it is down, not slow.
    */
   ping(): number {
     const now = this.#options.clock.monotonicMs();
@@ -214,8 +223,9 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   }
 
   /**
-   * Fails over all operations after a ping timeout, and reopens the stream at once: if the store is alive, its hello clears the suspicion. A stream
-   * that is still connecting is kept, because restarting the handshake would only delay a busy store.
+   * Fails over all operations after a ping timeout, and reopens the stream at once: if the store is alive, its hello
+   * clears the suspicion. A stream that is still connecting is kept, because restarting the handshake would only delay
+   * a busy store.
    */
   markUnresponsive(waitedMs: number): void {
     const now = this.#options.clock.monotonicMs();

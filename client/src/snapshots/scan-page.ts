@@ -1,4 +1,6 @@
-/** `scanPage`: a scan in pages that needs no state in the client. The cursor names the pins, and each page renews them. */
+/**
+ * `scanPage`: a scan in pages that needs no state in the client. The cursor names the pins, and each page renews them.
+ */
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";
 import { entryOf, planScan, type Entry, type ScanPlan } from "../calls/scan-options.js";

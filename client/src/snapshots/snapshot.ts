@@ -19,7 +19,10 @@ const DEFAULT_MAX_AGE_MS = 300_000;
 
 /** The keys of a snapshot; by default all. `timeoutMs` and `signal` apply only to taking it. */
 export interface SnapshotOptions extends KeyRange, CallOptions {
-  /** Default false. True: the regions begin to record their changes, so that a watch can start at {@link Snapshot.position}. */
+  /**
+   * Default false. True: the regions begin to record their changes, so that a watch can start at
+   * {@link Snapshot.position}.
+   */
   readonly forWatch?: boolean | undefined;
   /** The snapshot closes itself after this long. Default 300,000 (five minutes); Infinity: never. */
   readonly maxAgeMs?: number | undefined;
@@ -40,7 +43,10 @@ export interface Snapshot {
   iterator(
     options?: SnapshotScanOptions & Pick<IteratorOptions, "bufSize" | "reverse">,
   ): AsyncGenerator<Entry, void, undefined>;
-  /** A watch with this `from` reports exactly the changes after the snapshot. Throws INVALID_ARGUMENT without `forWatch`. */
+  /**
+   * A watch with this `from` reports exactly the changes after the snapshot. Throws INVALID_ARGUMENT without
+   * `forWatch`.
+   */
   readonly position: string;
   /** Lets the stores free the old values. Idempotent, and never rejects. */
   close(): Promise<void>;
@@ -48,7 +54,9 @@ export interface Snapshot {
 
 /** The client's call for snapshots. */
 export interface SnapshotCalls {
-  /** Takes a snapshot with every write that was acknowledged before the call. Close it after use. Needs feature level 9. */
+  /**
+   * Takes a snapshot with every write that was acknowledged before the call. Close it after use. Needs feature level 9.
+   */
   snapshot(options?: SnapshotOptions): Promise<Snapshot>;
 }
 

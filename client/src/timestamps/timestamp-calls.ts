@@ -1,4 +1,7 @@
-/** The client of PD's timestamp oracle (TSO). Calls of one event-loop iteration form a batch, and all waiting batches share the next request. */
+/**
+ * The client of PD's timestamp oracle (TSO). Calls of one event-loop iteration form a batch, and all waiting batches
+ * share the next request.
+ */
 import { RheaError, type RpcChannel, type Scheduler } from "@rhea/common";
 import { PdMethods, TIMESTAMP_LIMITS } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
@@ -12,12 +15,15 @@ const SEARCH_MS = 60_000;
 /** Numbers that order events across all clients of a cluster. They need a majority of PD's members. */
 export interface TimestampCalls {
   /**
-   * A timestamp above every one that any client of this cluster received before this call; no two are equal. `timestampParts` takes it apart.
-   * Concurrent calls share a request. Rejects with DEADLINE_EXCEEDED while PD has no leader, PD_RECORDS_LOST until it is rebuilt, and INVALID_ARGUMENT
-   * where no PD was given.
+   * A timestamp above every one that any client of this cluster received before this call; no two are equal.
+   * `timestampParts` takes it apart. Concurrent calls share a request. Rejects with DEADLINE_EXCEEDED while PD has no
+   * leader, PD_RECORDS_LOST until it is rebuilt, and INVALID_ARGUMENT where no PD was given.
    */
   getTimestamp(options?: CallOptions): Promise<bigint>;
-  /** Takes `count` (1 to 65,536) timestamps at once and returns the first. The others are `first + 1n` to `first + BigInt(count - 1)`. */
+  /**
+   * Takes `count` (1 to 65,536) timestamps at once and returns the first. The others are `first + 1n` to
+   * `first + BigInt(count - 1)`.
+   */
   getTimestamps(count: number, options?: CallOptions): Promise<bigint>;
 }
 
@@ -118,7 +124,9 @@ export class Timestamps {
     this.#isRunning = false;
   }
 
-  /** Asks for the batches that wait now. No later call may join them: PD may have answered before that call was made. */
+  /**
+   * Asks for the batches that wait now. No later call may join them: PD may have answered before that call was made.
+   */
   async #request(channel: RpcChannel, timeoutMs: number): Promise<void> {
     this.#filling = undefined;
     const batches: Batch[] = [];

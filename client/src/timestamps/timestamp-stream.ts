@@ -24,7 +24,10 @@ export class TimestampStream {
     return this.#isOpen && channel === this.#channel;
   }
 
-  /** A timeout closes the stream. Otherwise a late response would be taken for the next request's, and give it a stale timestamp. */
+  /**
+   * A timeout closes the stream. Otherwise a late response would be taken for the next request's, and give it a stale
+   * timestamp.
+   */
   request(request: TimestampsRequestInit, timeoutMs: number): Promise<TimestampsResponse> {
     return new Promise((resolve, reject) => {
       const timer = this.#scheduler.setTimer(timeoutMs, () =>

@@ -21,7 +21,10 @@ export function timestampParts(timestamp: bigint): TimestampParts {
   return { physicalMs: Number(timestamp >> LOGICAL_BITS), logical: Number(timestamp & BigInt(MAX_LOGICAL)) };
 }
 
-/** Puts a timestamp together; without `logical`, the first of that millisecond. Throws INVALID_ARGUMENT for parts out of range. */
+/**
+ * Puts a timestamp together; without `logical`, the first of that millisecond. Throws INVALID_ARGUMENT for parts out of
+ * range.
+ */
 export function timestampOf(physicalMs: number, logical = 0): bigint {
   const physical = integerOption(physicalMs, "physicalMs", 0, 0, TIMESTAMP_LIMITS.physicalMs);
   return (BigInt(physical) << LOGICAL_BITS) + BigInt(integerOption(logical, "logical", 0, 0, MAX_LOGICAL));

@@ -1,6 +1,7 @@
 /**
  * What one run of a transaction's callback has read. Stores keep no old versions, so every read of a new key reads the
- * earlier keys again, at the same instant. If one has changed, the run ends before it sees the new key. Keys are Latin-1.
+ * earlier keys again, at the same instant. If one has changed, the run ends before it sees the new key. Keys are
+ * Latin-1.
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { SNAPSHOTS_LEVEL, TRANSACTION_LIMITS, needsLevel, type KeyValue } from "@rhea/proto";

@@ -19,7 +19,9 @@ export class CompactedError extends RheaError {
   }
 }
 
-/** `oldest` is from one region. Others may be compacted too, so all are queried for a position that is valid everywhere. */
+/**
+ * `oldest` is from one region. Others may be compacted too, so all are queried for a position that is valid everywhere.
+ */
 export async function compactedAt(
   ctx: CallContext,
   requests: PageRequests,

@@ -6,11 +6,17 @@ import { encodeVersion, type Version } from "../version.js";
 /** What all events have. */
 export interface WatchEventBase {
   readonly key: Buffer;
-  /** Counts the writes of the key's region: it never falls from one event of a key to the next, and is the same for all its keys in one atomic write. */
+  /**
+   * Counts the writes of the key's region: it never falls from one event of a key to the next, and is the same for all
+   * its keys in one atomic write.
+   */
   readonly revision: number;
   /** With the option `previous`: the value that it replaces; absent if there was none. */
   readonly previous?: Buffer;
-  /** With that option, in place of `previous`: the value is not known, because writes that replaced over 16 MiB were applied together. */
+  /**
+   * With that option, in place of `previous`: the value is not known, because writes that replaced over 16 MiB were
+   * applied together.
+   */
   readonly isPreviousOmitted?: true;
 }
 

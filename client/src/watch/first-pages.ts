@@ -14,7 +14,10 @@ export function pageBytesFor(regions: number): number {
   return Math.floor(Math.min(Math.max(BUFFER_BYTES / regions, MIN_PAGE_BYTES), WATCH_LIMITS.pageBytes));
 }
 
-/** Returns a page from each region in key order, and the position at which they start, or the oldest available one after a compaction. */
+/**
+ * Returns a page from each region in key order, and the position at which they start, or the oldest available one after
+ * a compaction.
+ */
 export async function fetchFirstPages(
   ctx: CallContext,
   requests: PageRequests,

@@ -1,6 +1,6 @@
 /**
- * The resume position of a watch, and its encoding as a token. Each region has its own change log, so there is one log position (mark) per subrange.
- * Pure.
+ * The resume position of a watch, and its encoding as a token. Each region has its own change log, so there is one log
+ * position (mark) per subrange. Pure.
  *
  * For example, a watch of [a, z) across a split and a merge. `@n` is the step of the mark to read from next:
  *

@@ -18,8 +18,9 @@ export interface WatchCalls {
   /** Starts a watch that delivers whole transactions. Rejects with VERSION_UNSUPPORTED below feature level 9. */
   watch(options: WatchOptions & { readonly atomic: true }): Promise<AtomicWatch>;
   /**
-   * Resolves when the watch has begun: it reports every change that is made from then on, or from `from` on, exactly once and in order for each
-   * key. Locks and sequences are not reported. Rejects with {@link CompactedError} when `from` is too old.
+   * Resolves when the watch has begun: it reports every change that is made from then on, or from `from` on, exactly
+   * once and in order for each key. Locks and sequences are not reported. Rejects with {@link CompactedError} when
+   * `from` is too old.
    */
   watch(options: WatchOptions): Promise<Watch>;
 }
@@ -40,7 +41,8 @@ export function createWatchCalls(ctx: CallContext, retrying: RetryDependencies):
       const deadlineMs = clock.monotonicMs() + timeoutMs;
       const ranges = plan.from?.position ?? [{ ...plan.range, from: undefined }];
       const fetching = fetchFirstPages(ctx, requests, ranges, timeoutMs);
-      // The cluster id is known only now. A position from another cluster explains any other error, so it takes precedence.
+      // The cluster id is known only now. A position from another cluster explains any other error, so it takes
+      // precedence.
       const { pages, position } = await fetching.finally(() => requireCluster(plan.from?.clusterId, cluster));
       signal?.throwIfAborted();
       const { clusterId } = cluster;

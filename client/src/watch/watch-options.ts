@@ -7,7 +7,10 @@ import type { CallOptions } from "../options.js";
 import { clipTo, decodePosition, rangeOf, type Position } from "./position.js";
 import type { StalenessOptions } from "./retries.js";
 
-/** What to watch: one of `key`, `prefix` and `range`, or `from` alone. `timeoutMs` is the time for it to begin; `signal` also ends it later. */
+/**
+ * What to watch: one of `key`, `prefix` and `range`, or `from` alone. `timeoutMs` is the time for it to begin; `signal`
+ * also ends it later.
+ */
 export interface WatchOptions extends CallOptions, StalenessOptions {
   readonly key?: Key | undefined;
   /** All keys that begin with it; `""`: all keys. */
@@ -16,15 +19,21 @@ export interface WatchOptions extends CallOptions, StalenessOptions {
   readonly range?: KeyRange | undefined;
   /** The `position` of an earlier watch, whose keys include these. Default: now. */
   readonly from?: string | undefined;
-  /** Default false. True: events carry the value that they replace. To resume, the earlier watch must have asked for that too. */
+  /**
+   * Default false. True: events carry the value that they replace. To resume, the earlier watch must have asked for
+   * that too.
+   */
   readonly previous?: boolean | undefined;
   /** Default false. True: delivers whole transactions, also across regions. Needs feature level 9. */
   readonly atomic?: boolean | undefined;
-  /** With `atomic`: the limit on one batch, counting keys, values and 512 bytes per event. At least 1 MiB; default 256 MiB. */
+  /**
+   * With `atomic`: the limit on one batch, counting keys, values and 512 bytes per event. At least 1 MiB; default 256
+   * MiB.
+   */
   readonly maxBatchBytes?: number | undefined;
   /**
-   * Called between two events, with the position, when every region has answered that it has nothing more. It is not called while one of them
-   * cannot be reached.
+   * Called between two events, with the position, when every region has answered that it has nothing more. It is not
+   * called while one of them cannot be reached.
    */
   readonly onProgress?: ((position: string) => void) | undefined;
   /** About how often `onProgress` is called: 100 to 10,000 ms, which is the default. */

@@ -11,12 +11,15 @@ import type { Retries } from "./retries.js";
 import type { WatchPlan } from "./watch-options.js";
 
 /**
- * Iterate over it once. It continues through leader changes, splits, merges and outages, and ends when it is closed or the loop is left. The loop throws
- * {@link CompactedError}, PERMISSION_DENIED (a grant or a certificate), CLUSTER_MISMATCH, CANCELLED (the signal) or
- * SHUTTING_DOWN (the client was closed).
+ * Iterate over it once. It continues through leader changes, splits, merges and outages, and ends when it is closed or
+ * the loop is left. The loop throws {@link CompactedError}, PERMISSION_DENIED (a grant or a certificate),
+ * CLUSTER_MISMATCH, CANCELLED (the signal) or SHUTTING_DOWN (the client was closed).
  */
 export interface Watch extends AsyncIterable<WatchEvent> {
-  /** Pass it as `from` to resume right after the last event that the loop was given; also in another process, and after the watch has ended. */
+  /**
+   * Pass it as `from` to resume right after the last event that the loop was given; also in another process, and after
+   * the watch has ended.
+   */
   readonly position: string;
   /** True between `onStale` and `onRecovered`: a region cannot be reached, so its changes are delayed. */
   readonly isStale: boolean;
@@ -172,7 +175,10 @@ export class RunningWatch implements Watch {
     if (!page.more && this.#deps.plan.onProgress !== undefined) this.#confirm(start);
   }
 
-  /** After a region merge, joins two ranges that are at the same mark. Otherwise the watch would keep polling once for every former region. */
+  /**
+   * After a region merge, joins two ranges that are at the same mark. Otherwise the watch would keep polling once for
+   * every former region.
+   */
   #joinsLeft({ start, end, from }: Part): boolean {
     const left = start === "" ? undefined : this.#pending.get(start);
     if (left === undefined || !isSameMark(left.from, from)) return false;

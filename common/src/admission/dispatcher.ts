@@ -7,7 +7,10 @@ import { FairQueue, type JobQueue, type Step } from "./fair-queue.js";
 
 type Dependencies = Pick<Environment, "clock" | "scheduler">;
 
-/** Time per iteration for all tenants and for one. Both grow by `stretch` times what the rest of the last iteration took, so that long iterations cannot starve a level. */
+/**
+ * Time per iteration for all tenants and for one. Both grow by `stretch` times what the rest of the last iteration
+ * took, so that long iterations cannot starve a level.
+ */
 const LEVELS = {
   leases: { iterationMs: 24, tenantMs: 8, stretch: 0.25 },
   network: { iterationMs: 64, tenantMs: 8, stretch: 0.5 },
@@ -43,7 +46,9 @@ export class Dispatcher {
     this.#beginIteration(0);
   }
 
-  /** Queues a job. It starts within this call if its tenant has time left in this iteration and no other job is running. */
+  /**
+   * Queues a job. It starts within this call if its tenant has time left in this iteration and no other job is running.
+   */
   submit(tenant: object, queue: JobQueue, step: Step): void {
     const nowMs = this.#env.clock.monotonicMs();
     if (tenant !== (this.#lastTenant ?? tenant)) this.#sharedUntilMs = nowMs + SHARED_FOR_MS;

@@ -1,6 +1,7 @@
 /**
- * Start-time fair queueing (Goyal, Vin and Cheng, 1996) for one priority level: the flow with the least virtual time runs next, and its virtual time grows
- * by the job's cost divided by its weight. The queues within a flow share its time in the same way.
+ * Start-time fair queueing (Goyal, Vin and Cheng, 1996) for one priority level: the flow with the least virtual time
+ * runs next, and its virtual time grows by the job's cost divided by its weight. The queues within a flow share its
+ * time in the same way.
  * A flow is one tenant's work. Time is budgeted per iteration of the event loop.
  */
 import type { Clock } from "../env.js";
@@ -9,14 +10,21 @@ import { Queue } from "./queue.js";
 /** A job's steps run back to back for this long before another job is chosen. */
 const QUANTUM_MS = 0.25;
 /**
- * How far a flow's virtual time may be behind or ahead of its level's. The credit lets an idle flow overtake all busy ones.
- * The limit on debt keeps one large request from blocking its tenant for minutes on a store with hundreds of busy tenants.
+ * How far a flow's virtual time may be behind or ahead of its level's. The credit lets an idle flow overtake all busy
+ * ones. The limit on debt keeps one large request from blocking its tenant for minutes on a store with hundreds of busy
+ * tenants.
  */
 const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
-/** Virtual time hardly advances among many light flows. After this wait it skips ahead to a flow in debt, so that each other flow overtakes it only once more. */
+/**
+ * Virtual time hardly advances among many light flows. After this wait it skips ahead to a flow in debt, so that each
+ * other flow overtakes it only once more.
+ */
 const AGING_MS = 250;
 
-/** A flow keeps running for this long, so that its queued calls share raft rounds. Calls therefore get cheaper as queues grow. */
+/**
+ * A flow keeps running for this long, so that its queued calls share raft rounds. Calls therefore get cheaper as queues
+ * grow.
+ */
 const BATCH_MS = 3;
 /** Each flow that works in an iteration causes a raft round or a socket write, however few its calls are. */
 const BATCH_COST_MS = 0.2;
@@ -146,7 +154,9 @@ export class FairQueue {
     flow.virtualMs = Math.min(startMs + costMs / flow.weight, this.#virtualMs + MAX_LAG_MS.debt);
   }
 
-  /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this iteration. */
+  /**
+   * Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this iteration.
+   */
   runNext(beganMs: number): number | undefined {
     if (this.#isSpent) return undefined;
     const queue = this.#nextFlow(beganMs)?.nextQueue();

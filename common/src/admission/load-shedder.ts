@@ -1,15 +1,22 @@
 /**
- * Decides by queueing delay when a tenant's new calls are rejected. Like CoDel (RFC 8289), it tolerates a burst and acts on a standing queue.
- * An overloaded tenant then keeps only as many calls as it is served within the target latency, so the queue neither grows nor runs empty.
+ * Decides by queueing delay when a tenant's new calls are rejected. Like CoDel (RFC 8289), it tolerates a burst and
+ * acts on a standing queue. An overloaded tenant then keeps only as many calls as it is served within the target
+ * latency, so the queue neither grows nor runs empty.
  */
 import type { Clock } from "../env.js";
 
 const TARGET_LATENCY_MS = 500;
-/** An overload begins when delays have kept exceeding `delayMs` for `forMs`, and the open calls have multiplied by `growth` meanwhile. */
+/**
+ * An overload begins when delays have kept exceeding `delayMs` for `forMs`, and the open calls have multiplied by
+ * `growth` meanwhile.
+ */
 const BEGIN = { delayMs: 400, forMs: 1_000, growth: 1.4 } as const;
 /** A fixed number of workers slows down by itself, so a queue that does not grow is shed only beyond this delay. */
 const MAX_STEADY_DELAY_MS = 3_000;
-/** While this many tenants are overloaded, others are shed at their first long delay. A queue of a few calls is too noisy for the test of growth. */
+/**
+ * While this many tenants are overloaded, others are shed at their first long delay. A queue of a few calls is too
+ * noisy for the test of growth.
+ */
 const OVERLOADED_STORE_TENANTS = 4;
 /** An overload ends when no delay has exceeded `delayMs` for `forMs`. */
 const END = { delayMs: 100, forMs: 2_000 } as const;

@@ -1,9 +1,15 @@
-/** The tree of memory budgets: a store, its tenants, each tenant's kinds of memory, and calls. Sizes are the callers' estimates. */
+/**
+ * The tree of memory budgets: a store, its tenants, each tenant's kinds of memory, and calls. Sizes are the callers'
+ * estimates.
+ */
 
 interface Limits {
   /** Default: no limit. */
   readonly limitBytes?: number;
-  /** The budget may use this multiple of the root's free bytes, so the largest is refused first as the root fills. Default: no limit. */
+  /**
+   * The budget may use this multiple of the root's free bytes, so the largest is refused first as the root fills.
+   * Default: no limit.
+   */
   readonly freeRatio?: number;
   /** Granted even if the ancestors are full. Default: 0. */
   readonly guaranteedBytes?: number;
@@ -32,7 +38,10 @@ export class MemoryBudget {
     return this.#limits.limitBytes ?? Infinity;
   }
 
-  /** A budget within this one, usually for a call. A parent does not refer to its children: release a child before dropping it. */
+  /**
+   * A budget within this one, usually for a call. A parent does not refer to its children: release a child before
+   * dropping it.
+   */
   child(limits = NO_LIMITS): MemoryBudget {
     return new MemoryBudget(limits, this);
   }
@@ -75,7 +84,10 @@ export function createStoreBudget(host: { readonly heapLimitBytes: number }): Me
   });
 }
 
-/** Alone on a store, a tenant can fill half of the root, and each of its kinds a third, so that one kind cannot starve the others. */
+/**
+ * Alone on a store, a tenant can fill half of the root, and each of its kinds a third, so that one kind cannot starve
+ * the others.
+ */
 export function createTenantBudgets(store: MemoryBudget) {
   const memory = store.child({ freeRatio: 1 });
   const kind = (limitBytes: number) => memory.child({ limitBytes, freeRatio: 1 / 2, guaranteedBytes: 256 << 10 });

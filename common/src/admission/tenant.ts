@@ -12,7 +12,10 @@ function createQueues(leases: Flow, network: Flow, high: Flow, normal: Flow) {
     apply: new JobQueue(high),
     /** Renewals of leases and locks. Each takes several jobs, so it has the top level, where no overload queues up. */
     leases: new JobQueue(leases),
-    /** Reading and writing connections, and forwarding calls. It has its own level, so that rejections do not wait behind accepted calls. */
+    /**
+     * Reading and writing connections, and forwarding calls. It has its own level, so that rejections do not wait
+     * behind accepted calls.
+     */
     network: new JobQueue(network),
     /** The next short step of a call that has started. */
     started: new JobQueue(high, { overflow: long }),
@@ -106,12 +109,18 @@ export class Tenant {
     for (const step of this.#queues[from].takeAll()) this.run(step, to);
   }
 
-  /** Calls `step` until it returns false, starting now or in a later iteration. A step should take under 0.2 ms, and must not throw. */
+  /**
+   * Calls `step` until it returns false, starting now or in a later iteration. A step should take under 0.2 ms, and
+   * must not throw.
+   */
   run(step: Step, queue: QueueName): void {
     this.#dispatcher.submit(this, this.#queues[queue], step);
   }
 
-  /** Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It slows that queue's priority level. */
+  /**
+   * Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It
+   * slows that queue's priority level.
+   */
   charge(ms: number, queue: QueueName = "calls"): void {
     const { flow } = this.#queues[queue];
     flow.level.charge(flow, ms);

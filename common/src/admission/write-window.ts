@@ -1,9 +1,13 @@
 /**
- * How many of a tenant's writes may be in raft at once while other tenants are active. Each replica replicates and applies a batch without a pause,
- * so smaller batches shorten the neighbours' waits. The window never falls below what keeps a slow network or disk busy.
+ * How many of a tenant's writes may be in raft at once while other tenants are active. Each replica replicates and
+ * applies a batch without a pause, so smaller batches shorten the neighbours' waits. The window never falls below what
+ * keeps a slow network or disk busy.
  */
 
-/** A raft round costs about as much CPU as 20 writes. Smaller batches therefore lose more throughput than the neighbours gain in latency. */
+/**
+ * A raft round costs about as much CPU as 20 writes. Smaller batches therefore lose more throughput than the neighbours
+ * gain in latency.
+ */
 const MIN_WRITES = 32;
 /** The fraction of a deep queue that may be in raft, since larger batches are cheaper per write. */
 const QUEUED_RATIO = 1 / 4;

@@ -1,7 +1,12 @@
-/** What servers report to the audit log. No field may hold a value, a credential, or an error message that could quote one. */
+/**
+ * What servers report to the audit log. No field may hold a value, a credential, or an error message that could quote
+ * one.
+ */
 import type { Caller } from "../caller.js";
 
-/** After `condition_failed`, `denied` and `failed` nothing was changed. After `unknown` the call may have taken effect. */
+/**
+ * After `condition_failed`, `denied` and `failed` nothing was changed. After `unknown` the call may have taken effect.
+ */
 export type AuditOutcome = "ok" | "condition_failed" | "denied" | "failed" | "unknown";
 
 /** [start, end). An empty end is the end of the keyspace. */

@@ -1,6 +1,7 @@
 /**
- * Ensures one process per data directory. Node has no file locks, so the lock is a listening Unix socket in the directory. The kernel closes it when
- * the process dies, and a successful connect proves that the holder is alive, even across containers that share a volume.
+ * Ensures one process per data directory. Node has no file locks, so the lock is a listening Unix socket in the
+ * directory. The kernel closes it when the process dies, and a successful connect proves that the holder is alive, even
+ * across containers that share a volume.
  */
 import { randomBytes } from "node:crypto";
 import { open, readdir, rm, stat } from "node:fs/promises";
@@ -24,7 +25,8 @@ export interface DirectoryLock {
 /**
  * Locks an existing directory until `release` or the end of the process.
  *
- * @throws RheaError LOCKED if another process (or another lock of this one) has it, DISK_FAILED if the file system takes no sockets.
+ * @throws RheaError LOCKED if another process (or another lock of this one) has it, DISK_FAILED if the file system
+ *   takes no sockets.
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   for (let attempt = 1; ; attempt++) {
@@ -40,7 +42,8 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
 }
 
 /**
- * Listens before checking for other holders, so that at least one of two racing processes sees the other. Undefined if there is a live holder.
+ * Listens before checking for other holders, so that at least one of two racing processes sees the other. Undefined if
+ * there is a live holder.
  */
 async function tryLock(directory: string): Promise<DirectoryLock | undefined> {
   const name = `${PREFIX}${randomBytes(8).toString("hex")}${SUFFIX}`;

@@ -10,9 +10,9 @@ function isAbsent(error: unknown): boolean {
 }
 
 /**
- * Small writes are synchronous, because reaching the page cache is ten times faster than dispatching to the thread pool. After a slow one, all writes
- * use the pool for a while, so that a slow disk cannot keep blocking the event loop. That period is proportional, because most slow writes were only
- * preempted.
+ * Small writes are synchronous, because reaching the page cache is ten times faster than dispatching to the thread
+ * pool. After a slow one, all writes use the pool for a while, so that a slow disk cannot keep blocking the event loop.
+ * That period is proportional, because most slow writes were only preempted.
  */
 const DIRECT = { bytes: 256 << 10, slowMs: 2, pauseRatio: 20, maxPauseMs: 1_000 } as const;
 let directFromMs = 0;
@@ -112,7 +112,8 @@ async function makeDirectory(path: string): Promise<void> {
   } catch (error) {
     const parent = dirname(path);
     if (isAbsent(error) && parent !== path) {
-      if (!(await exists(parent))) await makeDirectory(parent); // otherwise it was created concurrently, or allows no children
+      // otherwise it was created concurrently, or allows no children
+      if (!(await exists(parent))) await makeDirectory(parent);
       await mkdir(path).catch(ignoreDirectory(path));
     } else await ignoreDirectory(path)(error);
   }

@@ -4,7 +4,10 @@ import { createServer } from "node:net";
 
 const LISTEN_KEYS = ["address", "raftAddress", "statusAddress", "etcd.address"];
 
-/** If `dualStack` is set and the kernel has IPv6, turns listen addresses on 0.0.0.0 into [::], on which Node accepts both families. */
+/**
+ * If `dualStack` is set and the kernel has IPv6, turns listen addresses on 0.0.0.0 into [::], on which Node accepts
+ * both families.
+ */
 export async function withDualStack<C extends Readonly<Record<string, unknown>>>(
   config: C,
   hasIpv6 = canListenOnIpv6,

@@ -1,7 +1,10 @@
 import type { Server } from "node:net";
 import { RheaError } from "../errors.js";
 
-/** Listens on host:port, and returns that with the port that was bound. Throws UNAVAILABLE, with `what` as the subject of its message. */
+/**
+ * Listens on host:port, and returns that with the port that was bound. Throws UNAVAILABLE, with `what` as the subject
+ * of its message.
+ */
 export async function listenOn(server: Server, address: string, what: string): Promise<string> {
   const split = address.lastIndexOf(":");
   const host = address.slice(0, split);

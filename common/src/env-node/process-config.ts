@@ -1,4 +1,6 @@
-/** The configuration of a store or PD process, from its arguments, its environment and the file that `--config` names. */
+/**
+ * The configuration of a store or PD process, from its arguments, its environment and the file that `--config` names.
+ */
 import { isIPv6 } from "node:net";
 import { describeFlags, loadConfig, type ConfigOf, type ConfigSchema } from "../config.js";
 import { RheaError } from "../errors.js";

@@ -10,9 +10,14 @@ const SAME_SIGNAL_MS = 1_000;
 export interface MainContext {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Resolves with the reason at SIGTERM or SIGINT. Another signal, a second later or more, ends the process at once. */
+  /**
+   * Resolves with the reason at SIGTERM or SIGINT. Another signal, a second later or more, ends the process at once.
+   */
   readonly shutdown: Promise<string>;
-  /** Ends the process with the error's exit code: at once, without waiting for anything (a failed disk must not be used again). */
+  /**
+   * Ends the process with the error's exit code: at once, without waiting for anything (a failed disk must not be used
+   * again).
+   */
   fail(error: RheaError): never;
 }
 
@@ -23,12 +28,13 @@ function printFatalError(name: string, error: RheaError): void {
 }
 
 /**
- * Runs a process's main and exits with 0, or with the exit code of the error it throws (the error table). With the argument `--version` it
- * prints the version instead.
+ * Runs a process's main and exits with 0, or with the exit code of the error it throws (the error table). With the
+ * argument `--version` it prints the version instead.
  */
 export function runMain(name: string, main: (context: MainContext) => Promise<void>): void {
   if (process.argv.includes("--version")) {
-    const { version } = createRequire(import.meta.url)("../../package.json") as { version: string }; // all packages have the same
+    // all packages have the same
+    const { version } = createRequire(import.meta.url)("../../package.json") as { version: string };
     process.stdout.write(`${version}\n`);
     return;
   }

@@ -1,4 +1,7 @@
-/** Names for the characters that look like a space, or like nothing, and arrive with text pasted from web pages and chat. */
+/**
+ * Names for the characters that look like a space, or like nothing, and arrive with text pasted from web pages and
+ * chat.
+ */
 
 const INVISIBLE = /(?![ \t\r\n])[\p{Z}\p{Cc}\p{Cf}]/u;
 
@@ -15,7 +18,10 @@ const NAMES: Readonly<Record<string, string>> = {
   FEFF: "a byte order mark",
 };
 
-/** Finds the first invisible character other than space, tab, CR and LF. Its name reads like "a no-break space (U+00A0)". */
+/**
+ * Finds the first invisible character other than space, tab, CR and LF. Its name reads like "a no-break space
+ * (U+00A0)".
+ */
 export function findInvisible(text: string): { readonly index: number; readonly name: string } | undefined {
   const match = INVISIBLE.exec(text);
   if (match === null) return undefined;
@@ -24,7 +30,9 @@ export function findInvisible(text: string): { readonly index: number; readonly 
   return { index: match.index, name: `${NAMES[hex] ?? kind} (U+${hex})` };
 }
 
-/** A suffix for a message that refuses `text`: "; it contains a no-break space (U+00A0)", or "" if all of it is visible. */
+/**
+ * A suffix for a message that refuses `text`: "; it contains a no-break space (U+00A0)", or "" if all of it is visible.
+ */
 export function invisibleHint(text: string): string {
   const found = findInvisible(text);
   return found === undefined ? "" : `; it contains ${found.name}`;

@@ -1,6 +1,7 @@
 /**
- * Text encodings. UTF-8 is accepted with or without a byte order mark (BOM), and UTF-16 with one, as Windows PowerShell writes it.
- * Single-byte encodings such as Latin-1 cannot be told apart, so they are refused. Line ends are left as they are.
+ * Text encodings. UTF-8 is accepted with or without a byte order mark (BOM), and UTF-16 with one, as Windows PowerShell
+ * writes it. Single-byte encodings such as Latin-1 cannot be told apart, so they are refused. Line ends are left as
+ * they are.
  */
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../bytes.js";
@@ -37,7 +38,10 @@ export function decodeText(bytes: Uint8Array, source: string): string {
   return text;
 }
 
-/** As {@link decodeText}, but leaves lone surrogates for undecodable bytes. Pass the parts that matter to {@link requireDecoded}. */
+/**
+ * As {@link decodeText}, but leaves lone surrogates for undecodable bytes. Pass the parts that matter to
+ * {@link requireDecoded}.
+ */
 export function decodeLeniently(bytes: Uint8Array, source: string): string {
   const { name, bomBytes } = detectEncoding(asBuffer(bytes), source);
   const body = asBuffer(bytes).subarray(bomBytes);
@@ -56,8 +60,8 @@ export function requireDecoded(text: string, source: string, start = 0, end = te
 }
 
 /**
- * Converts a stream of text to UTF-8 without a BOM. A stream that is not UTF-16 passes through unchecked, so that the caller can
- * refuse a single line (with `isUtf8`) and continue.
+ * Converts a stream of text to UTF-8 without a BOM. A stream that is not UTF-16 passes through unchecked, so that the
+ * caller can refuse a single line (with `isUtf8`) and continue.
  *
  * @throws RheaError INVALID_CONFIG for UTF-32, UTF-16 without a BOM, and damaged UTF-16
  */

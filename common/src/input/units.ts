@@ -1,7 +1,10 @@
 /** Sizes such as `1.5Gi` and durations such as `1h30m`. */
 import { findInvisible } from "./invisible.js";
 
-/** A safe, non-negative integer, or why the text is none. `problem` is a clause for a message that names the setting and the text. */
+/**
+ * A safe, non-negative integer, or why the text is none. `problem` is a clause for a message that names the setting and
+ * the text.
+ */
 export type ParsedAmount =
   | { readonly value: number; readonly problem?: never }
   | { readonly value?: never; readonly problem: string };
@@ -22,8 +25,8 @@ const SIZE = /^(\d+(?:\.\d+)?|\.\d+) ?(\p{L}*)$/u;
 const DURATION_TERM = /(\d+(?:\.\d+)?|\.\d+) ?(\p{L}*) ?/guy;
 
 /**
- * Parses a size into bytes. As in Kubernetes, Ki, Mi, Gi, Ti and Pi are powers of 1024, and k, M, G, T and P are powers of 1000.
- * A `B` may follow. A number without a unit is bytes. A fraction of a byte is dropped.
+ * Parses a size into bytes. As in Kubernetes, Ki, Mi, Gi, Ti and Pi are powers of 1024, and k, M, G, T and P are powers
+ * of 1000. A `B` may follow. A number without a unit is bytes. A fraction of a byte is dropped.
  */
 export function parseSize(text: string): ParsedAmount {
   const [, count, unit = ""] = SIZE.exec(text) ?? [];

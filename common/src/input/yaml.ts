@@ -17,9 +17,15 @@ export interface YamlIssue {
 export interface YamlDocument {
   /** With aliases and merge keys (`<<`) resolved. */
   readonly value: unknown;
-  /** Gives an issue its position, for `fileError`. A path that the document lacks gets the position of its nearest parent. */
+  /**
+   * Gives an issue its position, for `fileError`. A path that the document lacks gets the position of its nearest
+   * parent.
+   */
   locate(issue: YamlIssue): FileIssue;
-  /** Throws INVALID_CONFIG where `value` differs from what was written: a tag such as `!vault` was dropped, or a key such as `1.10` became a number. */
+  /**
+   * Throws INVALID_CONFIG where `value` differs from what was written: a tag such as `!vault` was dropped, or a key
+   * such as `1.10` became a number.
+   */
   requireLiteral(): void;
 }
 
@@ -67,7 +73,10 @@ export function parseYaml(
     .filter(({ value }) => value !== null);
 }
 
-/** Refuses undecodable bytes outside comments, and invisible characters that look like syntax but would become part of a key or value. */
+/**
+ * Refuses undecodable bytes outside comments, and invisible characters that look like syntax but would become part of a
+ * key or value.
+ */
 function checkCharacters(file: string, text: string): void {
   for (const { type, source, offset } of tokensOf(text)) {
     if (type !== "comment") requireDecoded(text, file, offset, offset + source.length);
@@ -81,7 +90,10 @@ function checkCharacters(file: string, text: string): void {
   }
 }
 
-/** Whether a space would be syntax at `match` in the unquoted `scalar`: at its ends, in indentation, after `-` or `key:`, or before `#`. */
+/**
+ * Whether a space would be syntax at `match` in the unquoted `scalar`: at its ends, in indentation, after `-` or
+ * `key:`, or before `#`.
+ */
 function isSyntaxPosition(text: string, offset: number, scalar: string, match: RegExpExecArray): boolean {
   const at = offset + match.index;
   const lineBefore = text.slice(text.lastIndexOf("\n", at) + 1, at);
@@ -89,7 +101,10 @@ function isSyntaxPosition(text: string, offset: number, scalar: string, match: R
   return match.index === 0 || /^[ -]*([\w./][\w./-]*:)?$/.test(lineBefore) || /^(#| *(\n|$))/.test(after);
 }
 
-/** The lexer's tokens with their offsets. Unquoted text has the type "plain", and the body of a `|` or `>` scalar "block". */
+/**
+ * The lexer's tokens with their offsets. Unquoted text has the type "plain", and the body of a `|` or `>` scalar
+ * "block".
+ */
 function* tokensOf(text: string): Generator<{ type: string | null; source: string; offset: number }> {
   const { CST, Lexer } = yaml();
   let offset = 0;

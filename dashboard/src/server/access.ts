@@ -1,4 +1,6 @@
-/** Access control. The dashboard holds the user's credentials, so neither other local users nor web sites may reach it. */
+/**
+ * Access control. The dashboard holds the user's credentials, so neither other local users nor web sites may reach it.
+ */
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { RheaError } from "@rhea/common";
@@ -26,8 +28,9 @@ export function checkListenAddress(address: string): void {
 }
 
 /**
- * Returns the rest of the URL after `/TOKEN`, or throws PERMISSION_DENIED. The token is in the path because a cookie would also be sent to
- * other ports of the host. The Host check stops DNS rebinding, and accepts any port so that `ssh -L` works.
+ * Returns the rest of the URL after `/TOKEN`, or throws PERMISSION_DENIED. The token is in the path because a cookie
+ * would also be sent to other ports of the host. The Host check stops DNS rebinding, and accepts any port so that
+ * `ssh -L` works.
  */
 export function authorize({ headers: { host = "", origin }, url = "" }: IncomingMessage, token: string): string {
   if (!LOOPBACK.test(host)) throw new RheaError("PERMISSION_DENIED", "the Host header must name a loopback address");

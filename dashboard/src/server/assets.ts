@@ -1,4 +1,7 @@
-/** The static files of the page. `npm run build` bundles src/web into dist/web, which is read on demand to keep it out of the CLI's bundle. */
+/**
+ * The static files of the page. `npm run build` bundles src/web into dist/web, which is read on demand to keep it out
+ * of the CLI's bundle.
+ */
 import { readFile } from "node:fs/promises";
 
 const HTML = `<!doctype html>

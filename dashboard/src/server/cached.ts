@@ -4,7 +4,10 @@ import { RheaError } from "@rhea/common";
 const GRACE_MS = 3_500;
 const RETRY_MS = 1_000;
 
-/** The last result of a remote call. It has no timer: requests refresh it, so all pages share one call and no page means no calls. */
+/**
+ * The last result of a remote call. It has no timer: requests refresh it, so all pages share one call and no page means
+ * no calls.
+ */
 export class Cached<T> {
   /** Retained when a later load fails. */
   value: T | undefined;

@@ -26,7 +26,10 @@ export class HeatHistory {
     this.#columns = [...this.#columns, { atMs, ranges }].slice(-MAX_COLUMNS);
   }
 
-  /** Groups adjacent current regions into rows. The traffic of a range that has since split is divided evenly among its rows. */
+  /**
+   * Groups adjacent current regions into rows. The traffic of a range that has since split is divided evenly among its
+   * rows.
+   */
   render(regions: readonly RegionSummary[], measure: (rates: Rates) => number): HeatMap {
     const perRow = Math.max(1, Math.ceil(regions.length / MAX_ROWS));
     const rows = Array.from({ length: Math.ceil(regions.length / perRow) }, (_, row) => {

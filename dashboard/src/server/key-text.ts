@@ -1,4 +1,7 @@
-/** A reversible text form of binary keys, for display, links and input fields: UTF-8, with `\xNN` for other bytes and `\\` for a backslash. */
+/**
+ * A reversible text form of binary keys, for display, links and input fields: UTF-8, with `\xNN` for other bytes and
+ * `\\` for a backslash.
+ */
 import { isUtf8 } from "node:buffer";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { RangeLabel } from "../api.js";

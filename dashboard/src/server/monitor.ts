@@ -13,7 +13,9 @@ import { applyLiveness, isLive, storeRow } from "./stores.js";
 
 /** Minimum polling intervals. */
 const INTERVAL_MS = { stores: 900, operations: 1_900, regions: 1_900, info: 4_000, operator: 1_900, metrics: 5_000 };
-/** Region scans and scrapes cost the cluster CPU time in proportion to its regions, so their intervals grow by as much. */
+/**
+ * Region scans and scrapes cost the cluster CPU time in proportion to its regions, so their intervals grow by as much.
+ */
 const MS_PER_REGION = { regions: 3, metrics: 6 };
 const PD_CALL = { timeoutMs: 3_000 };
 const MAX_OPERATIONS = 50;

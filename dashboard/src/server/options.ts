@@ -7,7 +7,10 @@ export interface DashboardOptions {
   readonly listen?: string | undefined;
   /** Shown in the header. Default: the cluster's id. */
   readonly name?: string | undefined;
-  /** These two connect with the user's credentials. Each is called until it succeeds once, and the dashboard closes the result. */
+  /**
+   * These two connect with the user's credentials. Each is called until it succeeds once, and the dashboard closes the
+   * result.
+   */
   readonly connectAdmin: () => Promise<Admin>;
   readonly connectClient: () => Promise<RheaClient>;
   /** Turns the arguments of a `rheactl` command into the unquoted words that run it on this cluster. */

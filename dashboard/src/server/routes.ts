@@ -24,7 +24,10 @@ const HEAT_METRICS: Record<string, (rates: Rates) => number> = {
   bytes: ({ bytesRead, bytesWritten }) => bytesRead + bytesWritten,
 };
 
-/** The JSON routes under `api/`. Region boundaries are keys, so everything except status and the key browser needs an administrator. */
+/**
+ * The JSON routes under `api/`. Region boundaries are keys, so everything except status and the key browser needs an
+ * administrator.
+ */
 export function createRoutes(
   admin: () => Promise<Admin>,
   client: () => Promise<RheaClient>,

@@ -6,7 +6,10 @@ import { aggregateMetrics, parseMetrics, type Scrape, type StoreMetrics } from "
 
 const TIMEOUT_MS = 3_000;
 
-/** A store registers the address that its status server is bound to. A wildcard or loopback host means the store's own host. */
+/**
+ * A store registers the address that its status server is bound to. A wildcard or loopback host means the store's own
+ * host.
+ */
 function metricsAddress({ address, statusAddress }: Store): string {
   return statusAddress.replace(/^(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\])(?=:)/, address.replace(/:\d+$/, ""));
 }

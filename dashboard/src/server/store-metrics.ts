@@ -1,4 +1,7 @@
-/** Derives latency and per-keyspace usage, which heartbeats do not carry, from two scrapes of the stores' Prometheus metrics. */
+/**
+ * Derives latency and per-keyspace usage, which heartbeats do not carry, from two scrapes of the stores' Prometheus
+ * metrics.
+ */
 import type { TenantUsage } from "../api.js";
 
 export interface Scrape {
@@ -22,7 +25,10 @@ export function parseMetrics(text: string): Scrape["series"] {
   return new Map(Array.from(text.matchAll(SERIES), ([, series = "", value]) => [series, Number(value)]));
 }
 
-/** Interpolates within a bucket, as Prometheus' histogram_quantile does. `buckets` maps upper bounds to cumulative counts. */
+/**
+ * Interpolates within a bucket, as Prometheus' histogram_quantile does. `buckets` maps upper bounds to cumulative
+ * counts.
+ */
 function p99(buckets: ReadonlyMap<number, number>): number | null {
   const rank = 0.99 * (buckets.get(Infinity) ?? 0);
   if (rank === 0) return null;

@@ -10,7 +10,10 @@ const MAX_CHANGES = 20;
 const PREVIEW_BYTES = 80;
 const FLUSH_MS = 500;
 
-/** Relays watches as server-sent events. Each event replaces the last, so a busy prefix or a slow page builds up no backlog. */
+/**
+ * Relays watches as server-sent events. Each event replaces the last, so a busy prefix or a slow page builds up no
+ * backlog.
+ */
 export class WatchStreams {
   readonly #client: () => Promise<RheaClient>;
   #open = 0;

@@ -1,6 +1,6 @@
 /**
- * `check.ts PROGRAM REPORT OBJECTS ENDPOINTS`: starts two kube-apiservers on the same etcd endpoints, and compares acknowledged writes with
- * the lists and watches of both. ../apiserver.ts follows the run by the names of the checks.
+ * `check.ts PROGRAM REPORT OBJECTS ENDPOINTS`: starts two kube-apiservers on the same etcd endpoints, and compares
+ * acknowledged writes with the lists and watches of both. ../apiserver.ts follows the run by the names of the checks.
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

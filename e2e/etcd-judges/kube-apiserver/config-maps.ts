@@ -41,7 +41,10 @@ export async function list(server: Apiserver, query = ""): Promise<{ items: stri
   return { items: [...items, ...rest.items], version: rest.version };
 }
 
-/** Returns an array that grows with each event after `version`. A failed watch is an unhandled rejection, which ends the run. */
+/**
+ * Returns an array that grows with each event after `version`. A failed watch is an unhandled rejection, which ends the
+ * run.
+ */
 export function watch(server: Apiserver, version: string): WatchEvent[] {
   const events: WatchEvent[] = [];
   const path = `${CONFIG_MAPS}?watch=1&allowWatchBookmarks=true&resourceVersion=${version}`;
@@ -71,7 +74,9 @@ export function assertSameItems(actual: readonly string[], expected: readonly st
   );
 }
 
-/** Checks that a watch delivers each write once, in order of resource versions. Waits up to 10 s for the last events. */
+/**
+ * Checks that a watch delivers each write once, in order of resource versions. Waits up to 10 s for the last events.
+ */
 export async function assertDelivered(events: readonly WatchEvent[], writes: readonly WatchEvent[]): Promise<void> {
   // The response to a delete does not tell its version.
   const format = ({ type, object: { metadata, data } }: WatchEvent) =>

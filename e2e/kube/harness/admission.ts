@@ -1,4 +1,7 @@
-/** Admission control as on OpenShift with a service mesh, for one namespace. It needs the cluster tool's network and pause image. */
+/**
+ * Admission control as on OpenShift with a service mesh, for one namespace. It needs the cluster tool's network and
+ * pause image.
+ */
 import { once } from "node:events";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -51,7 +54,10 @@ async function startWebhook(): Promise<object> {
   return { url: `https://${HOST_ADDRESS}:${port}`, caBundle: Buffer.from(ca.certPem).toString("base64") };
 }
 
-/** Gives every new pod a sidecar as its first container, assigns the IDs that it leaves unset, and rejects IDs below the range. */
+/**
+ * Gives every new pod a sidecar as its first container, assigns the IDs that it leaves unset, and rejects IDs below the
+ * range.
+ */
 export async function enforcePlatformAdmission(lane: Lane): Promise<void> {
   const name = lane.namespace;
   const { uid } = (await lane.get<KubeObject>("Namespace", name))?.metadata ?? {};

@@ -1,6 +1,6 @@
 /**
- * The API server through one `kubectl proxy` per process: it knows every way to log in that a KUBECONFIG can name, and asking costs no new
- * program each time. Called by lanes; specs use the lane's calls.
+ * The API server through one `kubectl proxy` per process: it knows every way to log in that a KUBECONFIG can name, and
+ * asking costs no new program each time. Called by lanes; specs use the lane's calls.
  */
 import { spawn } from "node:child_process";
 import { Agent, request } from "node:http";

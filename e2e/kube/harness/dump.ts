@@ -1,4 +1,7 @@
-/** What a failed spec leaves for its reader: files in the report directory, and the tail of the most telling ones on the screen. */
+/**
+ * What a failed spec leaves for its reader: files in the report directory, and the tail of the most telling ones on the
+ * screen.
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { listObjects } from "./api.js";
@@ -30,7 +33,9 @@ export async function glance(namespace: string): Promise<string> {
   return `${pods.trimEnd()}\nlast events:\n${events.trimEnd().split("\n").slice(-SHOWN_LINES).join("\n")}`;
 }
 
-/** Writes all that is known of a namespace and of the operator into a directory, and prints the end of it. Never throws. */
+/**
+ * Writes all that is known of a namespace and of the operator into a directory, and prints the end of it. Never throws.
+ */
 export async function dump(namespace: string, title: string): Promise<void> {
   try {
     const folder = join(process.env["RHEA_KUBE_REPORT"] ?? "kube-report", title.replace(/[^\w.-]+/g, "-"));

@@ -1,7 +1,7 @@
 /**
- * What specs are written with: a namespace of their own, the API server, faults of nodes and of the operator, clients and load. It runs
- * inside `cluster exec`, where addresses and names of the cluster answer; `e2e/kube/run.mjs` sets it up. It decides nothing about the
- * order of specs, and holds no expectations about the operator.
+ * What specs are written with: a namespace of their own, the API server, faults of nodes and of the operator, clients
+ * and load. It runs inside `cluster exec`, where addresses and names of the cluster answer; `e2e/kube/run.mjs` sets it
+ * up. It decides nothing about the order of specs, and holds no expectations about the operator.
  */
 export { useLane } from "./lane.js";
 export type { Lane, LaneOptions, PodOptions } from "./lane.js";

@@ -1,4 +1,7 @@
-/** The fixture of one spec file (a "lane"): its own namespace, and API calls scoped to it. Created before the first test and removed after the last. */
+/**
+ * The fixture of one spec file (a "lane"): its own namespace, and API calls scoped to it. Created before the first test
+ * and removed after the last.
+ */
 import { randomBytes } from "node:crypto";
 import * as api from "./api.js";
 import { mustRun, runProgram, type Ended, type RunOptions } from "./command.js";
@@ -62,7 +65,10 @@ export class Lane {
     if (options.operator === true) await installOperator();
   }
 
-  /** Ends what runs for the lane and removes the namespace, unless it failed and is to be kept. Called by {@link useLane}. */
+  /**
+   * Ends what runs for the lane and removes the namespace, unless it failed and is to be kept. Called by
+   * {@link useLane}.
+   */
   async close({ hasFailed }: { readonly hasFailed: boolean }): Promise<void> {
     for (const cluster of this.#clusters.values()) await cluster.close();
     await restoreNodes();
@@ -217,8 +223,8 @@ export class Lane {
 }
 
 /**
- * Gives a spec its lane. Call it first in `describe`: before the first test it makes the namespace, after the last one it undoes all node
- * faults and removes it, and when a test fails it writes down what there is to see.
+ * Gives a spec its lane. Call it first in `describe`: before the first test it makes the namespace, after the last one
+ * it undoes all node faults and removes it, and when a test fails it writes down what there is to see.
  */
 export function useLane(options: LaneOptions = {}): Lane {
   const lane = new Lane();

@@ -1,4 +1,6 @@
-/** Faults of nodes, by the cluster tool. They exist only on its clusters: elsewhere specs that need them are skipped. */
+/**
+ * Faults of nodes, by the cluster tool. They exist only on its clusters: elsewhere specs that need them are skipped.
+ */
 import { fileURLToPath } from "node:url";
 import { listObjects } from "./api.js";
 import { mustRun } from "./command.js";
@@ -81,7 +83,10 @@ export async function killContainer(
   await nodeExec(nodeOf(pod), "ctr", "-n", "k8s.io", "tasks", "kill", "-s", signal, id);
 }
 
-/** Starts and heals what this process has stopped and cut, and waits until every node is ready. Called at the end of every spec. */
+/**
+ * Starts and heals what this process has stopped and cut, and waits until every node is ready. Called at the end of
+ * every spec.
+ */
 export async function restoreNodes(): Promise<void> {
   if (touched.size === 0) return;
   for (const node of cut) await healNode(node);

@@ -8,8 +8,8 @@ export interface NumberedWrites {
   /** Throws if a write has failed. */
   stop(): Promise<void>;
   /**
-   * Checks that the surviving writes have no gap, and returns how long before `lossMs` (Unix time) the first lost write was acknowledged.
-   * Returns 0 if no earlier write is lost.
+   * Checks that the surviving writes have no gap, and returns how long before `lossMs` (Unix time) the first lost write
+   * was acknowledged. Returns 0 if no earlier write is lost.
    */
   lostMs(surviving: readonly number[], lossMs: number): number;
 }

@@ -17,7 +17,10 @@ const RELEASE = "rhea";
 const INSTALL_MS = 150_000;
 const CHART = fileURLToPath(new URL("../../../charts/rhea", import.meta.url));
 
-/** Installs the operator of the image under test with the chart, or brings it back to that state. Resolves when it is available. */
+/**
+ * Installs the operator of the image under test with the chart, or brings it back to that state. Resolves when it is
+ * available.
+ */
 export async function installOperator(
   values: Readonly<Record<string, string>> = {},
   { chart = CHART, image: wanted = image(), reusesValues = false } = {},
@@ -59,7 +62,10 @@ export async function killOperator(): Promise<void> {
   for (const { metadata } of await operatorPods()) await deleteObject("Pod", OPERATOR_NAMESPACE, metadata.name, 0);
 }
 
-/** As {@link killOperator}, with SIGKILL where the nodes can be reached. Also deletes the Lease, so that the successor need not wait for it. */
+/**
+ * As {@link killOperator}, with SIGKILL where the nodes can be reached. Also deletes the Lease, so that the successor
+ * need not wait for it.
+ */
 export async function crashOperator(): Promise<void> {
   if (hasNodeControl) for (const pod of await operatorPods()) await killContainer(pod, "SIGKILL");
   await killOperator();

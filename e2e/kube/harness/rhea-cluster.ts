@@ -163,7 +163,9 @@ export class RheaClusterHandle {
     );
   }
 
-  /** Returns the names of the pods created while `action` runs, in order. A pod that is recreated twice appears twice. */
+  /**
+   * Returns the names of the pods created while `action` runs, in order. A pod that is recreated twice appears twice.
+   */
   async podsCreatedDuring(action: () => Promise<void>): Promise<string[]> {
     const names = new Map<string | undefined, string>();
     const poll = async () => {
@@ -221,8 +223,8 @@ export class RheaClusterHandle {
   }
 
   /**
-   * The cluster's id, and the files of the client's Secret, kept up to date as a kubelet would; none where the cluster has no TLS. The Secret
-   * is waited for.
+   * The cluster's id, and the files of the client's Secret, kept up to date as a kubelet would; none where the cluster
+   * has no TLS. The Secret is waited for.
    */
   async #access(): Promise<Pick<ConnectOptions, "clusterId"> & { readonly tls?: TlsFiles }> {
     const name = `${this.name}-client`;

@@ -18,8 +18,8 @@ export interface UntilOptions {
 }
 
 /**
- * Asks until the answer is something else than undefined, null or false, and returns it. An error of `ask` counts as "not yet"; the last
- * one is shown when the time is over.
+ * Asks until the answer is something else than undefined, null or false, and returns it. An error of `ask` counts as
+ * "not yet"; the last one is shown when the time is over.
  */
 export async function until<T>(
   what: string,

@@ -66,7 +66,10 @@ describe("a managed platform", () => {
       90_000,
     );
 
-  /** Waits for `count` stores, none of them `gone`. Then checks placement by PD's routes and the pods, independently of the operator. */
+  /**
+   * Waits for `count` stores, none of them `gone`. Then checks placement by PD's routes and the pods, independently of
+   * the operator.
+   */
   async function settles(count: number, gone?: string): Promise<void> {
     await demo.until(
       `${count} stores hold regions`,

@@ -1,4 +1,6 @@
-/** All pods and volumes of the placement driver are gone: the stores serve on, and one command brings everything back. */
+/**
+ * All pods and volumes of the placement driver are gone: the stores serve on, and one command brings everything back.
+ */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import {

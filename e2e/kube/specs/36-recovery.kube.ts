@@ -76,7 +76,10 @@ describe("forced recovery", () => {
     await etcdPut(files, "latest", String(start));
   }
 
-  /** Copies a pod's volume at one instant, like a snapshot. Returns a volume and a claim for the copy, without UIDs, owners or status. */
+  /**
+   * Copies a pod's volume at one instant, like a snapshot. Returns a volume and a claim for the copy, without UIDs,
+   * owners or status.
+   */
   async function copyVolume(pod: Pod): Promise<Manifest[]> {
     const claim = await lane.get<Claim>("PersistentVolumeClaim", `data-${pod.metadata.name}`);
     const volume = await lane.get<Volume>("PersistentVolume", claim?.spec.volumeName ?? "");

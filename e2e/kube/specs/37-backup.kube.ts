@@ -1,4 +1,7 @@
-/** A cluster that archives to S3 loses its namespace and volumes. One file brings it back, with the kube-apiserver that it stores. */
+/**
+ * A cluster that archives to S3 loses its namespace and volumes. One file brings it back, with the kube-apiserver that
+ * it stores.
+ */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

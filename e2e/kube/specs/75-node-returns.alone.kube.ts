@@ -1,4 +1,7 @@
-/** A node that comes back while its store is being replaced: there is one store too many, and the one with the least data goes. */
+/**
+ * A node that comes back while its store is being replaced: there is one store too many, and the one with the least
+ * data goes.
+ */
 import assert from "node:assert/strict";
 import {
   checksum,

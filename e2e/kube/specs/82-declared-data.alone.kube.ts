@@ -1,4 +1,6 @@
-/** A team declares keys from its own namespace. Readers see whole generations only, even while the operator is killed. */
+/**
+ * A team declares keys from its own namespace. Readers see whole generations only, even while the operator is killed.
+ */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

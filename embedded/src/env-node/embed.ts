@@ -1,4 +1,7 @@
-/** The entry point of `@rhea/embedded`: starts a store in the caller's process, and returns a client that is connected to it. */
+/**
+ * The entry point of `@rhea/embedded`: starts a store in the caller's process, and returns a client that is connected
+ * to it.
+ */
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError, type Disk, type Net } from "@rhea/common";
@@ -13,8 +16,8 @@ export interface EmbeddedRhea extends RheaClient {
   /** `host:port` of this node; undefined if it has no port. */
   readonly address: string | undefined;
   /**
-   * Rejects outstanding calls with SHUTTING_DOWN, transfers leadership to other nodes (3 s at most) and stops the store. Resolves when its port and
-   * folders are free. Idempotent.
+   * Rejects outstanding calls with SHUTTING_DOWN, transfers leadership to other nodes (3 s at most) and stops the
+   * store. Resolves when its port and folders are free. Idempotent.
    */
   close(): Promise<void>;
 }
@@ -31,8 +34,8 @@ export function readOptions(file: string): EmbedOptions {
 /**
  * Starts a node in this process. It does not wait for the other nodes; calls do, until a majority runs.
  *
- * @throws RheaError INVALID_CONFIG; LOCKED if the folders are in use; UNAVAILABLE if the port is; CLUSTER_MISMATCH, CORRUPTION, DISK_LOST,
- * STALE_IDENTITY or DISK_FAILED for folders that cannot be used. Nothing stays open then.
+ * @throws RheaError INVALID_CONFIG; LOCKED if the folders are in use; UNAVAILABLE if the port is; CLUSTER_MISMATCH,
+ *   CORRUPTION, DISK_LOST, STALE_IDENTITY or DISK_FAILED for folders that cannot be used. Nothing stays open then.
  */
 export function embed(options: EmbedOptions): Promise<EmbeddedRhea> {
   return embedOn(nodeDisk, options);

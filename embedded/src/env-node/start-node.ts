@@ -1,4 +1,7 @@
-/** Starts the store of an embedded node, and stops it: gracefully on close, or through its kill switch after a fatal error. */
+/**
+ * Starts the store of an embedded node, and stops it: gracefully on close, or through its kill switch after a fatal
+ * error.
+ */
 import { resolve } from "node:path";
 import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, type RheaError } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
@@ -19,7 +22,9 @@ export interface RunningNode {
   readonly local: LocalServer;
   /** Rejects with a RheaError if the store stops by itself. */
   readonly failed: Promise<never>;
-  /** Resolves when port and folders are free. Rejects if the store could not stop in order, unless it had failed before. */
+  /**
+   * Resolves when port and folders are free. Rejects if the store could not stop in order, unless it had failed before.
+   */
   close(): Promise<void>;
 }
 
@@ -74,7 +79,8 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
     } catch (thrown) {
       throw writeError("closing", thrown);
     } finally {
-      // Also after a graceful close, so that leftover background work cannot touch folders that another node may own by then.
+      // Also after a graceful close, so that leftover background work cannot touch folders that another node may own by
+      // then.
       await (releasing ??= release());
     }
   };

@@ -7,7 +7,10 @@ const WORKER = new URL("../../dist/bin/bcrypt-worker.js", import.meta.url);
 /** An idle worker ends after this time, to free its memory. */
 const IDLE_MS = 30_000;
 
-/** Computes one hash at a time. The worker starts on demand, is replaced after a failure, and keeps the process alive only while it works. */
+/**
+ * Computes one hash at a time. The worker starts on demand, is replaced after a failure, and keeps the process alive
+ * only while it works.
+ */
 export function bcryptInWorker(onThreadStarted?: () => void): Bcrypt {
   let idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout } | undefined;
   let previous: Promise<unknown> = Promise.resolve();

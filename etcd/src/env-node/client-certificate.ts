@@ -25,7 +25,10 @@ function commonNameOf(name: { readonly CN?: string | string[] | undefined } | un
   return [name?.CN ?? []].flat().at(-1) ?? "";
 }
 
-/** Caches verified signatures. A check takes a fifth of a new connection's time, and a kube-apiserver opens a hundred connections with one certificate. */
+/**
+ * Caches verified signatures. A check takes a fifth of a new connection's time, and a kube-apiserver opens a hundred
+ * connections with one certificate.
+ */
 export class SignatureCache {
   /** The signer's validity period, keyed by the digests of both certificates. Oldest entry first. */
   readonly #good = new Map<string, Validity>();

@@ -14,8 +14,9 @@ import { Http1Exchange } from "./http1-exchange.js";
 const STEP_BYTES = 4 << 10;
 
 /**
- * A persistent HTTP/1.1 connection to the etcd port, which treats it like an HTTP/2 Connection. `node:http` parses it from a stream instead of the socket,
- * so that parsing runs in the keyspace's CPU share and buffers count against its memory.
+ * A persistent HTTP/1.1 connection to the etcd port, which treats it like an HTTP/2 Connection. `node:http` parses it
+ * from a stream instead of the socket, so that parsing runs in the keyspace's CPU share and buffers count against its
+ * memory.
  */
 export class Http1Connection {
   readonly #link: Link;

@@ -1,4 +1,7 @@
-/** A store's listeners for etcd clients: the shared port and keyspaces' dedicated ports. It authenticates, limits and drains their connections. */
+/**
+ * A store's listeners for etcd clients: the shared port and keyspaces' dedicated ports. It authenticates, limits and
+ * drains their connections.
+ */
 import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
@@ -40,7 +43,10 @@ export interface EtcdPort {
   readonly address: string;
   /** Asks the clients to use a new connection for further calls. Open calls continue. */
   drainConnections(): void;
-  /** Sends clients elsewhere and lets open calls finish. After `graceMs` they end with UNAVAILABLE, and half a second later all sockets are closed. */
+  /**
+   * Sends clients elsewhere and lets open calls finish. After `graceMs` they end with UNAVAILABLE, and half a second
+   * later all sockets are closed.
+   */
   close(graceMs: number): Promise<void>;
 }
 
@@ -57,7 +63,10 @@ const EXPIRED: Status = {
   message: "the client's certificate has expired, or its access was revoked",
 };
 
-/** How long a TLS connection stays authorized. It is then closed, because it would still count against its keyspace's limits. */
+/**
+ * How long a TLS connection stays authorized. It is then closed, because it would still count against its keyspace's
+ * limits.
+ */
 interface Authorization {
   /** Unix time. */
   endsMs: number;
@@ -329,7 +338,9 @@ class Port {
   }
 }
 
-/** Drains and then closes a connection that is no longer authorized. The client may reconnect with a new certificate. */
+/**
+ * Drains and then closes a connection that is no longer authorized. The client may reconnect with a new certificate.
+ */
 async function checkAuthorization(
   connection: Connection | Http1Connection,
   authorization: Authorization,

@@ -1,10 +1,16 @@
 import type { Socket } from "node:net";
 import type { Link } from "../http2/connection.js";
 
-/** TLS retains buffers as large as a connection's largest write. From 64 KiB on, the TLS layer closes connections to free them. */
+/**
+ * TLS retains buffers as large as a connection's largest write. From 64 KiB on, the TLS layer closes connections to
+ * free them.
+ */
 const WRITE_BYTES = { plain: 256 << 10, secured: 60 << 10 } as const;
 
-/** Adapts a socket for the etcd port's connections. It writes once per event-loop iteration, so later responses are batched. */
+/**
+ * Adapts a socket for the etcd port's connections. It writes once per event-loop iteration, so later responses are
+ * batched.
+ */
 export class SocketLink implements Link {
   readonly remote: string;
   readonly writeBytes: number;

@@ -1,6 +1,7 @@
 /**
- * Terminates TLS for the etcd port. Where a dedicated port or the server name (SNI) selects the keyspace, OpenSSL verifies the client's chain against
- * that keyspace's CAs. Otherwise the handshake trusts no CA. It succeeds in either case, so that a refused client can be told why.
+ * Terminates TLS for the etcd port. Where a dedicated port or the server name (SNI) selects the keyspace, OpenSSL
+ * verifies the client's chain against that keyspace's CAs. Otherwise the handshake trusts no CA. It succeeds in either
+ * case, so that a refused client can be told why.
  */
 import type { Socket } from "node:net";
 import { createSecureContext, createServer } from "node:tls";
@@ -36,7 +37,10 @@ interface Dependencies {
 /** A paused socket must stop at once. By default, a TLS socket buffers up to 65,536 one-byte records. */
 const HIGH_WATER_MARK = 1;
 const MAX_CACHED_CONTEXTS = 1_024;
-/** What `openssl x509 -addtrust clientAuth` appends. It lets an issuing CA be a trust anchor without its root, as in etcd. */
+/**
+ * What `openssl x509 -addtrust clientAuth` appends. It lets an issuing CA be a trust anchor without its root, as in
+ * etcd.
+ */
 const TRUSTED_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
 
 export class TlsListener {
@@ -95,7 +99,10 @@ export class TlsListener {
     return context;
   }
 
-  /** etcd's clients before 3.4.25 and 3.5.8 need TLS 1.2. Session resumption is off, so no verification result carries over to another keyspace. */
+  /**
+   * etcd's clients before 3.4.25 and 3.5.8 need TLS 1.2. Session resumption is off, so no verification result carries
+   * over to another keyspace.
+   */
   #options(anchors: string): SecureContextOptions {
     return { ...this.#source.material.options, ...FILTERED_TLS_1_2, ca: anchors === "" ? [] : [anchors] };
   }

@@ -5,7 +5,8 @@
  *     leaf:    flags u32, distance to the key u32, key length u32, value length u32
  *     branch:  distance to the key u32, key length u32, child's page u64
  *
- * Pages 0 and 1 name the root of a tree whose values are buckets: `root page u64, sequence u64`, and with root 0 the bucket's only leaf.
+ * Pages 0 and 1 name the root of a tree whose values are buckets: `root page u64, sequence u64`, and with root 0 the
+ * bucket's only leaf.
  */
 
 export const HEADER_BYTES = 16;

@@ -1,4 +1,7 @@
-/** Builds a bbolt file from front to back out of sorted rows. Children come before their parents, so only one node of each level is in memory. */
+/**
+ * Builds a bbolt file from front to back out of sorted rows. Children come before their parents, so only one node of
+ * each level is in memory.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import {
   BUCKET_BYTES,

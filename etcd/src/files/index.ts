@@ -1,6 +1,7 @@
 /**
- * files: etcd's snapshot files, which are bbolt databases with a hash at the end. A store streams one of a keyspace, and `rheactl` reads one to restore it.
- * A keyspace's stored rows can be read in the same way, and either can be loaded into a new keyspace.
+ * files: etcd's snapshot files, which are bbolt databases with a hash at the end. A store streams one of a keyspace,
+ * and `rheactl` reads one to restore it. A keyspace's stored rows can be read in the same way, and either can be loaded
+ * into a new keyspace.
  * Nothing here touches a disk, and nothing is changed in place.
  */
 export type { FileBytes } from "./bolt-reader.js";

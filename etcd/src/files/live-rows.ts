@@ -1,6 +1,7 @@
 /**
- * Finds the newest version of each key among rows in revision order, with under 25 bytes of memory per key. It is a chained hash table in typed
- * arrays, which never copies its entries. A key is identified by 96 bits of its SHA-256, so collisions are negligible.
+ * Finds the newest version of each key among rows in revision order, with under 25 bytes of memory per key. It is a
+ * chained hash table in typed arrays, which never copies its entries. A key is identified by 96 bits of its SHA-256, so
+ * collisions are negligible.
  */
 import { hash } from "node:crypto";
 

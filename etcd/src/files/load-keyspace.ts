@@ -67,7 +67,10 @@ const CALL_BYTES = 2 << 20;
 const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);
 const MAX_REVISION = KEYSPACE_LOAD_LIMITS.revision;
 
-/** Rejects with ALREADY_EXISTS, or with an error that says what became of the keyspace. A source with users or roles needs feature level 8. */
+/**
+ * Rejects with ALREADY_EXISTS, or with an error that says what became of the keyspace. A source with users or roles
+ * needs feature level 8.
+ */
 export async function loadKeyspace(
   keyspaces: LoadTarget,
   name: string,

@@ -23,8 +23,8 @@ const corrupt = (why: string) => new RheaError("CORRUPTION", `the rows of a keys
 /**
  * Resolves to undefined if there are no rows. Memory grows with the number of keys, not with their values.
  *
- * @param rows gives the same rows in key order each time, without the keyspace's key prefix and without value envelopes. It is called once here, and
- * once for each `keys()` or `versions()`.
+ * @param rows gives the same rows in key order each time, without the keyspace's key prefix and without value
+ *   envelopes. It is called once here, and once for each `keys()` or `versions()`.
  * @throws RheaError CORRUPTION.
  */
 export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContents | undefined> {

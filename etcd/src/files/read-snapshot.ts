@@ -30,7 +30,10 @@ const READ_BYTES = 1 << 20;
 /** Maximum number of keys, and of leases. Each takes up to 100 bytes of memory. */
 const MAX_ROWS = 10_000_000;
 
-/** Checks all of the file that is needed. Throws INVALID_ARGUMENT for another kind of file or too many keys, and CORRUPTION for a damaged one. */
+/**
+ * Checks all of the file that is needed. Throws INVALID_ARGUMENT for another kind of file or too many keys, and
+ * CORRUPTION for a damaged one.
+ */
 export function readSnapshot(file: FileBytes): Snapshot {
   const bolt = new BoltReader(file);
   const hasHash = checkHash(file);

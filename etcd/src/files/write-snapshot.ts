@@ -11,11 +11,13 @@ const PIECE_BYTES = 64 << 10;
 const LEASES_PER_STEP = 256;
 
 /**
- * The bytes of `Maintenance.Snapshot`: a bbolt file in pieces, then its SHA-256 as a piece of its own. As in etcd, `remainingBytes` leaves the hash out.
+ * The bytes of `Maintenance.Snapshot`: a bbolt file in pieces, then its SHA-256 as a piece of its own. As in etcd,
+ * `remainingBytes` leaves the hash out.
  *
  * The file begins with its length, so all versions are gone through before the first piece comes.
  *
- * @param pause is awaited after each batch of that first pass, which yields no chunks by which the caller could throttle it.
+ * @param pause is awaited after each batch of that first pass, which yields no chunks by which the caller could
+ *   throttle it.
  */
 export async function* snapshotFile(
   image: Image,

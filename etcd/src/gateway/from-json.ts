@@ -1,6 +1,6 @@
 /**
- * Converts a gateway request from ProtoJSON to protobuf. protobufjs's converter is not used because it rounds 64-bit integers that are written as JSON
- * numbers, which is how Python clients send lease IDs.
+ * Converts a gateway request from ProtoJSON to protobuf. protobufjs's converter is not used because it rounds 64-bit
+ * integers that are written as JSON numbers, which is how Python clients send lease IDs.
  */
 import { Writer } from "@rhea/proto/etcd";
 import { CODE, EtcdError } from "../status.js";
@@ -13,7 +13,10 @@ const BASE64 = /^[\w+/-]*={0,2}$/;
 const invalid = ({ name }: Field, expected: string): EtcdError =>
   new EtcdError(CODE.invalidArgument, `rhea: invalid value for field ${name}: expected ${expected}`);
 
-/** `text` is one object from a JsonSplitter. Unknown fields and enum names are skipped, as etcd skips them. Throws an EtcdError. */
+/**
+ * `text` is one object from a JsonSplitter. Unknown fields and enum names are skipped, as etcd skips them. Throws an
+ * EtcdError.
+ */
 export function fromJson(schema: Schema, text: string): Uint8Array {
   const writer = new Writer();
   writeMessage(writer, schema, parse(text));

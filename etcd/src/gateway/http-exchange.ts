@@ -1,8 +1,9 @@
 import type { Call, Status } from "../call.js";
 
 /**
- * A plain HTTP request and its response, over HTTP/1.1 or HTTP/2. It follows the rules of a Call, except that `path` includes the query, and that `write`
- * and the listener's `onMessage` carry unframed pieces of the bodies. Ending it with an error aborts the response.
+ * A plain HTTP request and its response, over HTTP/1.1 or HTTP/2. It follows the rules of a Call, except that `path`
+ * includes the query, and that `write` and the listener's `onMessage` carry unframed pieces of the bodies. Ending it
+ * with an error aborts the response.
  */
 export interface HttpExchange extends Call {
   readonly method: string;
@@ -29,7 +30,9 @@ export function sendBody(exchange: HttpExchange, httpStatus: number, contentType
   exchange.end();
 }
 
-/** Sends etcd's error body. `error` is where etcd 3.5 put the text, and clients such as Patroni 4.0 read it only there. */
+/**
+ * Sends etcd's error body. `error` is where etcd 3.5 put the text, and clients such as Patroni 4.0 read it only there.
+ */
 export function sendError(exchange: HttpExchange, status: Status, httpStatus = httpStatusOf(status)): void {
   sendBody(
     exchange,

@@ -14,8 +14,8 @@ const TRUNCATED = new EtcdError(CODE.invalidArgument, "rhea: the request body en
 const SECOND_REQUEST = new EtcdError(CODE.invalidArgument, "rhea: this method takes only one JSON object");
 
 /**
- * Serves one request to the JSON gateway as a gRPC call on the same session, with backpressure in both directions. Events only record state. The work
- * is done in steps, which the admission controller charges to the keyspace.
+ * Serves one request to the JSON gateway as a gRPC call on the same session, with backpressure in both directions.
+ * Events only record state. The work is done in steps, which the admission controller charges to the keyspace.
  */
 export class JsonCall implements CallListener {
   readonly #exchange: HttpExchange;

@@ -10,7 +10,10 @@ const MAX_RESPONSE_BYTES = 64 << 20;
 /** The text that one step produces. */
 const STEP_CHARS = 32 << 10;
 
-/** Writes the responses and the status of a JsonCall as an HTTP response: one object, or for a stream one line for each message. */
+/**
+ * Writes the responses and the status of a JsonCall as an HTTP response: one object, or for a stream one line for each
+ * message.
+ */
 export class JsonResponder {
   readonly messages = new MessageAssembler();
   /** The client is not reading. The owner clears it. */
@@ -31,7 +34,10 @@ export class JsonResponder {
     return this.messages.bufferedBytes + (this.#current?.bytes ?? 0);
   }
 
-  /** Converts a part of the next message. Returns false if it is blocked or has no complete message. Throws an EtcdError. */
+  /**
+   * Converts a part of the next message. Returns false if it is blocked or has no complete message. Throws an
+   * EtcdError.
+   */
   step(): boolean {
     if (this.isBlocked) return false;
     let text = "";

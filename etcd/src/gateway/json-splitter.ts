@@ -5,7 +5,10 @@ const MAX = { members: 1 << 16, depth: 512 } as const;
 const [QUOTE, BACKSLASH, COMMA, OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY] = Buffer.from('"\\,{}[]');
 const WHITESPACE = new Set(Buffer.from(" \t\r\n"));
 
-/** Splits a request body into its top-level JSON objects as it arrives, and bounds their size. `JSON.parse` checks the syntax later. */
+/**
+ * Splits a request body into its top-level JSON objects as it arrives, and bounds their size. `JSON.parse` checks the
+ * syntax later.
+ */
 export class JsonSplitter {
   readonly #maxBytes: number;
   /** The incomplete object is the first `#length` bytes. */

@@ -13,7 +13,10 @@ const FROM_BROWSER = {
   message: "rhea: the gateway refuses requests with an Origin header",
 };
 
-/** Dispatches a request that is not gRPC to the JSON gateway, or to the health and metrics pages. Both HTTP servers call it. */
+/**
+ * Dispatches a request that is not gRPC to the JSON gateway, or to the health and metrics pages. Both HTTP servers call
+ * it.
+ */
 export function serveHttp(exchange: HttpExchange, session: Session, pages: Pages): CallListener {
   const { path, method } = exchange;
   if (method === "GET" && !isGatewayUrl(path)) {

@@ -1,8 +1,14 @@
-/** Converts a gateway response from protobuf to ProtoJSON, in pieces, so that a large range does not block other keyspaces. */
+/**
+ * Converts a gateway response from protobuf to ProtoJSON, in pieces, so that a large range does not block other
+ * keyspaces.
+ */
 import { readerOf, type Reader } from "@rhea/proto/etcd";
 import { SCHEMAS, type Field, type Schema } from "./schema.js";
 
-/** Yields the JSON text, without fields that have their default value. The items of a repeated field must be adjacent, as a replica writes them. */
+/**
+ * Yields the JSON text, without fields that have their default value. The items of a repeated field must be adjacent,
+ * as a replica writes them.
+ */
 export function* toJson(schema: Schema, message: Uint8Array): Generator<string, void> {
   const reader = readerOf(message);
   let text = "{";

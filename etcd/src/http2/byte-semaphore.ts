@@ -4,7 +4,10 @@ interface Waiter {
   releaseParent: (() => void) | undefined;
 }
 
-/** A FIFO semaphore of bytes, which bounds the large requests being received. Each acquisition is all or nothing, so waiters cannot deadlock. */
+/**
+ * A FIFO semaphore of bytes, which bounds the large requests being received. Each acquisition is all or nothing, so
+ * waiters cannot deadlock.
+ */
 export class ByteSemaphore {
   readonly #totalBytes: number;
   #freeBytes: number;
@@ -17,7 +20,10 @@ export class ByteSemaphore {
     this.#parent = parent;
   }
 
-  /** `onGranted` may run synchronously, and must not use the semaphore. Call the result once, to release the bytes or stop waiting. */
+  /**
+   * `onGranted` may run synchronously, and must not use the semaphore. Call the result once, to release the bytes or
+   * stop waiting.
+   */
   acquire(bytes: number, onGranted: () => void): () => void {
     const waiter: Waiter = { bytes, onGranted, releaseParent: undefined };
     this.#waiting.add(waiter);

@@ -1,6 +1,6 @@
 /**
- * One HTTP/2 connection of the etcd port, after its preface. It schedules parsing, writes and listener events in the keyspace's CPU share, and enforces
- * timeouts.
+ * One HTTP/2 connection of the etcd port, after its preface. It schedules parsing, writes and listener events in the
+ * keyspace's CPU share, and enforces timeouts.
  */
 import { InvariantError, RheaError, TransientMap, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
@@ -119,7 +119,10 @@ export class Connection implements StreamHost {
     this.#pauseWhileInputWaits();
   }
 
-  /** Starts a graceful shutdown. The ping's acknowledgement proves that no more calls are in flight (RFC 9113, section 6.8). */
+  /**
+   * Starts a graceful shutdown. The ping's acknowledgement proves that no more calls are in flight (RFC 9113, section
+   * 6.8).
+   */
   drain(): void {
     if (this.#state !== "open") return;
     this.#state = "draining";

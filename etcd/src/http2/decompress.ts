@@ -2,7 +2,10 @@ import { gunzipSync } from "node:zlib";
 import type { Status } from "../call.js";
 import { GRPC } from "./protocol.js";
 
-/** Inflates a gRPC request to at most `maxBytes`, or returns the status with which its call fails. `encoding` is the `grpc-encoding` header. */
+/**
+ * Inflates a gRPC request to at most `maxBytes`, or returns the status with which its call fails. `encoding` is the
+ * `grpc-encoding` header.
+ */
 export function decompress(request: Buffer, encoding: string, maxBytes: number): Buffer | Status {
   if (encoding !== "gzip")
     return { code: GRPC.unimplemented, message: `a compressed request needs grpc-encoding "gzip", not "${encoding}"` };

@@ -1,4 +1,7 @@
-/** Detects the protocol from a connection's first bytes: without TLS an optional line `KEYSPACE name`, then the HTTP/2 preface or an HTTP/1.1 request. */
+/**
+ * Detects the protocol from a connection's first bytes: without TLS an optional line `KEYSPACE name`, then the HTTP/2
+ * preface or an HTTP/1.1 request.
+ */
 import type { Page } from "../call.js";
 
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

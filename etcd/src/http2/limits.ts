@@ -6,7 +6,9 @@ export const TICK_MS = 5_000;
 export const PER_CALL = {
   /** Estimated memory of an open call, without messages and headers. */
   overheadBytes: 2 << 10,
-  /** The initial stream window. A longer request waits for a reservation from `requestBytes`, which costs a round trip. */
+  /**
+   * The initial stream window. A longer request waits for a reservation from `requestBytes`, which costs a round trip.
+   */
   windowBytes: 16 << 10,
   /** Applies to both the decoded header list and the encoded block. */
   headerBytes: 16 << 10,
@@ -18,7 +20,10 @@ export const PER_CALL = {
 
 export const PER_CONNECTION = {
   calls: 4_096,
-  /** The connection window. It is replenished as bytes are parsed, so calls that wait for a reservation cannot block those that have one. */
+  /**
+   * The connection window. It is replenished as bytes are parsed, so calls that wait for a reservation cannot block
+   * those that have one.
+   */
   windowBytes: 4 << 20,
   /** Requests longer than a stream window, from their first bytes until their response. */
   requestBytes: 8 << 20,

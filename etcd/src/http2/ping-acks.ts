@@ -10,7 +10,10 @@ const BDP_DELAY_MS = 2_000;
 /** From about this much data per ping, the client enlarges its window, so it needs the acknowledgement at once. */
 const BDP_BYTES = 32 << 10;
 
-/** Go's client sends a ping after every response unless one is unacknowledged, which doubles the packets of small calls. Delaying the acknowledgement saves most of them. */
+/**
+ * Go's client sends a ping after every response unless one is unacknowledged, which doubles the packets of small calls.
+ * Delaying the acknowledgement saves most of them.
+ */
 export class PingAcks {
   readonly #frames: FrameWriter;
   readonly #time: Time;

@@ -34,7 +34,10 @@ export const DEFAULT_WINDOW_BYTES = 65_535;
 /** The largest window, and the highest stream id. */
 export const MAX_31_BITS = 2 ** 31 - 1;
 
-/** A connection error (RFC 9113, section 5.4.1): the peer broke the protocol or a limit. Connection catches it and sends GOAWAY. */
+/**
+ * A connection error (RFC 9113, section 5.4.1): the peer broke the protocol or a limit. Connection catches it and sends
+ * GOAWAY.
+ */
 export class ConnectionError extends Error {
   readonly errorCode: number;
 

@@ -1,6 +1,6 @@
 /**
- * Handles a Connection's incoming frames in small steps (RFC 9113, section 6). Nearly every protocol error closes the connection, as no gRPC client
- * makes one.
+ * Handles a Connection's incoming frames in small steps (RFC 9113, section 6). Nearly every protocol error closes the
+ * connection, as no gRPC client makes one.
  */
 import { EMPTY_BYTES, type TransientMap } from "@rhea/common";
 import { FrameReader } from "./frame-reader.js";
@@ -48,7 +48,10 @@ export class Receiver {
   readonly #decoder = new HeaderDecoder();
   #highestId = 0;
   #hasSettings = false;
-  /** Until the SETTINGS are acknowledged, the peer may assume the default stream window, so the connection window stays at its default too. */
+  /**
+   * Until the SETTINGS are acknowledged, the peer may assume the default stream window, so the connection window stays
+   * at its default too.
+   */
   #hasSettingsAck = false;
   #window = DEFAULT_WINDOW_BYTES;
   #block: OpenBlock | undefined;

@@ -1,6 +1,6 @@
 /**
- * Reassembles a Stream's gRPC requests and manages its receive window. A request longer than the window first reserves its whole length from the
- * connection's semaphore, so it can always finish, however many others wait.
+ * Reassembles a Stream's gRPC requests and manages its receive window. A request longer than the window first reserves
+ * its whole length from the connection's semaphore, so it can always finish, however many others wait.
  */
 import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { messageTooLarge, type Status } from "../call.js";
@@ -42,7 +42,10 @@ export class RequestReader {
   #releaseLast: (() => void) | undefined;
   #isHeld = false;
   #isCompressed = false;
-  /** Decompressed size of the last compressed request. Flow control saw only its compressed size, so it is counted until its response. */
+  /**
+   * Decompressed size of the last compressed request. Flow control saw only its compressed size, so it is counted until
+   * its response.
+   */
   #inflatedBytes = 0;
 
   constructor(streamId: number, frames: FrameWriter, host: RequestReaderHost) {
@@ -55,7 +58,9 @@ export class RequestReader {
     return this.#prefixBytes > 0;
   }
 
-  /** Reads a frame up to the end of one request. Returns it if it is whole, or the status with which the call must end. */
+  /**
+   * Reads a frame up to the end of one request. Returns it if it is whole, or the status with which the call must end.
+   */
   read(frame: FrameReader, encoding: string): Buffer | Status | undefined {
     while (this.#prefixBytes < GRPC_PREFIX_BYTES) {
       if (frame.at === frame.end) return undefined;

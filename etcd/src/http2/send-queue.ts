@@ -40,7 +40,10 @@ export class Sender {
     this.#writeBytes = writeBytes;
   }
 
-  /** The longest payload that may be framed now. Nothing is framed ahead of the next write: a small response would have to wait behind it. */
+  /**
+   * The longest payload that may be framed now. Nothing is framed ahead of the next write: a small response would have
+   * to wait behind it.
+   */
   get sendableBytes(): number {
     return Math.min(this.window, MAX_PAYLOAD_BYTES, this.#writeBytes - this.frames.length - FRAME_HEADER_BYTES);
   }

@@ -1,4 +1,7 @@
-/** The handlers of etcd's `v3electionpb.Election` service. "Leader" means the client that won the election, not a raft leader. */
+/**
+ * The handlers of etcd's `v3electionpb.Election` service. "Leader" means the client that won the election, not a raft
+ * leader.
+ */
 import * as pb from "@rhea/proto/etcd";
 import { CODE, EtcdError, decode } from "../status.js";
 import type { ServiceCall } from "./service-call.js";

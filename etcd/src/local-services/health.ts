@@ -1,6 +1,6 @@
 /**
- * The handlers of `grpc.health.v1.Health`. As in etcd, only the empty service name is known, and SERVING means that this server accepts calls, not that
- * the keyspace has a quorum. A store that stops ends the watches with UNAVAILABLE.
+ * The handlers of `grpc.health.v1.Health`. As in etcd, only the empty service name is known, and SERVING means that
+ * this server accepts calls, not that the keyspace has a quorum. A store that stops ends the watches with UNAVAILABLE.
  */
 import { HealthCheckRequest, HealthCheckResponse, ServingStatus } from "@rhea/proto/etcd";
 import { CODE, EtcdError, decode } from "../status.js";

@@ -47,7 +47,10 @@ export class KeyspaceClient {
     return this.#call("/etcdserverpb.Lease/LeaseGrant", toBytes(pb.LeaseGrantRequest, { ttl }), pb.LeaseResponse);
   }
 
-  /** Watches until the first response with events. It has none if the watcher was cancelled, as by a compaction: read the keys again. */
+  /**
+   * Watches until the first response with events. It has none if the watcher was cancelled, as by a compaction: read
+   * the keys again.
+   */
   async nextEvents(createRequest: pb.WatchCreateRequestInit): Promise<pb.WatchResponse> {
     const request = toBytes(pb.WatchRequest, { createRequest });
     const isFinal = ({ events, canceled }: pb.WatchResponse): boolean => canceled || events.length > 0;

@@ -3,7 +3,10 @@ import { checkHealth, watchHealth } from "./health.js";
 import { lock, unlock } from "./lock.js";
 import type { ServiceMethod } from "./service-call.js";
 
-/** By gRPC path: the methods that the store with the client's connection serves itself. replica/methods.ts lists those that go to a replica. */
+/**
+ * By gRPC path: the methods that the store with the client's connection serves itself. replica/methods.ts lists those
+ * that go to a replica.
+ */
 export const SERVICE_METHODS: ReadonlyMap<string, ServiceMethod> = new Map([
   ["/v3lockpb.Lock/Lock", { handle: lock, isLongLived: true }],
   ["/v3lockpb.Lock/Unlock", { handle: unlock, isLongLived: false }],

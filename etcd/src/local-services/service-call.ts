@@ -14,7 +14,10 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 export interface ServiceMethod {
   /** The call ends when this settles. */
   readonly handle: (call: ServiceCall, request: Uint8Array) => Promise<void>;
-  /** It may wait indefinitely. Its memory counts as a watcher's, so that waiters cannot crowd out the request that releases them. */
+  /**
+   * It may wait indefinitely. Its memory counts as a watcher's, so that waiters cannot crowd out the request that
+   * releases them.
+   */
   readonly isLongLived: boolean;
 }
 
@@ -23,7 +26,10 @@ interface Dependencies extends ClientDependencies {
   readonly onFinished: () => void;
 }
 
-/** Runs the handler of one Lock, Election or Health call, and gives it cancellation, a deadline and backpressure. `Keyspaces` creates it. */
+/**
+ * Runs the handler of one Lock, Election or Health call, and gives it cancellation, a deadline and backpressure.
+ * `Keyspaces` creates it.
+ */
 export class ServiceCall implements CallListener {
   readonly client: KeyspaceClient;
   readonly #call: Call;

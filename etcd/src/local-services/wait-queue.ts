@@ -1,6 +1,6 @@
 /**
- * The queue behind locks and elections. Each contender creates the key `NAME/LEASE_IN_HEX`, and the oldest key is the owner. etcd's `concurrency`
- * package uses the same keys, so `etcdctl lock` and these services exclude each other.
+ * The queue behind locks and elections. Each contender creates the key `NAME/LEASE_IN_HEX`, and the oldest key is the
+ * owner. etcd's `concurrency` package uses the same keys, so `etcdctl lock` and these services exclude each other.
  */
 import { CompareTarget, FilterType, SortOrder, SortTarget } from "@rhea/proto/etcd";
 import type { CampaignRequest, LeaderKey, RangeRequestInit, ResponseHeader, TxnResponse } from "@rhea/proto/etcd";
@@ -25,7 +25,9 @@ export const ownerQuery = (name: Uint8Array): RangeRequestInit => ({
   limit: 1,
 });
 
-/** Joins the queue, and calls `onAcquired` as its owner. If the wait fails or `onAcquired` throws, the key is removed. */
+/**
+ * Joins the queue, and calls `onAcquired` as its owner. If the wait fails or `onAcquired` throws, the key is removed.
+ */
 export async function acquire(
   client: KeyspaceClient,
   { name, value, lease: givenLease }: CampaignRequest,
@@ -35,7 +37,8 @@ export async function acquire(
   const key = withSuffix(name, `/${lease.toString(16)}`);
   // A cancelled call must still learn whether it wrote the key.
   const writer = client.withoutCancellation();
-  // Unlike etcd, this rewrites an existing key. It keeps its place, and its new mod revision fences off the cleanup of an earlier call with this lease.
+  // Unlike etcd, this rewrites an existing key. It keeps its place, and its new mod revision fences off the cleanup of
+  // an earlier call with this lease.
   const success = [
     { requestPut: { key, value, lease } },
     { requestRange: { key, keysOnly: true } },

@@ -34,7 +34,10 @@ export class ReplicaStats {
     else this.receivedBytes += bytes;
   }
 
-  /** Measures one round trip to each other member. Concurrent scrapes share a probe. `ping` resolves to whether the store answered. */
+  /**
+   * Measures one round trip to each other member. Concurrent scrapes share a probe. `ping` resolves to whether the
+   * store answered.
+   */
   probePeers(ownStoreId: number, clock: Clock, ping: (storeId: number) => Promise<boolean>): Promise<unknown> {
     if (this.#probing !== undefined) return this.#probing;
     const others = this.#group.members.map(({ storeId }) => storeId).filter((id) => id !== ownStoreId);

@@ -152,7 +152,9 @@ export function* authenticate(context: CallContext, request: Uint8Array): Work<R
   return context.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });
 }
 
-/** etcd cannot check an scrypt hash in a snapshot, and only a login shows the password from which to make a bcrypt hash. */
+/**
+ * etcd cannot check an scrypt hash in a snapshot, and only a login shows the password from which to make a bcrypt hash.
+ */
 function* addBcryptHash(context: CallContext, name: string, checked: KeyspaceUser, password: string): Work<void> {
   const { replica, outbox } = context;
   const { group, passwords, rehashing } = replica;

@@ -1,4 +1,7 @@
-/** Runs one unary etcd call on the replica that serves it: reserves its memory, schedules its handler and sends the response. */
+/**
+ * Runs one unary etcd call on the replica that serves it: reserves its memory, schedules its handler and sends the
+ * response.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
 import { toBytes, type KeyspaceCaller } from "@rhea/proto";
@@ -95,7 +98,10 @@ export class CallContext implements CallListener {
     return new Authorizer(this.replica.state, this.outbox.call.caller);
   }
 
-  /** Reserves memory until the handler ends, which may be long after a cancellation. Throws `tooManyRequests`, except for administrators. */
+  /**
+   * Reserves memory until the handler ends, which may be long after a cancellation. Throws `tooManyRequests`, except
+   * for administrators.
+   */
   reserveMemory(bytes: number): void {
     if (this.outbox.call.caller !== null && !this.#reservation.tryReserve(bytes)) throw ERRORS.tooManyRequests;
   }
@@ -118,7 +124,10 @@ export class CallContext implements CallListener {
       .raw(toBytes(codec, response));
   }
 
-  /** Reserves a response's memory, because apply keeps producing responses while this one is queued. The request's reservation covers a small one. */
+  /**
+   * Reserves a response's memory, because apply keeps producing responses while this one is queued. The request's
+   * reservation covers a small one.
+   */
   #counted(reply: Reply): Reply {
     if (
       reply.weight > this.#reservation.usedBytes &&

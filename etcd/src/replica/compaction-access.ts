@@ -8,8 +8,9 @@ import type { Work } from "../work.js";
 import type { CallContext } from "./call-context.js";
 
 /**
- * Allows root, and a user who may write every stored key, such as a kube-apiserver that has the keyspace to itself. Returns the caller to propose
- * the command as. That is root in both cases, because stores of every version require root when they apply it.
+ * Allows root, and a user who may write every stored key, such as a kube-apiserver that has the keyspace to itself.
+ * Returns the caller to propose the command as. That is root in both cases, because stores of every version require
+ * root when they apply it.
  */
 export function* authorizeCompaction(context: CallContext, revision: number): Work<KeyspaceCaller | null> {
   const { caller } = context.outbox.call;

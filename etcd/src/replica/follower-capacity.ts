@@ -1,6 +1,7 @@
 /**
- * Tracks how large a keyspace's in-memory index may grow on its other stores. Followers cannot reject committed writes, so the leader enforces their
- * limits. The limit of a store that is down still applies, since it must catch up later. Every replica polls, because it may become leader.
+ * Tracks how large a keyspace's in-memory index may grow on its other stores. Followers cannot reject committed writes,
+ * so the leader enforces their limits. The limit of a store that is down still applies, since it must catch up later.
+ * Every replica polls, because it may become leader.
  */
 import type { Group } from "../host.js";
 

@@ -1,6 +1,6 @@
 /**
- * Keeps the in-memory key indexes of a store's replicas within its heap. Writes are checked before they are proposed, never at apply, because heap sizes
- * differ and apply must be deterministic.
+ * Keeps the in-memory key indexes of a store's replicas within its heap. Writes are checked before they are proposed,
+ * never at apply, because heap sizes differ and apply must be deterministic.
  */
 import { RheaError } from "@rhea/common";
 import type { Group, Host } from "../host.js";
@@ -11,13 +11,22 @@ import type { Work } from "../work.js";
 const HEAP_RATIO = 1 / 3;
 /** An index may use this fraction of what the others leave, so the largest stops growing first. */
 const FREE_SPACE_RATIO = 0.8;
-/** A follower never limits an index below this share of its heap, or one full store would block every keyspace that it hosts. */
+/**
+ * A follower never limits an index below this share of its heap, or one full store would block every keyspace that it
+ * hosts.
+ */
 const SMALL_RATIO = HEAP_RATIO / 32;
 /** A guaranteed share, divided equally among the store's replicas. */
 const GUARANTEED_RATIO = HEAP_RATIO / 16;
-/** Above this share, a replica is stopped. Leaders cannot prevent every overflow: a store may have been down, gained a replica or lost memory. */
+/**
+ * Above this share, a replica is stopped. Leaders cannot prevent every overflow: a store may have been down, gained a
+ * replica or lost memory.
+ */
 const OVERFLOW_RATIO = 1 / 2;
-/** Growth per tick above which a follower counts as catching up, since a leader lets no large index grow on a full store. */
+/**
+ * Growth per tick above which a follower counts as catching up, since a leader lets no large index grow on a full
+ * store.
+ */
 const BURST_BYTES = 256 << 10;
 /** The fraction of its limit at which an index causes a warning. */
 const WARN_RATIO = 0.9;
@@ -37,7 +46,10 @@ export class HeapGuard {
   /** The largest index as a fraction of its limit, at the last tick. */
   usageRatio = 0;
   readonly #host: Host;
-  /** Total size of all indexes. Invariant: the sum of `#counted` over the replicas of the last tick and those that came since. */
+  /**
+   * Total size of all indexes. Invariant: the sum of `#counted` over the replicas of the last tick and those that came
+   * since.
+   */
   #bytes = 0;
   readonly #counted = new WeakMap<KeyspaceState, number>();
   /** Each index at the last tick. */
@@ -109,7 +121,10 @@ export class HeapGuard {
     );
   }
 
-  /** Prevents running out of memory. Only a replica that is catching up is stopped, because two stores could otherwise break a working quorum. */
+  /**
+   * Prevents running out of memory. Only a replica that is catching up is stopped, because two stores could otherwise
+   * break a working quorum.
+   */
   #stopIfTooLarge({ name, state, group }: Indexed): void {
     const { heapLimitBytes, storeId } = this.#host;
     if (this.#bytes <= OVERFLOW_RATIO * heapLimitBytes || state.heapBytes <= SMALL_RATIO * heapLimitBytes) return;

@@ -39,7 +39,10 @@ const SMALL_RANGE_KEYS = 100;
 /** Estimated memory of one decoded operation or comparison and its response. It may be only 5 bytes on the wire. */
 const PART_BYTES = 1 << 10;
 
-/** An upper bound for the keys that an operation returns. Infinity if it copies keys or sorts values, since each can be as large as a request. */
+/**
+ * An upper bound for the keys that an operation returns. Infinity if it copies keys or sorts values, since each can be
+ * as large as a request.
+ */
 function listedBy(operation: Operation): number {
   if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return 0;
   const { limit, keysOnly, sortTarget } = operation.request;
@@ -103,7 +106,8 @@ export function withHeapReservation(
   const { group, heap, state } = replica;
   const { compactedRevision, sweepFrom } = state.record;
   const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.reservedFor(state) === 0;
-  // Deleted keys are freed only by a compaction at a later revision. Allow a put to create that revision, if it adds less than will be freed.
+  // Deleted keys are freed only by a compaction at a later revision. Allow a put to create that revision, if it adds
+  // less than will be freed.
   const needsRevision = isPut && isSettled && bytes <= state.deletedHeapBytes;
   if (group.isShortOfSpace) throw ERRORS.noSpace;
   if (needsRevision || heap.mayGrow(replica, bytes)) return heap.withReservation(state, bytes, write());

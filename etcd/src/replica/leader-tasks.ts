@@ -1,6 +1,6 @@
 /**
- * Background work of a keyspace's leader: lease expiry, auto-compaction, and sweeps, which delete compacted rows. Apply revalidates each command, so
- * late or duplicate ones are harmless.
+ * Background work of a keyspace's leader: lease expiry, auto-compaction, and sweeps, which delete compacted rows. Apply
+ * revalidates each command, so late or duplicate ones are harmless.
  */
 import { EMPTY_BYTES } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";

@@ -1,6 +1,7 @@
 /**
- * Expires a keyspace's leases on its leader. Holders cannot renew while there is no leader, so after an outage every lease first gets its full TTL
- * again, as in etcd. The renewals are replicated, and therefore survive the leader transfers that often follow.
+ * Expires a keyspace's leases on its leader. Holders cannot renew while there is no leader, so after an outage every
+ * lease first gets its full TTL again, as in etcd. The renewals are replicated, and therefore survive the leader
+ * transfers that often follow.
  */
 import type { Tenant } from "@rhea/common/admission";
 import { KeyspaceState as Phase, toBytes } from "@rhea/proto";

@@ -1,4 +1,7 @@
-/** etcd's Maintenance and Cluster services, and what administrators of the cluster ask of a keyspace. A member is a store with a replica. */
+/**
+ * etcd's Maintenance and Cluster services, and what administrators of the cluster ask of a keyspace. A member is a
+ * store with a replica.
+ */
 import { fromLatin1 } from "@rhea/common";
 import {
   DEFAULT_KEYSPACE,
@@ -69,7 +72,9 @@ export function* status(context: CallContext): Work<Reply> {
   return statusNow(context);
 }
 
-/** A health probe: waits as a read of this kind would, then returns the status. Like etcd's /health, it needs no user. */
+/**
+ * A health probe: waits as a read of this kind would, then returns the status. Like etcd's /health, it needs no user.
+ */
 export function probe(kind: "member" | "serializable" | "linearizable"): Service {
   return function* (context) {
     if (kind === "member") yield* context.replica.admitAsMember(context.outbox.call);
@@ -107,7 +112,8 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   const matchesType = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
   const isListed = matchesType && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
   if (matchesType && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_COST });
-  // The alarm belongs to the whole keyspace, so it is listed under the leader. A change echoes the request's member, as in etcd.
+  // The alarm belongs to the whole keyspace, so it is listed under the leader. A change echoes the request's member, as
+  // in etcd.
   const reportedId = action === AlarmAction.GET ? group.leaderStoreId : memberId;
   const alarms = isListed ? [{ memberId: reportedId, alarm: AlarmType.NOSPACE }] : [];
   return context.reply(AlarmResponse, { alarms });
@@ -120,7 +126,10 @@ export function* defragment(context: CallContext): Work<Reply> {
   return context.reply(HeaderResponse, {});
 }
 
-/** Requires root, but no quorum if there is no leader, so that a survivor's data can be saved. Returns true in that case, where the data may be stale. */
+/**
+ * Requires root, but no quorum if there is no leader, so that a survivor's data can be saved. Returns true in that
+ * case, where the data may be stale.
+ */
 function* beginWithoutQuorum(context: CallContext): Work<boolean> {
   const { replica, outbox } = context;
   const isLeaderless = replica.health.isLeaderless && !(yield* waitFor(replica.health.checkIsolation()));

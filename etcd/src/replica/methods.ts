@@ -1,4 +1,7 @@
-/** The table of gRPC methods that a replica serves, with their routing and retry rules. `Keyspaces` dispatches through it. */
+/**
+ * The table of gRPC methods that a replica serves, with their routing and retry rules. `Keyspaces` dispatches through
+ * it.
+ */
 import { KeyspaceMethods } from "@rhea/proto";
 import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";

@@ -1,4 +1,7 @@
-/** Hashes and checks etcd users' passwords. A hash takes 40 to 80 ms of another thread, so a store computes one at a time, round-robin by keyspace. */
+/**
+ * Hashes and checks etcd users' passwords. A hash takes 40 to 80 ms of another thread, so a store computes one at a
+ * time, round-robin by keyspace.
+ */
 import { scrypt, timingSafeEqual } from "node:crypto";
 import { fromLatin1, toLatin1, type Rng } from "@rhea/common";
 import { Queue } from "@rhea/common/admission";
@@ -28,7 +31,10 @@ export class Passwords {
   readonly #bcrypt: Bcrypt;
   /** By keyspace; the first is served next. */
   readonly #queues = new Map<string, Queue<() => Promise<void>>>();
-  /** Maps a stored hash to a cheap hash of the password that matched it. After a restart, hundreds of clients log in as one user. */
+  /**
+   * Maps a stored hash to a cheap hash of the password that matched it. After a restart, hundreds of clients log in as
+   * one user.
+   */
   readonly #matched = new WeakMap<Uint8Array, Buffer>();
   #isWorking = false;
 

@@ -1,4 +1,7 @@
-/** A keyspace's proposal queue. It limits the writes in flight in raft; the rest wait here, where they delay no other tenant. */
+/**
+ * A keyspace's proposal queue. It limits the writes in flight in raft; the rest wait here, where they delay no other
+ * tenant.
+ */
 import type { Clock } from "@rhea/common";
 import { Queue, type Tenant, type WriteWindow } from "@rhea/common/admission";
 import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto";

@@ -1,6 +1,7 @@
 /**
- * Tracks whether a replica may serve serializable reads and watches from its local state. An etcd member always has the writes that it acknowledged, but
- * a store also forwards calls, so its own replica can lag behind them or be partitioned from the leader.
+ * Tracks whether a replica may serve serializable reads and watches from its local state. An etcd member always has the
+ * writes that it acknowledged, but a store also forwards calls, so its own replica can lag behind them or be
+ * partitioned from the leader.
  */
 import type { Clock } from "@rhea/common";
 import type { Group } from "../host.js";
@@ -11,7 +12,10 @@ import type { Work } from "../work.js";
 export const LEADERLESS_MS = 3_000;
 /** After this long with no leader anywhere, an isolated replica serves again, since it may be the only copy left. */
 const ISOLATED_MS = 10_000;
-/** A replica can know a leader and still receive no entries, for example with a full disk. If it has watchers, it probes after this long without any. */
+/**
+ * A replica can know a leader and still receive no entries, for example with a full disk. If it has watchers, it probes
+ * after this long without any.
+ */
 const SILENT_MS = 2_000;
 /** After a long partition, the other stores answer RPCs up to this long before raft reconnects. */
 const REJOIN_MS = 5_000;
@@ -59,8 +63,8 @@ export class ReplicaHealth {
   }
 
   /**
-   * When its watchers fail over. Raft may still deliver events that the others have compacted, so it waits as long as it was leaderless, up to
-   * REJOIN_MS.
+   * When its watchers fail over. Raft may still deliver events that the others have compacted, so it waits as long as
+   * it was leaderless, up to REJOIN_MS.
    */
   get failoverAtMs(): number {
     return this.isIsolated
@@ -84,7 +88,10 @@ export class ReplicaHealth {
     }
   }
 
-  /** Waits until the writes acknowledged through this store are applied, or ReadIndex has failed. Undefined if no wait is needed. */
+  /**
+   * Waits until the writes acknowledged through this store are applied, or ReadIndex has failed. Undefined if no wait
+   * is needed.
+   */
   waitForAcknowledged(): Promise<void> | undefined {
     if (this.#mayLackAcknowledged && !this.isIsolated) {
       this.#mayLackAcknowledged = false;
@@ -98,7 +105,10 @@ export class ReplicaHealth {
     return this.#catchingUp;
   }
 
-  /** Asks the other stores after a failure to reach the leader. Resolves to true if one leads, which means that this replica is isolated. */
+  /**
+   * Asks the other stores after a failure to reach the leader. Resolves to true if one leads, which means that this
+   * replica is isolated.
+   */
   async checkIsolation(): Promise<boolean> {
     const hasLeader = await this.#deps.hasRemoteLeader();
     const nowMs = this.#deps.clock.monotonicMs();
@@ -143,8 +153,8 @@ export class ReplicaHealth {
   }
 
   /**
-   * Call after a tick. Returns true if ticks may be skipped for that long. Skipped time counts as time with a leader, so a loss is noticed late rather
-   * than early.
+   * Call after a tick. Returns true if ticks may be skipped for that long. Skipped time counts as time with a leader,
+   * so a loss is noticed late rather than early.
    */
   tryIdle(nowMs: number, idleMs: number): boolean {
     if (!this.hasCaughtUp || this.isIsolated || this.#leaderSeenAtMs !== nowMs) return false;

@@ -1,6 +1,6 @@
 /**
- * One keyspace's replica on one store: loads its index, applies committed entries, and owns the calls that it serves. Its state derives from the stored
- * rows, so it is recreated when a snapshot replaces them.
+ * One keyspace's replica on one store: loads its index, applies committed entries, and owns the calls that it serves.
+ * Its state derives from the stored rows, so it is recreated when a snapshot replaces them.
  */
 import { isDeepStrictEqual } from "node:util";
 import { RheaError, deferred, rateLimitedLogger, TransientSet, type Deferred, type Logger } from "@rhea/common";
@@ -87,7 +87,10 @@ export class Replica implements WatchedReplica {
   #nextEntry: Deferred | undefined;
   /** Reads that wait until the current entry is applied. */
   readonly #deferredReads: (() => void)[] = [];
-  /** Bytes that the current command may still write before its tenant is charged extra. Only the proposing store charges. */
+  /**
+   * Bytes that the current command may still write before its tenant is charged extra. Only the proposing store
+   * charges.
+   */
   #prechargedBytes = Infinity;
   /** Ticks before this time are skipped, unless the replica has calls. */
   #idleUntilMs = 0;
@@ -162,8 +165,8 @@ export class Replica implements WatchedReplica {
   }
 
   /**
-   * Applies the commands of one entry, calls `publish` when their rows are complete, and notifies the watchers. If it returns a promise, the next entry
-   * must wait for it. An exception fails this peer.
+   * Applies the commands of one entry, calls `publish` when their rows are complete, and notifies the watchers. If it
+   * returns a promise, the next entry must wait for it. An exception fails this peer.
    */
   apply(commands: readonly Committed[], timestamp: number, publish: () => void): Promise<void> | undefined {
     if (this.#loading !== undefined) return this.#loading.then(() => this.apply(commands, timestamp, publish));
@@ -189,8 +192,8 @@ export class Replica implements WatchedReplica {
   }
 
   /**
-   * Prepares a serializable read or a watch. Like an etcd member, the replica must have every write acknowledged through its store, even before a
-   * restart.
+   * Prepares a serializable read or a watch. Like an etcd member, the replica must have every write acknowledged
+   * through its store, even before a restart.
    */
   *admit(call: ReplicaCall): Work<Authorizer> {
     if (!this.health.hasCaughtUp) yield* this.health.catchUp();
@@ -218,7 +221,10 @@ export class Replica implements WatchedReplica {
     yield (this.#nextEntry ??= deferred()).promise;
   }
 
-  /** Reads unversioned state, which is inconsistent during an entry, as soon as the current entry ends. The callback must not throw. */
+  /**
+   * Reads unversioned state, which is inconsistent during an entry, as soon as the current entry ends. The callback
+   * must not throw.
+   */
   *betweenEntries<T>(read: () => T): Work<T> {
     if (!this.isApplying) return read();
     return yield* waitFor(new Promise<T>((resolve) => this.#deferredReads.push(() => resolve(read()))));

@@ -1,6 +1,7 @@
 /**
- * Estimates a write's apply cost beyond its size, in bytes. The cost limits how many writes are in the log at once, where they delay lease renewals,
- * administrators and restarts. Only the leader computes it, so these numbers may change freely.
+ * Estimates a write's apply cost beyond its size, in bytes. The cost limits how many writes are in the log at once,
+ * where they delay lease renewals, administrators and restarts. Only the leader computes it, so these numbers may
+ * change freely.
  */
 import { maxTxnCost, txnCost, costOfPending, readsManyValues } from "../state/txn-cost.js";
 import { sumOver, type Operation, type OperationOf } from "../state/requests.js";
@@ -17,12 +18,18 @@ const COPY_BYTES = 256 << 10;
 const LEASED_KEY_BYTES = 2;
 /** A longer row makes its block in the engine costly to read. */
 const LONG_BYTES = 16 << 10;
-/** A short row may share a LevelDB block with the longest row, which each read then decompresses. It costs this fraction of reading the long row. */
+/**
+ * A short row may share a LevelDB block with the longest row, which each read then decompresses. It costs this fraction
+ * of reading the long row.
+ */
 const BLOCK_RATIO = 1 / 8;
 /** With more large writes pending, the cost of reading a range's values cannot be estimated. */
 const MAX_LONG_BYTES = 8 << 20;
 
-/** For auth changes, alarms and compactions. They rewrite the keyspace record, and an auth change may also rewrite all users and recheck all watchers. */
+/**
+ * For auth changes, alarms and compactions. They rewrite the keyspace record, and an auth change may also rewrite all
+ * users and recheck all watchers.
+ */
 export const RECORD_COST: Cost = { bytes: 128 << 10, puts: 0 };
 
 /** Whether the caller will still be root at apply, and so skip the permission checks on a lease's keys. */
@@ -56,7 +63,9 @@ export function costOfPut(context: CallContext, put: OperationOf<"put">): Cost {
   return { bytes, puts: 1, longBytes: longBytesOf(put) };
 }
 
-/** The cost of the operation's scans. Throws where the deterministic limit of state/txn-cost.ts would be too lenient. */
+/**
+ * The cost of the operation's scans. Throws where the deterministic limit of state/txn-cost.ts would be too lenient.
+ */
 function* estimateScanCost({ replica: { state, proposals }, outbox }: CallContext, operation: Operation): Work<number> {
   const { appliedUnits: seenUnits, longBytes } = proposals;
   const blockBytes = state.longestRowBytes > LONG_BYTES ? BLOCK_RATIO * state.longestRowBytes : 0;
@@ -72,7 +81,9 @@ function* estimateScanCost({ replica: { state, proposals }, outbox }: CallContex
   return cost + costOfPending(operation, pending);
 }
 
-/** Submit the write immediately: the estimate includes the pending writes, which may fill a range that is still empty. */
+/**
+ * Submit the write immediately: the estimate includes the pending writes, which may fill a range that is still empty.
+ */
 export function* costOf(context: CallContext, operation: Operation): Work<Cost> {
   const cost = yield* estimateScanCost(context, operation);
   const keys = sumOver(operation, (one) => (one.kind === "put" ? leasedKeys(context, one.request.lease) : 0));

@@ -1,11 +1,14 @@
 /**
- * Accounts for one keyspace's unsent responses on this store. Above a limit, range reads and watches wait, and calls whose clients do not read are
- * aborted.
+ * Accounts for one keyspace's unsent responses on this store. Above a limit, range reads and watches wait, and calls
+ * whose clients do not read are aborted.
  */
 import { deferred, TransientSet, type Deferred } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";
 
-/** Estimated memory. Above `soft`, reads wait. Writes cannot, so once the budget is exhausted, responses larger than `small` fail. */
+/**
+ * Estimated memory. Above `soft`, reads wait. Writes cannot, so once the budget is exhausted, responses larger than
+ * `small` fail.
+ */
 const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;
 /** Large range reads that may run concurrently. */
 const MAX_LARGE_RANGES = 4;
@@ -56,7 +59,10 @@ export class Backlog {
     this.onCapacity();
   }
 
-  /** Acquires a slot for a large range read, and returns a promise if it must wait. Release it with {@link Backlog.releaseRangeSlot}. */
+  /**
+   * Acquires a slot for a large range read, and returns a promise if it must wait. Release it with
+   * {@link Backlog.releaseRangeSlot}.
+   */
   acquireRangeSlot(): Promise<void> | undefined {
     if (this.#queue.length === 0 && this.#largeRanges < MAX_LARGE_RANGES && this.hasCapacity) {
       this.#largeRanges++;

@@ -1,4 +1,7 @@
-/** The response queue of one call. It sends in order, subject to the client's backpressure and the keyspace's share of CPU time. */
+/**
+ * The response queue of one call. It sends in order, subject to the client's backpressure and the keyspace's share of
+ * CPU time.
+ */
 import type { TransientSet } from "@rhea/common";
 import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
@@ -43,7 +46,10 @@ export class Outbox implements QueuedCall {
   readonly call: ReplicaCall;
   /** Called whenever the queue becomes empty, and once when the call ends. */
   onFlushed: (() => void) | undefined;
-  /** Called just before a response's first byte is sent. Returns that response, a short replacement, or undefined to drop it. */
+  /**
+   * Called just before a response's first byte is sent. Returns that response, a short replacement, or undefined to
+   * drop it.
+   */
   beforeSend: ((reply: Reply) => Reply | undefined) | undefined;
   /** No other replica could finish the call: it has proposed a write, or begun its response. Never set for a watch. */
   isPinnedToReplica = false;
@@ -101,8 +107,8 @@ export class Outbox implements QueuedCall {
   }
 
   /**
-   * Sends a short response that needs no row reads, bypassing the scheduler. Returns false on backpressure, or if it was dropped because others are
-   * queued.
+   * Sends a short response that needs no row reads, bypassing the scheduler. Returns false on backpressure, or if it
+   * was dropped because others are queued.
    */
   sendAtOnce(reply: Reply): boolean {
     return this.#weight === 0 && !this.isOver && this.call.write(new ReplyReader(reply, this.#sender.read).next());
@@ -132,8 +138,8 @@ export class Outbox implements QueuedCall {
   }
 
   /**
-   * Reads the current response's versions below a revision into memory, so that it can be finished after compaction has deleted them. Does nothing
-   * if memory is short.
+   * Reads the current response's versions below a revision into memory, so that it can be finished after compaction has
+   * deleted them. Does nothing if memory is short.
    */
   preload(belowRevision: number): void {
     const [sending, { backlog, read }] = [this.#sending, this.#sender];

@@ -1,6 +1,6 @@
 /**
- * A lazily encoded protobuf response. It holds references to key versions and reads their values only while it is sent, so a GiB range takes a few bytes
- * per key until then.
+ * A lazily encoded protobuf response. It holds references to key versions and reads their values only while it is sent,
+ * so a GiB range takes a few bytes per key until then.
  */
 import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import type { Version } from "../state/key-index.js";
@@ -18,7 +18,10 @@ const HEAP_RATIO = 1 / 32;
 const WEIGHT = { field: 32, part: 10, object: 96 } as const;
 /** Limits of one chunk of a response. A longer part is sent as its own chunk, without a copy. */
 const CHUNK = { bytes: 16 << 10, rows: 16 } as const;
-/** Chunks are assembled here, because their length is known only afterwards and a full-size buffer for each would add GC pauses. */
+/**
+ * Chunks are assembled here, because their length is known only afterwards and a full-size buffer for each would add GC
+ * pauses.
+ */
 const SCRATCH = Buffer.allocUnsafeSlow(CHUNK.bytes);
 
 function varintSize(value: number): number {
@@ -43,7 +46,10 @@ export class Reply {
     this.#maxBytes = maxBytes;
   }
 
-  /** A response whose memory limit scales with the heap. A range over all keys that the heap can index fits; with `keysOnly`, if the keys are short. */
+  /**
+   * A response whose memory limit scales with the heap. A range over all keys that the heap can index fits; with
+   * `keysOnly`, if the keys are short.
+   */
   static withHeapLimit({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
     return new Reply(Math.min(MAX_WEIGHT, Math.max(MIN_WEIGHT_LIMIT, HEAP_RATIO * heapLimitBytes)));
   }

@@ -1,6 +1,7 @@
 /**
- * Streams a Watch call's responses to the client, and completes a torn (partly sent) response after a replica fails. A watcher's events encode to the
- * same bytes on every replica, so the next replica resends them and the bytes that the client already has are skipped.
+ * Streams a Watch call's responses to the client, and completes a torn (partly sent) response after a replica fails. A
+ * watcher's events encode to the same bytes on every replica, so the next replica resends them and the bytes that the
+ * client already has are skipped.
  */
 import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { WatchResponse } from "@rhea/proto/etcd";
@@ -22,7 +23,10 @@ interface Message {
   missingBytes: number;
 }
 
-/** Parses a response's first chunk. A replica encodes events last, after a header of under 128 bytes and at most two varints. */
+/**
+ * Parses a response's first chunk. A replica encodes events last, after a header of under 128 bytes and at most two
+ * varints.
+ */
 function messageOf(piece: Uint8Array): Message {
   let length = 0;
   for (let at = 1; at < GRPC_PREFIX_BYTES; at++) length = 256 * length + (piece[at] ?? 0);
@@ -66,8 +70,8 @@ export class Responses {
   }
 
   /**
-   * Forwards a chunk, which never spans two messages. Returns false on backpressure. Throws `compactedDuringRead` if a torn response is compacted, and what
-   * `onComplete` throws.
+   * Forwards a chunk, which never spans two messages. Returns false on backpressure. Throws `compactedDuringRead` if a
+   * torn response is compacted, and what `onComplete` throws.
    */
   forward(piece: Uint8Array): boolean {
     return this.#repair === undefined ? this.#forward(piece) : this.#completeTorn(piece, this.#repair);

@@ -1,6 +1,6 @@
 /**
- * Fails a Watch call over between replicas, unnoticed by the client. A client that resumed by itself would start at its last event, which for a rarely
- * written key is long compacted.
+ * Fails a Watch call over between replicas, unnoticed by the client. A client that resumed by itself would start at its
+ * last event, which for a rarely written key is long compacted.
  */
 import type { TimerHandle } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";

@@ -1,6 +1,6 @@
 /**
- * The state needed to resume a Watch call on another replica: its watchers, their next revisions and the unanswered requests. watch-call.ts does the
- * I/O.
+ * The state needed to resume a Watch call on another replica: its watchers, their next revisions and the unanswered
+ * requests. watch-call.ts does the I/O.
  */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { Queue, type MemoryBudget, type TenantBudgets } from "@rhea/common/admission";
@@ -106,7 +106,8 @@ export class WatcherRegistry {
     this.#settle();
     if (entry.kind !== "create") return entry.kind === "cancel" ? { cancelRequest: entry } : { progressRequest: {} };
     const { key, rangeEnd, next } = entry;
-    // Wire names: `keeping` is the resume state, `toldRevision` the highest reported revision, `lacksRoom` means over budget, and `mendsTo` the revision to resend through.
+    // Wire names: `keeping` is the resume state, `toldRevision` the highest reported revision, `lacksRoom` means over
+    // budget, and `mendsTo` the revision to resend through.
     const resumeState =
       next === undefined
         ? {
@@ -133,7 +134,10 @@ export class WatcherRegistry {
     if (isProgress && !created && !canceled) this.#pendingProgress--;
   }
 
-  /** Requeues everything after a replica is lost: the watchers (a partly sent response's first), their cancel and progress requests, then the rest. */
+  /**
+   * Requeues everything after a replica is lost: the watchers (a partly sent response's first), their cancel and
+   * progress requests, then the rest.
+   */
   rewind(torn: Head | undefined): void {
     const first = torn && this.#watchers.get(torn.watchId);
     const watchers = [...this.#watchers.values()].filter((one) => one !== first);
@@ -167,7 +171,10 @@ export class WatcherRegistry {
     this.#settle();
   }
 
-  /** Retires the cancel and progress requests that no unanswered create precedes. The replica applies them to exactly the watchers known here. */
+  /**
+   * Retires the cancel and progress requests that no unanswered create precedes. The replica applies them to exactly
+   * the watchers known here.
+   */
   #settle(): void {
     for (let entry; (entry = this.#sent.first) !== undefined && entry.kind !== "create"; this.#sent.shift()) {
       this.#reservations.requests.release(weightOf(entry));

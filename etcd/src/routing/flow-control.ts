@@ -1,6 +1,6 @@
 /**
- * Multiplexes forwarded calls over one relay stream between two stores. Each call has its own flow-control window in both directions, so a slow reader
- * blocks no other call.
+ * Multiplexes forwarded calls over one relay stream between two stores. Each call has its own flow-control window in
+ * both directions, so a slow reader blocks no other call.
  */
 import type { RpcStream, Scheduler } from "@rhea/common";
 import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";

@@ -1,6 +1,7 @@
 /**
- * Limits each keyspace's response bytes in flight on one relay stream, to bound head-of-line blocking. Per-call windows cannot: there are thousands of
- * calls, and a cancelled call's bytes stay queued. The sender inserts pings (`isMark` on the wire), which the receiver echoes to acknowledge all earlier bytes.
+ * Limits each keyspace's response bytes in flight on one relay stream, to bound head-of-line blocking. Per-call windows
+ * cannot: there are thousands of calls, and a cancelled call's bytes stay queued. The sender inserts pings (`isMark` on
+ * the wire), which the receiver echoes to acknowledge all earlier bytes.
  */
 import { Queue } from "@rhea/common/admission";
 

@@ -1,4 +1,7 @@
-/** Calls that a store issues itself: for administrators, for health checks, and for each renewal of a LeaseKeepAlive stream. */
+/**
+ * Calls that a store issues itself: for administrators, for health checks, and for each renewal of a LeaseKeepAlive
+ * stream.
+ */
 import { fromLatin1, toLatin1, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
 import { CALL_BYTES, type Call, type CallListener, type Status } from "../call.js";
@@ -12,8 +15,8 @@ const LIMITS = { inFlight: 256, unanswered: 8_192 } as const;
 const BYTES = { renewal: 512, repeat: 32 } as const;
 
 /**
- * One renewal answers all identical requests received before it started. Go's client resends every 500 ms, so one delay would otherwise multiply the
- * load indefinitely.
+ * One renewal answers all identical requests received before it started. Go's client resends every 500 ms, so one delay
+ * would otherwise multiply the load indefinitely.
  */
 interface Renewal {
   requests: number;
@@ -56,7 +59,10 @@ export async function callUnary(route: Route, path: string, request: Uint8Array)
   return (await callFramed(route, path, request)).subarray(GRPC_PREFIX_BYTES);
 }
 
-/** A LeaseKeepAlive stream. Each renewal finds the leader by itself, so the stream outlives leaders. Answers keep the order of the requests. */
+/**
+ * A LeaseKeepAlive stream. Each renewal finds the leader by itself, so the stream outlives leaders. Answers keep the
+ * order of the requests.
+ */
 export class KeepAliveStream implements CallListener {
   readonly #call: Call;
   readonly #route: Route;

@@ -22,7 +22,10 @@ function split(setting: string, entry: string): [keyspace: string, value: string
   return [keyspace, rest.join("=")];
 }
 
-/** Takes lists of `KEYSPACE=PORT` and `KEYSPACE=HOST`, and a domain in which `KEYSPACE.DOMAIN` selects a keyspace. Throws INVALID_CONFIG. */
+/**
+ * Takes lists of `KEYSPACE=PORT` and `KEYSPACE=HOST`, and a domain in which `KEYSPACE.DOMAIN` selects a keyspace.
+ * Throws INVALID_CONFIG.
+ */
 export function parseKeyspaceRoutes(
   keyspacePorts: readonly string[],
   serverNames: readonly string[],

@@ -18,7 +18,10 @@ const CANCELLED = outcomeOf({ code: 1, message: "" });
 
 type OnDelay = (delay: QueueDelay) => void;
 
-/** No call is sent before the other store has answered the handshake, so a failed connect proves that nothing was applied. */
+/**
+ * No call is sent before the other store has answered the handshake, so a failed connect proves that nothing was
+ * applied.
+ */
 class Link {
   readonly channel: RpcChannel;
   /** Resolves when the link is open or has failed. */

@@ -1,4 +1,7 @@
-/** Finds the store that leads a keyspace by asking all stores, so routing works without PD. Cached results are only hints, which the replica checks. */
+/**
+ * Finds the store that leads a keyspace by asking all stores, so routing works without PD. Cached results are only
+ * hints, which the replica checks.
+ */
 import { KeyspaceMethods, type LocateKeyspaceResponseInit } from "@rhea/proto";
 import type { Host } from "../host.js";
 import type { Links } from "./link.js";
@@ -40,7 +43,9 @@ export class Locator {
     else this.#hints.set(keyspace, storeId);
   }
 
-  /** Never rejects. A search in flight may predate the keyspace's creation, so only a new search can prove its absence. */
+  /**
+   * Never rejects. A search in flight may predate the keyspace's creation, so only a new search can prove its absence.
+   */
   async search(keyspace: string): Promise<Location> {
     const earlier = this.#searches.get(keyspace);
     const found = earlier === undefined ? "absent" : await earlier;
@@ -52,7 +57,10 @@ export class Locator {
     return this.#join(keyspace, "leader");
   }
 
-  /** Like {@link Locator.searchLeader}, for callers that ask periodically: it may return "unknown" without having asked a slow store. */
+  /**
+   * Like {@link Locator.searchLeader}, for callers that ask periodically: it may return "unknown" without having asked
+   * a slow store.
+   */
   recheckLeader(keyspace: string): Promise<Location> {
     return this.#join(keyspace, "recheck");
   }

@@ -1,6 +1,6 @@
 /**
- * etcd's HTTP endpoints: /health, /livez, /readyz, /version and /metrics. Each is built from internal probe calls, which are routed and limited like any
- * other call.
+ * etcd's HTTP endpoints: /health, /livez, /readyz, /version and /metrics. Each is built from internal probe calls,
+ * which are routed and limited like any other call.
  */
 import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { StatusResponse } from "@rhea/proto/etcd";

@@ -1,4 +1,7 @@
-/** Limits the concurrent queries to one store. When it is slow, all keyspaces search for their leaders at once, and their queries would keep it slow. */
+/**
+ * Limits the concurrent queries to one store. When it is slow, all keyspaces search for their leaders at once, and
+ * their queries would keep it slow.
+ */
 import { RheaError, deferred, type Deferred } from "@rhea/common";
 import { Queue } from "@rhea/common/admission";
 
@@ -8,7 +11,10 @@ export class QueryQueue {
   readonly #waiting = new Queue<Deferred>();
   #inFlight = 0;
 
-  /** If a query fails, those that wait fail with it, so that none waits through several timeouts of an unreachable store. */
+  /**
+   * If a query fails, those that wait fail with it, so that none waits through several timeouts of an unreachable
+   * store.
+   */
   async run<T>(query: () => Promise<T>): Promise<T> {
     if (this.#inFlight < MAX_IN_FLIGHT) this.#inFlight++;
     else {

@@ -1,4 +1,7 @@
-/** Server side of the relay stream (see link.ts): serves etcd calls that another store forwards to this store's replicas. */
+/**
+ * Server side of the relay stream (see link.ts): serves etcd calls that another store forwards to this store's
+ * replicas.
+ */
 import { RheaError, TransientMap, type RpcStream, type StreamListener } from "@rhea/common";
 import type { QueueDelay, RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 import type { CallListener } from "../call.js";
@@ -25,7 +28,10 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#stream.send({ isMark: true });
   });
   #hasHandshake = false;
-  /** Whether the peer echoes flow-control pings (in-flight-limiter.ts). Older stores do not, so only per-call windows limit them. */
+  /**
+   * Whether the peer echoes flow-control pings (in-flight-limiter.ts). Older stores do not, so only per-call windows
+   * limit them.
+   */
   #echoesPings = false;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, deps: Dependencies) {

@@ -1,6 +1,6 @@
 /**
- * Routes one etcd call on the store that holds the client's connection, trying replicas until one serves it. A write is retried only if it is known not
- * to have been applied, and no call is retried once its response has started.
+ * Routes one etcd call on the store that holds the client's connection, trying replicas until one serves it. A write is
+ * retried only if it is known not to have been applied, and no call is retried once its response has started.
  */
 import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
@@ -16,11 +16,20 @@ import { bytesToOpen } from "./flow-control.js";
 
 /** etcd's request timeout. */
 const REQUEST_TIMEOUT_MS = 7_000;
-/** After this time, an unanswered renewal or forwarded call checks for a new leader. Detecting a dead link takes seconds, which could expire a lease. */
+/**
+ * After this time, an unanswered renewal or forwarded call checks for a new leader. Detecting a dead link takes
+ * seconds, which could expire a lease.
+ */
 const LEADER_CHECK_MS = 500;
-/** How long a link may be silent while the local replica still follows that store. Raft usually notices a dead leader sooner. */
+/**
+ * How long a link may be silent while the local replica still follows that store. Raft usually notices a dead leader
+ * sooner.
+ */
 const FOLLOWED_SILENCE_MS = 2_000;
-/** Retry backoff. It is longer for watches, of which thousands may wait out an outage, and for lookups that are charged to no tenant. */
+/**
+ * Retry backoff. It is longer for watches, of which thousands may wait out an outage, and for lookups that are charged
+ * to no tenant.
+ */
 const BACKOFF_MS = { first: 2, max: 100, maxForWatch: 500, maxWithoutTenant: 1_000 } as const;
 /** For frequent rejections. Otherwise clients that retry at once would keep the store busy with rejections. */
 const REJECTION_DELAY_MS = 50;
@@ -213,7 +222,10 @@ export class RoutedCall implements CallListener {
     attempt.listener?.onCancel();
   }
 
-  /** Redirects the call if the leader has changed. A write stays, since it may have been applied, and only the hint is updated. */
+  /**
+   * Redirects the call if the leader has changed. A write stays, since it may have been applied, and only the hint is
+   * updated.
+   */
   async #followLeader(nowMs: number): Promise<void> {
     const attempt = this.#attempt;
     const { locator, host } = this.#routing;
@@ -277,7 +289,10 @@ export class RoutedCall implements CallListener {
       this.#routing.host.scheduler.setTimer(Math.min(maxMs, BACKOFF_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }
 
-  /** Forwarding is scheduled as tenant work: after a leader change thousands of calls retry at once, and would delay other tenants on the link. */
+  /**
+   * Forwarding is scheduled as tenant work: after a leader change thousands of calls retry at once, and would delay
+   * other tenants on the link.
+   */
   #forwardTo(storeId: number): void {
     const { tenant } = this.origin;
     if (tenant === undefined || storeId === this.#routing.host.storeId) this.#begin(storeId);

@@ -1,4 +1,7 @@
-/** Decides whether a TLS client may connect to a keyspace. The replica checks the resulting identity again for every call. */
+/**
+ * Decides whether a TLS client may connect to a keyspace. The replica checks the resulting identity again for every
+ * call.
+ */
 import { RheaError } from "@rhea/common";
 import { KeyspaceState as Phase, keyspaceNameProblem, type KeyspaceRecord } from "@rhea/proto";
 import type { ClientCertificate } from "../call.js";
@@ -31,7 +34,10 @@ export class TlsAccess {
     return casOf(this.#local(keyspace) ?? (await this.#policies.current(keyspace)));
   }
 
-  /** Without `selected`, the certificate's issuer names the keyspace. Rejects with PERMISSION_DENIED, or with another code if a retry may help. */
+  /**
+   * Without `selected`, the certificate's issuer names the keyspace. Rejects with PERMISSION_DENIED, or with another
+   * code if a retry may help.
+   */
   async admit(
     certificate: ClientCertificate | undefined,
     selected: string | undefined,

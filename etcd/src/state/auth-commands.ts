@@ -86,7 +86,10 @@ export const changePassword = change(AuthNameRequest, (state, { name }, password
   if (!user.refusesPassword) state.authStore.saveUser(name, { ...user, password, bcryptHash: null });
 });
 
-/** Proposed by a store after a login. The request has the hash that was checked, since the password may have changed meanwhile. */
+/**
+ * Proposed by a store after a login. The request has the hash that was checked, since the password may have changed
+ * meanwhile.
+ */
 export function addBcryptHash({ state: { authStore }, request, secret }: ApplyContext): void {
   const { name, password } = decode(StoredUser, request);
   const user = authStore.users.get(name);

@@ -108,7 +108,10 @@ export class AuthStore {
   }
 }
 
-/** Bounds the cache of merged permissions to the size of all rows plus `spareBytes`, since users may share one large role. */
+/**
+ * Bounds the cache of merged permissions to the size of all rows plus `spareBytes`, since users may share one large
+ * role.
+ */
 const PERMISSION_CACHE = { count: 32, spareBytes: 16 << 10 } as const;
 
 const decodePermission = (bytes: Uint8Array): Permission => Permission.decode(bytes);

@@ -1,4 +1,7 @@
-/** Checks a caller's permissions in a keyspace. An Authorizer is created wherever a call takes effect, from the state at that moment. */
+/**
+ * Checks a caller's permissions in a keyspace. An Authorizer is created wherever a call takes effect, from the state at
+ * that moment.
+ */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { firstWhere } from "@rhea/common";
 import { KeyspaceState as Phase, type KeyspaceCaller, type KeyspaceUser } from "@rhea/proto";
@@ -16,7 +19,10 @@ export class Authorizer {
   readonly #state: KeyspaceState;
   readonly #user: KeyspaceUser | undefined;
 
-  /** `caller` is null for the store itself. Throws if the keyspace is not serving, or the certificate or token is no longer valid. */
+  /**
+   * `caller` is null for the store itself. Throws if the keyspace is not serving, or the certificate or token is no
+   * longer valid.
+   */
   constructor(state: KeyspaceState, caller: KeyspaceCaller | null) {
     requireAccess(state, caller);
     const isChecked = caller !== null && state.record.isAuthEnabled;

@@ -1,4 +1,7 @@
-/** Rules for clients that have no certificate of the keyspace's own CA. They are checked when a client connects, and again for every call. */
+/**
+ * Rules for clients that have no certificate of the keyspace's own CA. They are checked when a client connects, and
+ * again for every call.
+ */
 import { X509Certificate } from "node:crypto";
 import type { KeyspaceCaller, KeyspaceRecord } from "@rhea/proto";
 import { ROOT } from "./auth-store.js";
@@ -10,7 +13,9 @@ export type AccessPolicy = Pick<KeyspaceRecord, "settings" | "isAuthEnabled">;
 /** What a connection's handshake has established. */
 export type Identity = Pick<KeyspaceCaller, "user" | "authority" | "hasSharedCa">;
 
-/** A CA named after the keyspace is its own. Any other, such as a company CA, also certifies other keyspaces' clients. */
+/**
+ * A CA named after the keyspace is its own. Any other, such as a company CA, also certifies other keyspaces' clients.
+ */
 export function classifyCa(der: Uint8Array, keyspace: string): "own" | "shared" | "invalid" {
   try {
     const { ca, subject, raw } = new X509Certificate(der);

@@ -12,7 +12,9 @@ export interface ApplyContext {
   readonly secret: Uint8Array;
   /** The entry's timestamp on the group's replicated clock, in milliseconds. */
   readonly timestamp: number;
-  /** Receives the response, without its header. Set only on the proposing replica, so no state change may depend on it. */
+  /**
+   * Receives the response, without its header. Set only on the proposing replica, so no state change may depend on it.
+   */
   readonly reply: Reply | undefined;
 }
 

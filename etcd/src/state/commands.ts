@@ -1,4 +1,7 @@
-/** The commands of a keyspace's log. A number is never reused, and what a command does changes only with a feature level. */
+/**
+ * The commands of a keyspace's log. A number is never reused, and what a command does changes only with a feature
+ * level.
+ */
 import { RheaError } from "@rhea/common";
 import { AlarmAction, AlarmRequest, DeleteRangeRequest, PutRequest } from "@rhea/proto/etcd";
 import { decode } from "../status.js";

@@ -1,6 +1,6 @@
 /**
- * MVCC compaction. It hides old revisions at once. Their rows are then deleted in batches by `sweep` commands, so all replicas have identical rows at
- * each log index.
+ * MVCC compaction. It hides old revisions at once. Their rows are then deleted in batches by `sweep` commands, so all
+ * replicas have identical rows at each log index.
  */
 import { EMPTY_BYTES, crc32, firstWhere, fromLatin1, toLatin1 } from "@rhea/common";
 import { KeyspaceState as Phase } from "@rhea/proto";
@@ -93,7 +93,10 @@ function* sweepLeasesAndAuth(state: KeyspaceState): Work<void> {
   else state.update({ replaced: { ...replaced, hasRows: false } });
 }
 
-/** A checksum of all that can be read up to a revision; the same on all replicas, however far each has swept. Throws `compactedDuringRead`. */
+/**
+ * A checksum of all that can be read up to a revision; the same on all replicas, however far each has swept. Throws
+ * `compactedDuringRead`.
+ */
 export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> {
   const { compactedRevision } = state.record;
   let hash = 0;

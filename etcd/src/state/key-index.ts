@@ -1,6 +1,6 @@
 /**
- * The in-memory MVCC index, like etcd's treeIndex: all keys in order, with the metadata of their versions but no values. It is rebuilt from the rows at
- * each start.
+ * The in-memory MVCC index, like etcd's treeIndex: all keys in order, with the metadata of their versions but no
+ * values. It is rebuilt from the rows at each start.
  *
  * For example, put(a) at revisions 2 and 3, delete(a) at 5 and put(a) at 7 give the key this history:
  *
@@ -45,7 +45,9 @@ export interface History {
 /** Neighbouring keys. Invariant: at least one. */
 interface Leaf {
   histories: History[];
-  /** The key of its last history. Reading it from there would cost each step of a search three more CPU cache misses. */
+  /**
+   * The key of its last history. Reading it from there would cost each step of a search three more CPU cache misses.
+   */
   lastKey: string;
   /** The number of keys whose newest version is a put. */
   live: number;
@@ -161,7 +163,10 @@ export class KeyIndex {
     return count;
   }
 
-  /** Visits at least those keys of a span that have a version at or above a revision. `visit` says how many versions it has looked at. */
+  /**
+   * Visits at least those keys of a span that have a version at or above a revision. `visit` says how many versions it
+   * has looked at.
+   */
   visitChanged({ start, end }: Span, revision: number, visit: (history: History) => number): Work<void> {
     return this.#scan(start, end, ({ newest }) => newest < revision, visit);
   }

@@ -1,6 +1,6 @@
 /**
- * The replicated state of one keyspace: its stored rows, and the index, leases and users derived from them. New versions are written above `revision`,
- * so a read at or below it never sees a partly applied command.
+ * The replicated state of one keyspace: its stored rows, and the index, leases and users derived from them. New
+ * versions are written above `revision`, so a read at or below it never sees a partly applied command.
  */
 import { createHash } from "node:crypto";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";

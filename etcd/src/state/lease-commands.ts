@@ -1,6 +1,6 @@
 /**
- * Lease commands. Unlike in etcd, expiry times are replicated, on the group's clock. A renewal is therefore a write, and leader changes do not reset
- * leases.
+ * Lease commands. Unlike in etcd, expiry times are replicated, on the group's clock. A renewal is therefore a write,
+ * and leader changes do not reset leases.
  */
 import { asBuffer } from "@rhea/common";
 import { toBytes } from "@rhea/proto";

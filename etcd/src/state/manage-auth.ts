@@ -16,7 +16,10 @@ const refused = (keyspace: string, why: string) =>
 /** etcd may store a permission with an unknown type or an empty key. It grants nothing there, so it must not here. */
 const isEffective = ({ permType, key }: Permission): boolean => TYPES.includes(permType) && key.length > 0;
 
-/** Loads all users and roles or none. A repeated request changes nothing. `tokenSecret` is new, so the source's tokens are invalid. */
+/**
+ * Loads all users and roles or none. A repeated request changes nothing. `tokenSecret` is new, so the source's tokens
+ * are invalid.
+ */
 export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, tokenSecret: Uint8Array): Work<void> {
   const { name, auth } = request;
   if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(name, "it is not being loaded");

@@ -1,4 +1,7 @@
-/** Applies administrators' commands that create, load, configure and delete a keyspace. Each is idempotent and names the keyspace by its ID. */
+/**
+ * Applies administrators' commands that create, load, configure and delete a keyspace. Each is idempotent and names the
+ * keyspace by its ID.
+ */
 import { toLatin1 } from "@rhea/common";
 import {
   KEYSPACE_CLIENTS_LEVEL,
@@ -42,7 +45,10 @@ const invalid = ({ name }: ManageKeyspaceRequest, why: string) =>
 const refused = ({ name }: ManageKeyspaceRequest, why: string) =>
   new EtcdError(CODE.failedPrecondition, `keyspace ${name}: ${why}`);
 
-/** Validates a request before it is proposed. The receiving store checks too, because an older leader would propose fields that it does not know. */
+/**
+ * Validates a request before it is proposed. The receiving store checks too, because an older leader would propose
+ * fields that it does not know.
+ */
 export function checkManagement(request: ManageKeyspaceRequest, featureLevel: number): void {
   const { name, action, id, settings, owner, keys, leases, revision } = request;
   if (!ACTIONS.includes(action)) throw invalid(request, `this store knows no action ${action}; upgrade it`);

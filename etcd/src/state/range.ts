@@ -1,4 +1,7 @@
-/** etcd's Range at one revision. It selects versions from the index, and their values are read when the response is sent. */
+/**
+ * etcd's Range at one revision. It selects versions from the index, and their values are read when the response is
+ * sent.
+ */
 import { fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { RangeResponse, SortOrder, SortTarget, type KeyValueInit, type RangeRequest } from "@rhea/proto/etcd";
@@ -18,7 +21,10 @@ export interface Found {
   readonly version: Version;
 }
 
-/** Calls `visit` for each key of the span that was there at the revision, in order, until it returns false. It may change that key. */
+/**
+ * Calls `visit` for each key of the span that was there at the revision, in order, until it returns false. It may
+ * change that key.
+ */
 export function* eachLive(
   { index }: KeyspaceState,
   span: Span,
@@ -47,7 +53,10 @@ export function requireRevision(state: KeyspaceState, requested: number, current
   if (requested > 0 && requested < state.record.compactedRevision) throw ERRORS.compacted;
 }
 
-/** Whether sorting or filtering needs every key in the range, whatever the limit. Without a sort order, etcd sorts only the first `limit + 1`. */
+/**
+ * Whether sorting or filtering needs every key in the range, whatever the limit. Without a sort order, etcd sorts only
+ * the first `limit + 1`.
+ */
 export function needsFullScan(request: RangeRequest): boolean {
   const { sortOrder, sortTarget, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   const isSorted =

@@ -56,7 +56,10 @@ export function deleteOperation(request: DeleteRangeRequest): OperationOf<"delet
   return { kind: "delete", span: spanOf(request), request };
 }
 
-/** `max` is etcd's --max-txn-ops: the limit for each list, less the lengths of the enclosing lists. Apply omits it, since the leader has checked it. */
+/**
+ * `max` is etcd's --max-txn-ops: the limit for each list, less the lengths of the enclosing lists. Apply omits it,
+ * since the leader has checked it.
+ */
 export function readTransaction(bytes: Uint8Array, max = MAX_NESTED_OPERATIONS, all = { count: 0 }): Transaction {
   const lists = decode(BOUNDED_TXN, bytes);
   if (lists === undefined) throw ERRORS.tooManyOps;

@@ -1,4 +1,7 @@
-/** Executes etcd's Range, Put, DeleteRange and Txn. Nothing is written until all comparisons are evaluated and the chosen operations are validated. */
+/**
+ * Executes etcd's Range, Put, DeleteRange and Txn. Nothing is written until all comparisons are evaluated and the
+ * chosen operations are validated.
+ */
 import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
 import { IdMap } from "../id-map.js";
 import type { Reply } from "../replies/reply.js";
@@ -17,7 +20,10 @@ import { single } from "./span.js";
 const RESPONSE_FIELD = { range: 1, put: 2, delete: 3, txn: 4 } as const;
 /** Deletions between two yields. */
 const STEP_DELETIONS = 32;
-/** Limits the bytes that one request writes, since a short `ignore_value` put can copy a whole value. All replicas must use the same number. */
+/**
+ * Limits the bytes that one request writes, since a short `ignore_value` put can copy a whole value. All replicas must
+ * use the same number.
+ */
 const MAX_GROWTH = 16 << 20;
 const ABSENT = { revision: 0, createRevision: 0, count: 0, lease: 0n } as const;
 
@@ -46,7 +52,10 @@ export function beginRun(state: KeyspaceState, authorizer: Authorizer, isApplied
   return { state, authorizer, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
 }
 
-/** Executes an operation and writes its response, without a header. Without `reply`, as on followers, ranges are skipped. */
+/**
+ * Executes an operation and writes its response, without a header. Without `reply`, as on followers, ranges are
+ * skipped.
+ */
 export function* execute(run: Run, operation: Operation, reply: Reply | undefined): Work<void> {
   if (!run.authorizer.isRoot) yield* authorize(run, operation);
   if (run.isApplied && operation.kind === "txn" && (yield* exceedsCostLimit(run.state, operation)))
@@ -60,7 +69,10 @@ export function* execute(run: Run, operation: Operation, reply: Reply | undefine
   if (run.hasWritten) run.state.endRevision();
 }
 
-/** Checks both branches, so that the result reveals nothing about unreadable data. Each lease is checked only once, because this blocks apply. */
+/**
+ * Checks both branches, so that the result reveals nothing about unreadable data. Each lease is checked only once,
+ * because this blocks apply.
+ */
 export function* authorize(run: Run, operation: Operation, checkedLeases = new IdMap<true>()): Work<void> {
   const { authorizer, state } = run;
   if (operation.kind === "txn") {

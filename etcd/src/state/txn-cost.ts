@@ -1,6 +1,7 @@
 /**
- * Bounds the cost of applying a transaction, measured in key visits. Apply blocks the keyspace's log on every replica, and again after a restart. The
- * result must be deterministic, so changing a number here needs a new feature level (cluster version).
+ * Bounds the cost of applying a transaction, measured in key visits. Apply blocks the keyspace's log on every replica,
+ * and again after a restart. The result must be deterministic, so changing a number here needs a new feature level
+ * (cluster version).
  */
 import { CompareTarget, SortTarget } from "@rhea/proto/etcd";
 import { keyCounter, type Work } from "../work.js";
@@ -58,13 +59,18 @@ function gather(one: Operation, parts: Parts = { scans: [], puts: [] }): Parts {
 export const readsManyValues = (operation: Operation): boolean =>
   gather(operation).scans.some(({ reads, span }) => reads > 0 && !span.isSingle);
 
-/** An upper bound for the extra cost if pending writes are applied first. `units` counts one per key and per 256 bytes. */
+/**
+ * An upper bound for the extra cost if pending writes are applied first. `units` counts one per key and per 256 bytes.
+ */
 export function costOfPending(operation: Operation, units: number): number {
   const maxCostOf = (scan: Scan) => (scan.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(scan, 0, 0));
   return gather(operation).scans.reduce((sum, scan) => sum + maxCostOf(scan), 0);
 }
 
-/** Scans only if the keyspace is large enough to exceed the limit, since a follower has no other reason to read the ranges. */
+/**
+ * Scans only if the keyspace is large enough to exceed the limit, since a follower has no other reason to read the
+ * ranges.
+ */
 export function* exceedsCostLimit(state: KeyspaceState, transaction: Transaction): Work<boolean> {
   const { scans, puts } = gather(transaction);
   // Each key has a row, so this is at least one for each key and for each 256 bytes of keys and values.

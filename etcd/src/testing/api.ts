@@ -1,4 +1,7 @@
-/** etcd's calls as values that are short to write and to compare: bytes are Latin-1 text, defaults are left out, and a header has only its revision. */
+/**
+ * etcd's calls as values that are short to write and to compare: bytes are Latin-1 text, defaults are left out, and a
+ * header has only its revision.
+ */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import * as pb from "@rhea/proto/etcd";
 

@@ -16,7 +16,10 @@ interface Scene {
   readonly compactions: number;
 }
 
-/** etcd crashes on a transaction that deletes "all keys from here" and then keeps the value of one, so a call does only one of the two. */
+/**
+ * etcd crashes on a transaction that deletes "all keys from here" and then keeps the value of one, so a call does only
+ * one of the two.
+ */
 type Draw = Scene & { readonly keepsValues: boolean };
 
 const revisionIn = ({ random, revision }: Scene): number =>

@@ -1,4 +1,7 @@
-/** An etcd that copies all keys for each revision. It shares no code with a keyspace, and takes the form of a request for granted. */
+/**
+ * An etcd that copies all keys for each revision. It shares no code with a keyspace, and takes the form of a request
+ * for granted.
+ */
 import type { Compare, Event, RequestOp, ResponseOp } from "@rhea/proto/etcd";
 import { plain, type Answer, type Ask, type Plain, type Request } from "./api.js";
 

@@ -1,6 +1,6 @@
 /**
- * Periodically sends a bookmark on each of a replica's watch streams: the revision from which the stream could resume elsewhere. One job serves all
- * streams, since there may be thousands.
+ * Periodically sends a bookmark on each of a replica's watch streams: the revision from which the stream could resume
+ * elsewhere. One job serves all streams, since there may be thousands.
  */
 import type { Tenant } from "@rhea/common/admission";
 import type { WatchStream } from "./stream.js";

@@ -1,6 +1,7 @@
 /**
- * Caches the changes found by the last index scan for an unsynced watcher, plus those applied since the scan began. Without the latter, a watcher could
- * never catch up under continuous writes. Another watcher of the same range can reuse the cache.
+ * Caches the changes found by the last index scan for an unsynced watcher, plus those applied since the scan began.
+ * Without the latter, a watcher could never catch up under continuous writes. Another watcher of the same range can
+ * reuse the cache.
  */
 import { Queue } from "@rhea/common/admission";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";

@@ -72,7 +72,9 @@ export interface ChangeBatch {
 export const since = (changes: readonly Change[], revision: number): Change[] =>
   changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));
 
-/** The changes of a key range from a revision on. The result is valid only if `from` is still uncompacted afterwards. */
+/**
+ * The changes of a key range from a revision on. The result is valid only if `from` is still uncompacted afterwards.
+ */
 export function* changesSince(state: KeyspaceState, span: Span, from: number): Work<ChangeBatch> {
   let to = Math.min(state.revision, from + BATCH_SIZE);
   let changes: Change[] = [];

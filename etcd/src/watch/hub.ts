@@ -1,7 +1,7 @@
 /**
- * Dispatches events to all watchers of one replica. As in etcd, a watcher is synced, and receives new changes, or unsynced, and catches up from the
- * index. Apply never waits: each dispatch round takes what was applied during the previous one. Progress reports the last finished round, so it cannot
- * overtake an event.
+ * Dispatches events to all watchers of one replica. As in etcd, a watcher is synced, and receives new changes, or
+ * unsynced, and catches up from the index. Apply never waits: each dispatch round takes what was applied during the
+ * previous one. Progress reports the last finished round, so it cannot overtake an event.
  */
 import { createHash } from "node:crypto";
 import { RangeTree } from "@rhea/common";
@@ -25,7 +25,9 @@ export interface Listener {
   onCompacted(watcher: Watcher): void;
   /** Its unsynced watchers, longest waiting first. Maintained by the hub. */
   readonly unsynced: Set<Watcher>;
-  /** Synced watchers have received all events up to this revision. Return true to be called again after the next round. */
+  /**
+   * Synced watchers have received all events up to this revision. Return true to be called again after the next round.
+   */
   onProgress(revision: number): boolean;
 }
 
@@ -34,7 +36,10 @@ export interface Watcher extends WatchFilter {
   readonly listener: Listener;
   /** The lowest revision that it may still receive. An unsynced watcher has received all events below it. */
   next: number;
-  /** After a failover, the client has part of a response that ends at this revision. Those events must be resent byte for byte, with `prev_kv`. */
+  /**
+   * After a failover, the client has part of a response that ends at this revision. Those events must be resent byte
+   * for byte, with `prev_kv`.
+   */
   readonly resendThrough: number;
   isRemoved: boolean;
   /** Cached by the hub, so that closing a stream does not have to hash the keys of all its watchers. */
@@ -47,7 +52,10 @@ interface WatcherGroup extends Span {
   readonly watchers: Set<Watcher>;
 }
 
-/** With this many watchers in a group, events are encoded once, if they are within `bytes` or take no more memory that way. */
+/**
+ * With this many watchers in a group, events are encoded once, if they are within `bytes` or take no more memory that
+ * way.
+ */
 const SHARED_ENCODING = { watchers: 4, bytes: 64 << 10 } as const;
 /** If more changes wait for a round, they are dropped and all watchers become unsynced. */
 const WAITING_CHANGES = 32_768;
@@ -56,7 +64,10 @@ const WAITING_KEYS_HEAP_RATIO = 1 / 32;
 /** Extra consecutive catch-up batches for a watcher that lacks only the changes applied during its last batch. */
 const EXTRA_BATCHES = 4;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
-/** V8 hashes a string of over 16,383 characters by its length alone, and in many versions a number by its value. A caller could make all names in a Map collide. */
+/**
+ * V8 hashes a string of over 16,383 characters by its length alone, and in many versions a number by its value. A
+ * caller could make all names in a Map collide.
+ */
 function hashable(name: string): string {
   if (name.length <= 16) return `\u0102${name}`;
   return name.length < 4_096 ? name : `\u0101${createHash("sha256").update(name).digest("base64")}`;

@@ -1,4 +1,7 @@
-/** One Watch call on the replica that serves it: handles its requests in order, owns its watchers, and sends events and progress notifications. */
+/**
+ * One Watch call on the replica that serves it: handles its requests in order, owns its watchers, and sends events and
+ * progress notifications.
+ */
 import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
 import { KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import {
@@ -90,7 +93,10 @@ export class WatchStream implements CallListener, Listener {
   #progressRequests: { readonly first: number; readonly last: number } | undefined;
   #isPeriodicProgressDue = false;
   #periodBeganMs: number;
-  /** The last bookmark's revision, and the bytes queued at that time. Undefined if the forwarding store is too old for bookmarks. */
+  /**
+   * The last bookmark's revision, and the bytes queued at that time. Undefined if the forwarding store is too old for
+   * bookmarks.
+   */
   #bookmark: { readonly revision: number; readonly queuedBytes: number } | undefined;
   #isTakenOver = false;
 
@@ -142,7 +148,10 @@ export class WatchStream implements CallListener, Listener {
     this.outbox.cancel();
   }
 
-  /** Ends the call after a final bookmark and progress notification. The client needs the latter to resume if its own store stops. */
+  /**
+   * Ends the call after a final bookmark and progress notification. The client needs the latter to resume if its own
+   * store stops.
+   */
   onShutdown(status: Status): void {
     const { progress } = this.#replica.hub;
     if (this.#bookmark !== undefined) this.outbox.sendAtOnce(this.#response({ isBookmark: true }, this.#reached()));
@@ -174,7 +183,10 @@ export class WatchStream implements CallListener, Listener {
     this.#remove(watcher, { compactRevision: Math.max(1, this.#replica.state.record.compactedRevision) });
   }
 
-  /** Call it when the compacted revision rises, before rows are deleted: a partly sent response cannot be withdrawn. Returns whether there was one. */
+  /**
+   * Call it when the compacted revision rises, before rows are deleted: a partly sent response cannot be withdrawn.
+   * Returns whether there was one.
+   */
   preloadCompacted(): boolean {
     const { current } = this.outbox;
     const { compactedRevision } = this.#replica.state.record;
@@ -211,7 +223,10 @@ export class WatchStream implements CallListener, Listener {
     this.#replica.tenant.run(() => (this.#replica.hub.notifyProgress(this), false), "bulk");
   }
 
-  /** Tells the store that holds the connection where another replica could resume. Bookmarks do not accumulate for a stalled client. */
+  /**
+   * Tells the store that holds the connection where another replica could resume. Bookmarks do not accumulate for a
+   * stalled client.
+   */
   sendBookmark(): void {
     const [{ outbox }, last, revision] = [this, this.#bookmark, this.#reached()];
     if (last === undefined || revision <= last.revision) return;
@@ -248,7 +263,10 @@ export class WatchStream implements CallListener, Listener {
     return Math.max(0, revision);
   }
 
-  /** Whether progress may be reported. A client would resume from that revision, even if it is below its start or its last event. */
+  /**
+   * Whether progress may be reported. A client would resume from that revision, even if it is below its start or its
+   * last event.
+   */
   #mayNotify(watcher: StreamWatcher, revision: number): boolean {
     return watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.unsynced.has(watcher);
   }
@@ -311,8 +329,8 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /**
-   * Catches up with the previous replica after a failover. Only completing a partly sent response needs a leader, since this replica may have missed a
-   * compaction.
+   * Catches up with the previous replica after a failover. Only completing a partly sent response needs a leader, since
+   * this replica may have missed a compaction.
    */
   *#takeOver(isTorn: boolean): Work<Authorizer> {
     const { health } = this.#replica;

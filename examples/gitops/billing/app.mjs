@@ -1,4 +1,5 @@
-// Prints the price list whenever it changes. RHEA_CLUSTER_FILE names the cluster.json of a mounted Secret or of a local cluster.
+// Prints the price list whenever it changes. RHEA_CLUSTER_FILE names the cluster.json of a mounted Secret or of a local
+// cluster.
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import process from "node:process";

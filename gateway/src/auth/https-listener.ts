@@ -1,4 +1,6 @@
-/** Terminates TLS and identifies client certificates. The handshake accepts a bad one, so that its holder learns why. */
+/**
+ * Terminates TLS and identifies client certificates. The handshake accepts a bad one, so that its holder learns why.
+ */
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerOptions } from "node:http";
 import { createServer, type Server } from "node:https";
@@ -26,7 +28,9 @@ export class HttpsListener {
   readonly #clusterId: number;
   readonly #logger: Logger;
   readonly #peers = new WeakMap<Socket, Peer | Problem>();
-  /** By connection with an outdated certificate, the one request that it may still make; null once that has logged in. */
+  /**
+   * By connection with an outdated certificate, the one request that it may still make; null once that has logged in.
+   */
   readonly #lastRequests = new WeakMap<Socket, IncomingMessage | null>();
 
   /** `extra` is served to clients that ask for one of its names. Throws INVALID_CONFIG for unusable files. */
@@ -79,7 +83,9 @@ export class HttpsListener {
     });
   }
 
-  /** The user of the connection's certificate; undefined without one. Throws a Problem if the certificate is refused. */
+  /**
+   * The user of the connection's certificate; undefined without one. Throws a Problem if the certificate is refused.
+   */
   userOf(request: IncomingMessage): string | undefined {
     const peer = this.#peers.get(request.socket);
     if (peer instanceof Problem) throw peer;

@@ -21,7 +21,9 @@ export interface ReviewStatus {
 /** Rejects if the API server gives no verdict. */
 export type TokenReviewer = (token: string, audience: string) => Promise<ReviewStatus>;
 
-/** Throws INVALID_CONFIG without an https URL. The credentials are read for each call, because the kubelet renews them. */
+/**
+ * Throws INVALID_CONFIG without an https URL. The credentials are read for each call, because the kubelet renews them.
+ */
 export function tokenReviewer(server = serverOfPod(), credentialsDir = POD_CREDENTIALS): TokenReviewer {
   if (!server.startsWith("https://") || !URL.canParse(server))
     throw new RheaError("INVALID_CONFIG", `tokenReview.url is "${server}": expected the API server's https URL`);

@@ -1,4 +1,6 @@
-/** The users in `usersDir`, each with a client that opens at its first request. Clients reload their own certificates. */
+/**
+ * The users in `usersDir`, each with a client that opens at its first request. Clients reload their own certificates.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ConnectOptions } from "@rhea/client";
@@ -81,7 +83,9 @@ export class Users {
     }
   }
 
-  /** Rejects until the cluster has answered once. Probes try the users in turn, in case one has a broken certificate. */
+  /**
+   * Rejects until the cluster has answered once. Probes try the users in turn, in case one has a broken certificate.
+   */
   async ready(): Promise<void> {
     const user = this.#names[this.#probes++ % this.#names.length];
     if (!this.#isReady && user !== undefined) await this.login(user);

@@ -4,7 +4,8 @@ import type { LogLevel } from "@rhea/common";
 import { createLogger, readProcessConfig, runMain } from "@rhea/common/env-node";
 import { GATEWAY_CONFIG, startGateway } from "../index.js";
 
-// By default the heap grows to four times its live size, and thousands of watches make V8 take every request for long-lived.
+// By default the heap grows to four times its live size, and thousands of watches make V8 take every request for
+// long-lived.
 setFlagsFromString("--heap-growing-percent=25");
 setFlagsFromString("--no-allocation-site-pretenuring");
 

@@ -1,4 +1,6 @@
-/** Reports writes and refusals to the audit log. The stores record the same calls, but see only the gateway's address. */
+/**
+ * Reports writes and refusals to the audit log. The stores record the same calls, but see only the gateway's address.
+ */
 import type { KeyRange } from "@rhea/client";
 import { auditAddressOf, fromLatin1, prefixEnd, toLatin1 } from "@rhea/common";
 import type { AuditLog, AuditResult, AuditTarget } from "@rhea/common";

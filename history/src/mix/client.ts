@@ -1,4 +1,7 @@
-/** The subset of Rhea's client that the random workload (`Mix`) calls. It is declared here so that this package need not import the client. */
+/**
+ * The subset of Rhea's client that the random workload (`Mix`) calls. It is declared here so that this package need not
+ * import the client.
+ */
 import type { KeyRange } from "@rhea/common";
 import type { Bytes, ReadOptions, RegisterCalls, WriteOptions } from "../models/register.js";
 

@@ -1,4 +1,7 @@
-/** The random workload's commands on values and sequences. Each pairs a client call with the per-key operations that the linearizability check sees. */
+/**
+ * The random workload's commands on values and sequences. Each pairs a client call with the per-key operations that the
+ * linearizability check sees.
+ */
 import { runRegisterOp, type ReadOptions, type RegisterOp, type RegisterResult } from "../models/register.js";
 import type { SequenceOp } from "../models/sequence.js";
 import type { Entry, MixClient, Range } from "./client.js";
@@ -21,7 +24,10 @@ export interface RandomArgs {
 /** One call, as one operation for each key. */
 export interface Call<Op, Result> {
   readonly ops: readonly Op[];
-  /** Gives a result for each operation, or none if the call changed nothing and its response says nothing about any one key. */
+  /**
+   * Gives a result for each operation, or none if the call changed nothing and its response says nothing about any one
+   * key.
+   */
   run(client: MixClient): Promise<readonly Result[]>;
 }
 

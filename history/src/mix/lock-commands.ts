@@ -1,4 +1,7 @@
-/** The random workload's lock commands. A failed call stays open (outcome unknown) in the history, which the lock model treats as having no effect. */
+/**
+ * The random workload's lock commands. A failed call stays open (outcome unknown) in the history, which the lock model
+ * treats as having no effect.
+ */
 import type { Grant, LockOp, LockResult } from "../models/lock.js";
 import type { MixClient, Owner } from "./client.js";
 import type { RandomArgs } from "./commands.js";

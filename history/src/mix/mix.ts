@@ -76,7 +76,10 @@ export interface MixCaller {
 export interface Called {
   readonly command: Command;
   readonly outcome: "read" | "written" | "failed" | "unknown";
-  /** Absent for expected rejections too: a comparison across regions below feature level 8, or an unlock after the lease. */
+  /**
+   * Absent for expected rejections too: a comparison across regions below feature level 8, or an unlock after the
+   * lease.
+   */
   readonly error?: RheaError;
 }
 
@@ -91,7 +94,10 @@ interface Recorder<Op, Result> {
 const READS: ReadonlySet<string> = new Set(["get", "contains", "ttl", "latest"]);
 const isIn = <T extends object>(table: T, name: PropertyKey): name is keyof T => name in table;
 
-/** A mixed random workload: runs every kind of client call on a few keys, and records the history for a linearizability check. Calls may overlap. */
+/**
+ * A mixed random workload: runs every kind of client call on a few keys, and records the history for a linearizability
+ * check. Calls may overlap.
+ */
 export class Mix {
   /** The names of its sequences and locks. Deleting the keys removes neither. */
   readonly names: readonly string[];
@@ -172,7 +178,10 @@ export class Mix {
     ];
   }
 
-  /** Forgets its history, and begins the next with what {@link Mix.readBack} has just found. No call may be in progress or have an unknown outcome. */
+  /**
+   * Forgets its history, and begins the next with what {@link Mix.readBack} has just found. No call may be in progress
+   * or have an unknown outcome.
+   */
   beginRound(): void {
     const { clock } = this.#options;
     const record = <Op, Result>(history: History<Op, Result>, op: Op, result: Result): void =>

@@ -9,7 +9,10 @@ export type AppendListOp =
 /** What the operation answered: `read` the whole list (empty when absent), `append` null. */
 export type AppendListResult = readonly string[] | null;
 
-/** A list as its last item and the list before it: lists that share a beginning share the memory, and equal lists are one object. */
+/**
+ * A list as its last item and the list before it: lists that share a beginning share the memory, and equal lists are
+ * one object.
+ */
 interface List {
   readonly id: number;
   readonly length: number;
@@ -19,8 +22,8 @@ interface List {
 }
 
 /**
- * Creates a model of append and read. It sees more than a register does: a lost, doubled or reordered append stays visible forever.
- * Every model numbers its own lists: use a new one for each check, it is never emptied.
+ * Creates a model of append and read. It sees more than a register does: a lost, doubled or reordered append stays
+ * visible forever. Every model numbers its own lists: use a new one for each check, it is never emptied.
  */
 export function appendListModel(): Model<AppendListOp, AppendListResult, List> {
   let lists = 0;

@@ -15,7 +15,10 @@ export type LockOp =
   | { readonly kind: "unlock"; readonly key: string; readonly token: number }
   | { readonly kind: "owner"; readonly key: string };
 
-/** What the operation answered: `lock` its token or who has the lock instead, `owner` who has it (null: nobody), the others null. */
+/**
+ * What the operation answered: `lock` its token or who has the lock instead, `owner` who has it (null: nobody), the
+ * others null.
+ */
 export type LockResult = number | Grant | null;
 
 interface Newest extends Grant {
@@ -24,11 +27,11 @@ interface Newest extends Grant {
 }
 
 /**
- * Models a lock with a lease and fencing tokens, without a clock. A lease may end at any time, but not before a `keep` of its holder. So a second
- * holder shows as a `keep` that has no place in any order.
+ * Models a lock with a lease and fencing tokens, without a clock. A lease may end at any time, but not before a `keep`
+ * of its holder. So a second holder shows as a `keep` that has no place in any order.
  *
- * One call may send several commands, and one that was abandoned may arrive at any time. So a response may name a grant that its acquirer never heard
- * of, if the token is new. That covers all that an open `lock` can do.
+ * One call may send several commands, and one that was abandoned may arrive at any time. So a response may name a grant
+ * that its acquirer never heard of, if the token is new. That covers all that an open `lock` can do.
  */
 export const lockModel: Model<LockOp, LockResult, Newest> = {
   name: "lock",

@@ -9,7 +9,10 @@ import { sequenceModel } from "./sequence.js";
 
 const key = "k";
 
-/** Gives a maker of tests. Their calls run one after the other; one without a result stays open. The last is the one that is checked. */
+/**
+ * Gives a maker of tests. Their calls run one after the other; one without a result stays open. The last is the one
+ * that is checked.
+ */
 function casesOf<Op, Result, State>(model: Model<Op, Result, State>) {
   type Call = readonly [Op, Result?];
   const holds = (calls: readonly Call[]): boolean => {

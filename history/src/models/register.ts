@@ -28,12 +28,15 @@ export type RegisterOp =
       /** `null` deletes. */
       readonly value: string | null;
     })
-  /** Deletes the key if it has the TTL that the write of `value` gave it. Nobody calls it: record it with that write, and leave it open. */
+  /**
+   * Deletes the key if it has the TTL that the write of `value` gave it. Nobody calls it: record it with that write,
+   * and leave it open.
+   */
   | { readonly kind: "expire"; readonly key: string; readonly value: string };
 
 /**
- * What the operation answered: `get`, `getAndPut` and `putIfAbsent` the value held before (null: absent), `cas` whether it was applied,
- * `contains` whether there is a value, `ttl` whether it expires (null: absent), the others always null.
+ * What the operation answered: `get`, `getAndPut` and `putIfAbsent` the value held before (null: absent), `cas` whether
+ * it was applied, `contains` whether there is a value, `ttl` whether it expires (null: absent), the others always null.
  */
 export type RegisterResult = string | boolean | null;
 

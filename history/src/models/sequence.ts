@@ -9,10 +9,15 @@ export type SequenceOp =
   /** Resets the sequence to 0. */
   | { readonly kind: "reset"; readonly key: string };
 
-/** What the operation answered: the first number of the range taken, or the next free number, which after a reset is 0. */
+/**
+ * What the operation answered: the first number of the range taken, or the next free number, which after a reset is 0.
+ */
 export type SequenceResult = number;
 
-/** Models getSequence, getLatestSequence and resetSequence: between two resets every number is given out once, in order, from 0. */
+/**
+ * Models getSequence, getLatestSequence and resetSequence: between two resets every number is given out once, in order,
+ * from 0.
+ */
 export const sequenceModel: Model<SequenceOp, SequenceResult, number> = {
   name: "sequence",
   keyOf: (op) => op.key,

@@ -1,6 +1,7 @@
 /**
- * Jepsen's bank invariant: transfers neither create nor destroy money, and never overdraw an account. `balances` is one snapshot of all accounts,
- * such as a transactional read or a backup, in which an absent account is empty. Describes the violation, or returns undefined.
+ * Jepsen's bank invariant: transfers neither create nor destroy money, and never overdraw an account. `balances` is one
+ * snapshot of all accounts, such as a transactional read or a backup, in which an absent account is empty. Describes
+ * the violation, or returns undefined.
  */
 export function checkBank(balances: readonly (string | undefined)[], total: number): string | undefined {
   const amounts = balances.map((balance) => balance ?? "0");

@@ -1,4 +1,7 @@
-/** The calls that the transaction workload makes. They are declared here so that this package need not import the client. */
+/**
+ * The calls that the transaction workload makes. They are declared here so that this package need not import the
+ * client.
+ */
 import type { KeyRange } from "@rhea/common";
 import type { Entry, MixClient } from "../mix/client.js";
 import type { Bytes } from "../models/register.js";

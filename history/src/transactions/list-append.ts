@@ -1,7 +1,7 @@
 /**
- * Checks a history of transactions on append-only lists for strict serializability, in the manner of Jepsen's Elle. Elements are unique, so the
- * longest read of a key gives the order of its writes. That yields write-write, write-read and read-write dependencies, which together with
- * real-time order must form no cycle.
+ * Checks a history of transactions on append-only lists for strict serializability, in the manner of Jepsen's Elle.
+ * Elements are unique, so the longest read of a key gives the order of its writes. That yields write-write, write-read
+ * and read-write dependencies, which together with real-time order must form no cycle.
  */
 import type { Operation } from "../record.js";
 import { Graph } from "./graph.js";
@@ -35,7 +35,10 @@ const REAL_TIME = "real time";
 const hasFailedCheck = ({ outcome }: Transaction): boolean => outcome.kind === "ok" && outcome.result === "checkFailed";
 const isAborted = (txn: Transaction): boolean => txn.outcome.kind === "failed" || hasFailedCheck(txn);
 
-/** Describes the first anomaly, or returns undefined. End the history with a read of every key, or lost writes may go unnoticed. */
+/**
+ * Describes the first anomaly, or returns undefined. End the history with a read of every key, or lost writes may go
+ * unnoticed.
+ */
 export function checkListAppend(history: readonly Transaction[]): string | undefined {
   const keys = new Map<string, KeyHistory>();
   const historyOf = (key: string): KeyHistory => {
@@ -108,7 +111,10 @@ function addDependencies(graph: Graph, key: string, known: KeyHistory, committed
   }
 }
 
-/** An edge for every ordered pair would be quadratic. Instead, the history's events form a chain of extra nodes, with negative ids. */
+/**
+ * An edge for every ordered pair would be quadratic. Instead, the history's events form a chain of extra nodes, with
+ * negative ids.
+ */
 function addRealTimeOrder(graph: Graph, committed: ReadonlySet<Transaction>): void {
   const nodeOf = (event: number): number => -1 - event;
   let lastInvocation = 0;

@@ -1,4 +1,7 @@
-/** A random workload of list appends and bank transfers, through transactions and single-key calls. Callers supply clients, concurrency and faults. */
+/**
+ * A random workload of list appends and bank transfers, through transactions and single-key calls. Callers supply
+ * clients, concurrency and faults.
+ */
 import { RheaError, type Clock, type KeyRange } from "@rhea/common";
 import { createHistory, type History } from "../record.js";
 import { checkBank } from "./bank.js";
@@ -169,7 +172,10 @@ export class TransactionWorkload {
     return this.#anomaly ?? checkListAppend(operations);
   }
 
-  /** Checks a copy of all keys, such as a backup: it must hold the bank's total, and all appends of a transaction or none. */
+  /**
+   * Checks a copy of all keys, such as a backup: it must hold the bank's total, and all appends of a transaction or
+   * none.
+   */
   checkSnapshot(rows: ReadonlyMap<string, string>): string | undefined {
     for (const { op } of this.#history.operations()) {
       const present = Object.entries(op.appends).map(([key, element]) =>
@@ -377,7 +383,10 @@ export class TransactionWorkload {
     return usesBuilder ? (await commit(client, updates, [])) !== undefined : client.compareAndPutAll(updates, {});
   }
 
-  /** Records one call on lists. `send` appends its element to `writes`, and returns the values of `gets`, or undefined if a check failed. */
+  /**
+   * Records one call on lists. `send` appends its element to `writes`, and returns the values of `gets`, or undefined
+   * if a check failed.
+   */
   async #record(
     { name }: Caller,
     { gets = [], writes = [], checks = {} }: { gets?: readonly string[]; writes?: readonly string[]; checks?: Lists },

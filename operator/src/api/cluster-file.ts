@@ -43,12 +43,14 @@ export interface ClusterManifests {
 }
 
 /**
- * Reads one RheaCluster and any RheaKeyspaces, and checks them against their CRDs: the schema, with unknown keys refused, and the CEL rules.
+ * Reads one RheaCluster and any RheaKeyspaces, and checks them against their CRDs: the schema, with unknown keys
+ * refused, and the CEL rules.
  *
  * @param file name for messages
- * @param previous the cluster as it was accepted last; with it the transition rules (immutable fields, sizes that only grow) hold too
- * @throws {RheaError} INVALID_CONFIG whose message has one line `file:line:column: what, and what is allowed` per mistake, in the
- *   order of the file; its details carry the first position
+ * @param previous the cluster as it was accepted last; with it the transition rules (immutable fields, sizes that only
+ *   grow) hold too
+ * @throws {RheaError} INVALID_CONFIG whose message has one line `file:line:column: what, and what is allowed` per
+ *   mistake, in the order of the file; its details carry the first position
  */
 export function parseManifests(file: string, content: string | Uint8Array, previous?: RheaCluster): ClusterManifests {
   const objects = readManifests(file, content);

@@ -54,14 +54,17 @@ export const KUBERNETES_FIELDS: readonly string[] = [
 ];
 
 /**
- * Returns the fields of a cluster that are accepted and have no effect on local processes, such as `stores.resources`, so that a user is
- * told. Empty if there are none.
+ * Returns the fields of a cluster that are accepted and have no effect on local processes, such as `stores.resources`,
+ * so that a user is told. Empty if there are none.
  */
 export function fieldsWithoutLocalEffect(cluster: RheaCluster): readonly string[] {
   return KUBERNETES_FIELDS.filter((path) => valueAt(cluster.spec, path) !== undefined);
 }
 
-/** As {@link resolveCluster}, for local processes. Their stores have no labels, so with an isolation level no region would ever get another voter. */
+/**
+ * As {@link resolveCluster}, for local processes. Their stores have no labels, so with an isolation level no region
+ * would ever get another voter.
+ */
 export function resolveLocalCluster(cluster: RheaCluster, generation: number): DesiredCluster {
   // Local stores always serve etcd, so keyspacePorts must not depend on etcd.enabled.
   const { spec } = cluster;

@@ -65,7 +65,10 @@ interface RestartSpecs {
   readonly procedures?: ProceduresSpec;
 }
 
-/** The settings of a store whose change takes a restart. Those that an older image does not know are left out unless they are needed. */
+/**
+ * The settings of a store whose change takes a restart. Those that an older image does not know are left out unless
+ * they are needed.
+ */
 export function restartSettings({ raft = {}, changelog, procedures = {} }: RestartSpecs) {
   const { keepSeconds, maxBytes } = { ...DEFAULT_CHANGELOG, ...changelog };
   return {

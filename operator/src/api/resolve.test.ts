@@ -39,7 +39,8 @@ describe("defaults", () => {
 
   it("change nothing when the number or word that a description names is spelled out", () => {
     const base = { stores: { replicas: 3, autoscale: { maxReplicas: 9 }, logStorage: {} }, gateway: {} };
-    const withoutLimit = (spec: Spec) => ({ ...resolved(spec), storageBytes: undefined }); // only a size that is set is watched
+    // only a size that is set is watched
+    const withoutLimit = (spec: Spec) => ({ ...resolved(spec), storageBytes: undefined });
     const defaults = statedDefaults(valueAt(RHEA_CLUSTER_SCHEMA, "properties.spec"), []);
     assert.ok(defaults.length > 25, `${defaults.length} defaults were found`);
     for (const [path, text] of defaults) {

@@ -20,7 +20,10 @@ export type AgentReport = Omit<ClusterBackupStatus, "destination"> & {
 /** Whether the writes before a suspension have reached the destination. */
 export type LastPoint = "pending" | "archived" | "missing";
 
-/** Keeps only what the CRD accepts: the agent may be of another version, and one rejected field would block the whole status. */
+/**
+ * Keeps only what the CRD accepts: the agent may be of another version, and one rejected field would block the whole
+ * status.
+ */
 export function parseAgentReport(body: unknown): AgentReport {
   const fields = (body ?? {}) as Readonly<Record<string, unknown>>;
   const times = TIMES.flatMap((key) => {

@@ -1,6 +1,7 @@
 /**
- * backup: the decisions about backups and restores that Kubernetes and local clusters share. Pure: a spec and observations go in, and
- * `rheactl` commands and conditions come out. The platforms run the commands; the operator itself never opens a backup.
+ * backup: the decisions about backups and restores that Kubernetes and local clusters share. Pure: a spec and
+ * observations go in, and `rheactl` commands and conditions come out. The platforms run the commands; the operator
+ * itself never opens a backup.
  */
 export { backupHealth, parseAgentReport, type AgentReport, type LastPoint } from "./health.js";
 export {

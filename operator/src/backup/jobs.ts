@@ -81,7 +81,8 @@ export function clusterRestoreJob({ backup, restoreFrom }: RheaClusterSpec): Job
 }
 
 /**
- * Returns the job, or why it is refused. The job runs as the cluster's administrator, so an object in another namespace chooses only the point.
+ * Returns the job, or why it is refused. The job runs as the cluster's administrator, so an object in another namespace
+ * chooses only the point.
  *
  * @param owner marks the restored keyspace, so that a repeated job changes nothing
  */

@@ -1,6 +1,6 @@
 /**
- * Whether a cluster waits for its restore. PD records that when the cluster is bootstrapped, and the restore clears it, so neither an edited
- * spec nor a lost status can start a restore on a cluster that has served.
+ * Whether a cluster waits for its restore. PD records that when the cluster is bootstrapped, and the restore clears it,
+ * so neither an edited spec nor a lost status can start a restore on a cluster that has served.
  */
 import { STARTED_EMPTY } from "@rhea/proto";
 import type { Condition, RheaClusterSpec } from "../api/index.js";
@@ -11,9 +11,9 @@ import { startsClosed } from "./jobs.js";
 export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "message">;
 
 /**
- * `closed`: a new cluster waits for its first data. `manual`: a user's `rheactl restore` has closed a cluster that was open, and the operator
- * must not interfere. `unknown`: the cluster may have started closed, and PD has not said yet. `incomplete`: the gate opened before
- * the restore finished, for example because PD was rebuilt.
+ * `closed`: a new cluster waits for its first data. `manual`: a user's `rheactl restore` has closed a cluster that was
+ * open, and the operator must not interfere. `unknown`: the cluster may have started closed, and PD has not said yet.
+ * `incomplete`: the gate opened before the restore finished, for example because PD was rebuilt.
  */
 export type Gate = "open" | "closed" | "manual" | "unknown" | "incomplete";
 

@@ -1,4 +1,7 @@
-/** rhea-local, what `npm start` runs: `rhea` with the data directory and the example cluster of this checkout as defaults. */
+/**
+ * rhea-local, what `npm start` runs: `rhea` with the data directory and the example cluster of this checkout as
+ * defaults.
+ */
 import { fileURLToPath } from "node:url";
 import { runMain } from "@rhea/common/env-node";
 import { runLocalCli } from "../local-cli/index.js";

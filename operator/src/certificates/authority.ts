@@ -1,4 +1,7 @@
-/** Parses the Secret of a cluster's certificate authority (CA), and that of a user-provided CA. Damaged contents block the planner. */
+/**
+ * Parses the Secret of a cluster's certificate authority (CA), and that of a user-provided CA. Damaged contents block
+ * the planner.
+ */
 import { describe, isPair, isSignedBy, splitPem, type CertificateInfo } from "./parse.js";
 
 /** A Kubernetes Secret: its texts, decoded, and its annotations. */
@@ -91,8 +94,8 @@ export function readAuthority(secret: SecretContent | undefined, userCa: Authori
 }
 
 /**
- * Parses a user-provided CA from a kubernetes.io/tls Secret: tls.crt, tls.key, and ca.crt unless tls.crt includes the root. A string is the validation
- * error.
+ * Parses a user-provided CA from a kubernetes.io/tls Secret: tls.crt, tls.key, and ca.crt unless tls.crt includes the
+ * root. A string is the validation error.
  */
 export function readUserCa(secret: SecretContent | undefined, nowMs: number): Authority | string {
   if (secret === undefined) return "it does not exist: create it, or remove the reference";
@@ -119,7 +122,9 @@ export function readUserCa(secret: SecretContent | undefined, nowMs: number): Au
   return `tls.crt is an intermediate CA, so its root is needed, but the certificate of ${top.issuer} is missing or out of date: add it to ca.crt`;
 }
 
-/** Returns the first certificate and its issuers among the others, in order. Prefers a root to its cross-signed version. */
+/**
+ * Returns the first certificate and its issuers among the others, in order. Prefers a root to its cross-signed version.
+ */
 function chainOf([first, ...others]: readonly string[]): string[] {
   if (first === undefined) return [];
   const issuers = describe(first).isSelfSigned ? [] : others.filter((each) => isSignedBy(first, each));

@@ -1,4 +1,7 @@
-/** Turns a planned write into the Secret to write: makes the keys and signs. The caller writes it to the API server and plans again. */
+/**
+ * Turns a planned write into the Secret to write: makes the keys and signs. The caller writes it to the API server and
+ * plans again.
+ */
 import { RheaError, type Rng } from "@rhea/common";
 import { intermediatesPem, readUserCa } from "./authority.js";
 import { describe } from "./parse.js";
@@ -21,7 +24,10 @@ interface IssueEnvironment {
   readonly rng: Rng;
 }
 
-/** Makes what the action needs. Throws if the CA's key cannot sign, or the new certificate does not verify against the Secret's ca.crt. */
+/**
+ * Makes what the action needs. Throws if the CA's key cannot sign, or the new certificate does not verify against the
+ * Secret's ca.crt.
+ */
 export async function makeSecret(action: CertificateAction, env: IssueEnvironment): Promise<SecretWrite> {
   const { nowMs, policy, rng } = env;
   const { name, data, annotations } = action;
@@ -57,7 +63,10 @@ async function issueVerified(
   );
 }
 
-/** Issues and discards every wanted certificate, to test the user's CA before it replaces a working one. Returns the first error. */
+/**
+ * Issues and discards every wanted certificate, to test the user's CA before it replaces a working one. Returns the
+ * first error.
+ */
 export async function validateUserCa(
   { userCa, wanted }: Pick<CertificateInput, "userCa" | "wanted">,
   env: IssueEnvironment,

@@ -1,4 +1,7 @@
-/** Certificates made here, in force on real sockets: who gets in, what a refused one is told, and what a rotation does to running calls. */
+/**
+ * Certificates made here, in force on real sockets: who gets in, what a refused one is told, and what a rotation does
+ * to running calls.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -359,7 +362,8 @@ describe("mutual TLS", function () {
   });
 
   it("gives an attempt up that nobody answers, and finds the server at its new place", async () => {
-    // It takes connections and never says a word, like a host that is there and a process that hangs; the name then leads elsewhere.
+    // It takes connections and never says a word, like a host that is there and a process that hangs; the name then
+    // leads elsewhere.
     const hung: Server = createServer((socket) => socket.unref());
     await new Promise<void>((resolve) => hung.listen(0, "127.0.0.1", resolve));
     const bound = hung.address();

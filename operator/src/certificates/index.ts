@@ -1,6 +1,7 @@
 /**
- * certificates: issues and rotates a cluster's CA and leaf certificates, without restarts or failed handshakes. `planCertificates` plans from the
- * current Secrets, and `makeSecret` generates keys and signs. The caller reads and writes the Secrets, and injects the time.
+ * certificates: issues and rotates a cluster's CA and leaf certificates, without restarts or failed handshakes.
+ * `planCertificates` plans from the current Secrets, and `makeSecret` generates keys and signs. The caller reads and
+ * writes the Secrets, and injects the time.
  */
 export { createCa, issue } from "./issue.js";
 export type { KeyPair } from "./issue.js";

@@ -9,7 +9,10 @@ export interface CertificatePolicy {
   readonly leafValidMs: number;
   /** The fraction of its lifetime that is left at renewal, 0..1; default 1/3. */
   readonly renewBeforeRatio: number;
-  /** How long an old CA stays trusted after the last certificate was reissued, for copies outside the cluster; default 1 hour. */
+  /**
+   * How long an old CA stays trusted after the last certificate was reissued, for copies outside the cluster; default 1
+   * hour.
+   */
   readonly overlapMs: number;
   /** How long kubelet and the processes may take to see a changed Secret, in ms; default 120 s. */
   readonly propagationMs: number;
@@ -47,7 +50,9 @@ export interface CertificateInput {
   readonly userCa?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
   /** Why the user's authority failed `validateUserCa`. */
   readonly userCaError?: string | undefined;
-  /** Trust bundles outside this cluster that verify its certificates. A new CA is activated only when all contain it. */
+  /**
+   * Trust bundles outside this cluster that verify its certificates. A new CA is activated only when all contain it.
+   */
   readonly externalTrust?: readonly { readonly owner: string; readonly pem: string }[];
   /** The cluster's annotation `rheakv.io/rotate-ca`: each new value asks for a new CA once. */
   readonly rotateCa?: string | undefined;

@@ -1,4 +1,7 @@
-/** Makes certificate authorities and certificates: ECDSA P-256, by @peculiar/x509, which is loaded when the first one is made. */
+/**
+ * Makes certificate authorities and certificates: ECDSA P-256, by @peculiar/x509, which is loaded when the first one is
+ * made.
+ */
 import { KeyObject, createPrivateKey, webcrypto } from "node:crypto";
 import type * as X509 from "@peculiar/x509";
 import { RheaError, type Rng } from "@rhea/common";
@@ -58,8 +61,9 @@ function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }:
 }
 
 /**
- * Makes a self-signed authority. `name` shows in its subject, with a part of the serial number: two authorities never share a subject,
- * unless `isNameExact` makes `name` the whole common name. Valid from 5 minutes before `nowMs` to `validMs` after it.
+ * Makes a self-signed authority. `name` shows in its subject, with a part of the serial number: two authorities never
+ * share a subject, unless `isNameExact` makes `name` the whole common name. Valid from 5 minutes before `nowMs` to
+ * `validMs` after it.
  */
 export async function createCa(options: {
   readonly name: string;

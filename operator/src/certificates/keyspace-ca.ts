@@ -1,6 +1,7 @@
 /**
- * The CA of one keyspace, and the certificate of its root user. Only that keyspace trusts the CA, so its key may be handed to the tenant.
- * Its Secret holds `ca.crt`, whose first certificate is the CA, `ca.key`, and after a rotation `old-ca.crt`, which is trusted until it expires.
+ * The CA of one keyspace, and the certificate of its root user. Only that keyspace trusts the CA, so its key may be
+ * handed to the tenant. Its Secret holds `ca.crt`, whose first certificate is the CA, `ca.key`, and after a rotation
+ * `old-ca.crt`, which is trusted until it expires.
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import type { Rng } from "@rhea/common";

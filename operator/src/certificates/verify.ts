@@ -1,4 +1,7 @@
-/** Verifies a certificate as its peers will. Node exposes OpenSSL's path validation only through TLS, so this runs a handshake in memory. */
+/**
+ * Verifies a certificate as its peers will. Node exposes OpenSSL's path validation only through TLS, so this runs a
+ * handshake in memory.
+ */
 import { duplexPair } from "node:stream";
 import { connect, createServer } from "node:tls";
 import { RheaError } from "@rhea/common";
@@ -8,8 +11,9 @@ import type { KeyPair } from "./issue.js";
 const DATE_ERRORS = ["CERT_NOT_YET_VALID", "CERT_HAS_EXPIRED"];
 
 /**
- * Returns why a peer that trusts `caPem` would reject the certificate, or undefined. This covers signatures, key sizes, path lengths, name
- * constraints and key usages. `roles` lists the sides of a connection on which the certificate must be valid.
+ * Returns why a peer that trusts `caPem` would reject the certificate, or undefined. This covers signatures, key sizes,
+ * path lengths, name constraints and key usages. `roles` lists the sides of a connection on which the certificate must
+ * be valid.
  */
 export async function verificationError(
   { certPem, keyPem }: KeyPair,

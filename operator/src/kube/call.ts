@@ -1,4 +1,7 @@
-/** Runs one Kubernetes API call with a deadline, retries with backoff, and a credential refresh after a 401. client-node does not retry. */
+/**
+ * Runs one Kubernetes API call with a deadline, retries with backoff, and a credential refresh after a 401. client-node
+ * does not retry.
+ */
 import type { IncomingMessage } from "node:http";
 import { RheaError, type Environment } from "@rhea/common";
 import type { KubeEndpoint } from "./endpoint.js";
@@ -36,8 +39,8 @@ export interface Call {
   readonly contentType?: string;
   readonly accept?: string;
   /**
-   * Which failures are retried. `all`: 429, 5xx and connection errors, for idempotent calls. `unapplied`: only those known to have had no effect.
-   * `none`: the caller retries.
+   * Which failures are retried. `all`: 429, 5xx and connection errors, for idempotent calls. `unapplied`: only those
+   * known to have had no effect. `none`: the caller retries.
    */
   readonly retry: "all" | "unapplied" | "none";
   /** Milliseconds for the whole call, attempts and waits included. */
@@ -88,7 +91,10 @@ export async function callJson(context: CallContext, call: Call): Promise<unknow
   }
 }
 
-/** Opens a stream. The timeout ends with the response headers, while the caller's signal still applies. The caller closes the scope. */
+/**
+ * Opens a stream. The timeout ends with the response headers, while the caller's signal still applies. The caller
+ * closes the scope.
+ */
 export async function openStream(
   context: CallContext,
   call: Call,

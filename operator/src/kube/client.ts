@@ -1,6 +1,7 @@
 /**
- * A Kubernetes API client that passes JSON through unchanged. client-node's clients serialize through generated models, which drop unknown fields: a
- * newer or misspelt field of a user's podTemplate would vanish instead of reaching the API server's strict validation.
+ * A Kubernetes API client that passes JSON through unchanged. client-node's clients serialize through generated models,
+ * which drop unknown fields: a newer or misspelt field of a user's podTemplate would vanish instead of reaching the API
+ * server's strict validation.
  */
 import { RheaError } from "@rhea/common";
 import { callJson, callText, openStream, type Call, type CallContext, type KubeClientOptions } from "./call.js";
@@ -76,8 +77,8 @@ export interface DeleteOptions extends CallOptions {
 }
 
 /**
- * Reads and writes Kubernetes objects. Every call is bounded in time and size, and throws RheaError (index.ts has the codes). Calls are retried until
- * their timeout, but a create only if it is known to have had no effect.
+ * Reads and writes Kubernetes objects. Every call is bounded in time and size, and throws RheaError (index.ts has the
+ * codes). Calls are retried until their timeout, but a create only if it is known to have had no effect.
  */
 export interface KubeClient {
   /** Returns an object, or undefined where there is none. */
@@ -85,13 +86,16 @@ export interface KubeClient {
   /** Lists in pages. If the continue token expires, lists again without paging. */
   list<T extends KubeObject>(resource: Resource<T>, options?: ListOptions): Promise<KubePage<T>>;
   /**
-   * Yields events until the API server ends the watch. Throws on a broken connection, an idle timeout, or a malformed or ERROR event. The informer
-   * retries.
+   * Yields events until the API server ends the watch. Throws on a broken connection, an idle timeout, or a malformed
+   * or ERROR event. The informer retries.
    */
   watch<T extends KubeObject>(resource: Resource<T>, options: WatchOptions): AsyncGenerator<WatchEvent<T>>;
   /** Creates an object. Throws ALREADY_EXISTS. */
   create<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CreateOptions): Promise<T>;
-  /** Applies an object (server-side, by force): creates it or sets the fields given, and drops fields of this manager that are no longer given. */
+  /**
+   * Applies an object (server-side, by force): creates it or sets the fields given, and drops fields of this manager
+   * that are no longer given.
+   */
   apply<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CallOptions): Promise<T>;
   /** Applies the status of an object: pass name, namespace and status. Throws KUBE_NOT_FOUND. */
   applyStatus<T extends KubeObject>(
@@ -99,7 +103,10 @@ export interface KubeClient {
     object: NoInfer<Partial<T>> & KubeObject,
     options?: CallOptions,
   ): Promise<T>;
-  /** Merges a patch (RFC 7386). With `metadata.resourceVersion` inside it fails with KUBE_CONFLICT if the object changed. */
+  /**
+   * Merges a patch (RFC 7386). With `metadata.resourceVersion` inside it fails with KUBE_CONFLICT if the object
+   * changed.
+   */
   mergePatch<T extends KubeObject>(
     resource: Resource<T>,
     key: ObjectKey,
@@ -108,7 +115,10 @@ export interface KubeClient {
   ): Promise<T>;
   /** Replaces an object; with a resource version in its metadata only that version (KUBE_CONFLICT). */
   replace<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CallOptions): Promise<T>;
-  /** Deletes an object. `deleting`: it is still there, with finalizers or a grace period; `gone`: it is not, or never was. */
+  /**
+   * Deletes an object. `deleting`: it is still there, with finalizers or a grace period; `gone`: it is not, or never
+   * was.
+   */
   delete(resource: Resource<KubeObject>, key: ObjectKey, options?: DeleteOptions): Promise<"deleting" | "gone">;
   /** Returns the tail of a pod's log. `previous`: that of the previous container instance. */
   podLog(

@@ -1,4 +1,7 @@
-/** Turns a kubeconfig's user into request headers and a client certificate. client-node would ignore `as-groups`, `as-uid` and `as-user-extra`. */
+/**
+ * Turns a kubeconfig's user into request headers and a client certificate. client-node would ignore `as-groups`,
+ * `as-uid` and `as-user-extra`.
+ */
 import { existsSync } from "node:fs";
 import { KubeConfig } from "@kubernetes/client-node";
 import { RheaError } from "@rhea/common";
@@ -14,7 +17,10 @@ interface Credentials {
   readonly key?: string | undefined;
 }
 
-/** Returns a function that rereads files on each call, and caches a plugin's credential until it expires. Calls must not overlap. */
+/**
+ * Returns a function that rereads files on each call, and caches a plugin's credential until it expires. Calls must not
+ * overlap.
+ */
 export function credentialSource(
   { server, cluster, user }: KubeContext,
   signal: AbortSignal,

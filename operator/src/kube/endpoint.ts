@@ -24,17 +24,17 @@ export interface KubeEndpoint {
   /** Namespace of the context, or of the pod's service account. Default `default`. */
   readonly namespace: string;
   /**
-   * Returns the headers and agent for one request. Token files are reread each time, because projected tokens rotate. After a 401, `refresh` also
-   * rereads the kubeconfig and reruns credential plugins.
+   * Returns the headers and agent for one request. Token files are reread each time, because projected tokens rotate.
+   * After a 401, `refresh` also rereads the kubeconfig and reruns credential plugins.
    */
   connect(refresh?: boolean): Promise<KubeConnection>;
   close(): void;
 }
 
 /**
- * Finds the API server as kubectl does: `kubeconfig` (a path), else `$KUBECONFIG` (a list of paths, merged), else `~/.kube/config`,
- * else the service account of the pod. `context` defaults to the current one. Throws INVALID_CONFIG when there is none, when a file
- * cannot be read or when the context does not exist.
+ * Finds the API server as kubectl does: `kubeconfig` (a path), else `$KUBECONFIG` (a list of paths, merged), else
+ * `~/.kube/config`, else the service account of the pod. `context` defaults to the current one. Throws INVALID_CONFIG
+ * when there is none, when a file cannot be read or when the context does not exist.
  */
 export function loadKubeConfig(
   options: { readonly kubeconfig?: string; readonly context?: string } = {},

@@ -1,6 +1,6 @@
 /**
- * Runs a credential plugin by the protocol client.authentication.k8s.io. client-node's ExecAuth does not set KUBERNETES_EXEC_INFO, and captures stdin
- * and stderr, so an interactive login cannot prompt.
+ * Runs a credential plugin by the protocol client.authentication.k8s.io. client-node's ExecAuth does not set
+ * KUBERNETES_EXEC_INFO, and captures stdin and stderr, so an interactive login cannot prompt.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -18,7 +18,10 @@ export interface ExecCredential {
   readonly expiresMs: number;
 }
 
-/** The plugin shares this process's stderr for prompts, and its stdin if that is a terminal. `signal` kills it. Throws INVALID_CONFIG. */
+/**
+ * The plugin shares this process's stderr for prompts, and its stdin if that is a terminal. `signal` kills it. Throws
+ * INVALID_CONFIG.
+ */
 export async function runExecPlugin(exec: Section, cluster: Section, signal: AbortSignal): Promise<ExecCredential> {
   const [name, path] = [exec.text("command"), exec.path("command")];
   if (name === undefined || path === undefined) throw exec.invalid("command", "is missing");

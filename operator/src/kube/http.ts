@@ -16,7 +16,10 @@ export interface CallScope {
   close(): void;
 }
 
-/** Opens a scope that fires with CANCELLED when `outer` does and with DEADLINE_EXCEEDED after `timeoutMs`. `what` names the call. */
+/**
+ * Opens a scope that fires with CANCELLED when `outer` does and with DEADLINE_EXCEEDED after `timeoutMs`. `what` names
+ * the call.
+ */
 export function openScope(
   scheduler: Scheduler,
   timeoutMs: number,
@@ -91,8 +94,8 @@ export interface HttpRequest {
 }
 
 /**
- * Sends a request and resolves at the response headers. A later abort destroys the response stream. Throws UNAVAILABLE if the connection fails, with
- * `details.maybeApplied` if the request may have been sent.
+ * Sends a request and resolves at the response headers. A later abort destroys the response stream. Throws UNAVAILABLE
+ * if the connection fails, with `details.maybeApplied` if the request may have been sent.
  */
 export function exchange(
   connection: KubeConnection,
@@ -140,7 +143,10 @@ export function exchange(
   });
 }
 
-/** Reads the response body. Throws KUBE_API over `maxBytes`, UNAVAILABLE if the connection breaks, or the signal's reason. */
+/**
+ * Reads the response body. Throws KUBE_API over `maxBytes`, UNAVAILABLE if the connection breaks, or the signal's
+ * reason.
+ */
 export async function readBody(
   response: http.IncomingMessage,
   request: HttpRequest,

@@ -1,6 +1,7 @@
 /**
- * A list-and-watch cache of one kind, like client-go's informer. client-node's ListWatch stops at any error other than 410, reconnects without backoff,
- * and cannot be made to relist, which expectations need. This one also runs on the simulator's clock.
+ * A list-and-watch cache of one kind, like client-go's informer. client-node's ListWatch stops at any error other than
+ * 410, reconnects without backoff, and cannot be made to relist, which expectations need. This one also runs on the
+ * simulator's clock.
  */
 import { RheaError, type Clock, type Logger, type Rng, type Scheduler } from "@rhea/common";
 import type { KubeClient, KubePage, Selection } from "./client.js";
@@ -12,7 +13,9 @@ import type { WatchEvent } from "./watch-stream.js";
 
 const FIRST_BACKOFF_MS = 800;
 const MAX_BACKOFF_MS = 30_000;
-/** A watch that ends sooner than this without an event counts as a failure: an API server or proxy that closes at once. */
+/**
+ * A watch that ends sooner than this without an event counts as a failure: an API server or proxy that closes at once.
+ */
 const SHORT_WATCH_MS = 1_000;
 /** Consecutive failures after which the resource version is no longer trusted. */
 const FAILURES_BEFORE_RELIST = 3;
@@ -69,9 +72,9 @@ export interface InformerOptions<T extends KubeObject> extends Selection {
 }
 
 /**
- * Lists, then watches. An ended watch resumes from the last resource version, after a jittered backoff of 0.8..30 s if it failed. It relists after a
- * 410, an idle timeout or three consecutive failures. An object missing from a relist is reported as deleted, and one with a new uid as deleted and
- * added.
+ * Lists, then watches. An ended watch resumes from the last resource version, after a jittered backoff of 0.8..30 s if
+ * it failed. It relists after a 410, an idle timeout or three consecutive failures. An object missing from a relist is
+ * reported as deleted, and one with a new uid as deleted and added.
  */
 export class Informer<T extends KubeObject> implements InformerView<T> {
   readonly resource: Resource<T>;

@@ -2,7 +2,10 @@ import { resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { readUserFile } from "@rhea/common/env-node";
 
-/** A mapping in a kubeconfig. As in Go, null and empty values count as unset. Reading a field of the wrong type throws INVALID_CONFIG. */
+/**
+ * A mapping in a kubeconfig. As in Go, null and empty values count as unset. Reading a field of the wrong type throws
+ * INVALID_CONFIG.
+ */
 export class Section {
   readonly fields: Readonly<Record<string, unknown>>;
   readonly #directory: string;

@@ -1,7 +1,7 @@
 /**
- * Finds and merges kubeconfig files by the rules of client-go's clientcmd. Only the entries of the chosen context must be complete. client-node's
- * KubeConfig throws on a name that two files define, and takes the last `current-context` where kubectl takes the first, so it could pick another
- * cluster.
+ * Finds and merges kubeconfig files by the rules of client-go's clientcmd. Only the entries of the chosen context must
+ * be complete. client-node's KubeConfig throws on a name that two files define, and takes the last `current-context`
+ * where kubectl takes the first, so it could pick another cluster.
  */
 import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";

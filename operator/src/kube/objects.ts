@@ -1,7 +1,10 @@
 /** Kubernetes objects as they are in JSON. The shapes are client-node's; the values are what the API server sends. */
 import type * as Api from "@kubernetes/client-node";
 
-/** Turns a class of client-node into its JSON: times are strings (RFC 3339), and a field that client-node calls `_from` is `from`. */
+/**
+ * Turns a class of client-node into its JSON: times are strings (RFC 3339), and a field that client-node calls `_from`
+ * is `from`.
+ */
 export type Wire<T> = T extends Date
   ? string
   : T extends readonly (infer U)[]

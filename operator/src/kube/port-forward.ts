@@ -21,9 +21,9 @@ type PortForwarder = (
 ) => Promise<{ close(): Promise<void> }>;
 
 /**
- * Makes a forwarder. One tunnel carries one connection: open one per accepted socket. Bytes that the socket sends while the tunnel is
- * being made are kept. When the pod's side ends or reports an error, the socket is destroyed. Throws UNAVAILABLE when the tunnel cannot
- * be made; a port that nobody listens on shows only as a socket that closes.
+ * Makes a forwarder. One tunnel carries one connection: open one per accepted socket. Bytes that the socket sends while
+ * the tunnel is being made are kept. When the pod's side ends or reports an error, the socket is destroyed. Throws
+ * UNAVAILABLE when the tunnel cannot be made; a port that nobody listens on shows only as a socket that closes.
  */
 export function createPortForward(endpoint: KubeEndpoint): PortForwarder {
   // client-node provides only the protocol. Credentials, TLS and proxy are those of every other request.

@@ -1,4 +1,7 @@
-/** Chooses the proxy for an API server as Go's net/http does, and connects through it. client-node ignores HTTPS_PROXY and NO_PROXY. */
+/**
+ * Chooses the proxy for an API server as Go's net/http does, and connects through it. client-node ignores HTTPS_PROXY
+ * and NO_PROXY.
+ */
 import http from "node:http";
 import https from "node:https";
 import { BlockList, isIP, isIPv6 } from "node:net";
@@ -11,7 +14,10 @@ export function bareHost(url: URL): string {
   return url.hostname.replace(/^\[|\]$/g, "");
 }
 
-/** `proxyUrl`, from the kubeconfig, always applies. The environment's proxy is skipped for loopback and NO_PROXY. Throws INVALID_CONFIG. */
+/**
+ * `proxyUrl`, from the kubeconfig, always applies. The environment's proxy is skipped for loopback and NO_PROXY. Throws
+ * INVALID_CONFIG.
+ */
 export function proxyFor(server: URL, proxyUrl: string | undefined, env: NodeJS.ProcessEnv): URL | undefined {
   if (proxyUrl !== undefined) return parseProxy(proxyUrl, "the kubeconfig's proxy-url");
   const variable = (name: string) => [env[name], env[name.toLowerCase()]].find(Boolean);
@@ -31,7 +37,9 @@ function parseProxy(text: string, source: string): URL {
   throw new RheaError("INVALID_CONFIG", `${source} must be an http, https or socks5 URL`);
 }
 
-/** A rule is `*`, a CIDR, or an address or domain with an optional port. A leading `.` or `*.` matches only subdomains. */
+/**
+ * A rule is `*`, a CIDR, or an address or domain with an optional port. A leading `.` or `*.` matches only subdomains.
+ */
 function matches(rule: string, host: string, port: string): boolean {
   if (rule === "*") return true;
   const [, name = rule, rulePort = port] = /^\[(.+)\]:(\d+)$/.exec(rule) ?? /^([^:]+):(\d+)$/.exec(rule) ?? [];

@@ -77,7 +77,9 @@ export function collectionPath(resource: Resource<KubeObject>, namespace: string
   return `${root}/${resource.version}${scope}/${resource.plural}`;
 }
 
-/** Returns the path of one object. Throws InvariantError when the name is empty or the namespace does not fit the kind. */
+/**
+ * Returns the path of one object. Throws InvariantError when the name is empty or the namespace does not fit the kind.
+ */
 export function objectPath(resource: Resource<KubeObject>, key: ObjectKey, subresource?: string): string {
   const hasNamespace = key.namespace !== undefined && key.namespace !== "";
   if (key.name === "" || hasNamespace !== resource.namespaced) {

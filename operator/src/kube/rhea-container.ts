@@ -1,4 +1,7 @@
-/** Finds Rhea's container in a member's pod. Its position says nothing: webhooks insert sidecars anywhere, and the kubelet sorts statuses by name. */
+/**
+ * Finds Rhea's container in a member's pod. Its position says nothing: webhooks insert sidecars anywhere, and the
+ * kubelet sorts statuses by name.
+ */
 import type { Pod } from "./objects.js";
 
 export type ContainerStatus = NonNullable<NonNullable<Pod["status"]>["containerStatuses"]>[number];

@@ -1,6 +1,6 @@
 /**
- * Parses the newline-delimited JSON of a Kubernetes watch. client-node's Watch silently skips a line that it cannot parse, which would leave a cache
- * stale, and has neither an idle timeout nor a size limit.
+ * Parses the newline-delimited JSON of a Kubernetes watch. client-node's Watch silently skips a line that it cannot
+ * parse, which would leave a cache stale, and has neither an idle timeout nor a size limit.
  */
 import { RheaError } from "@rhea/common";
 import { errorOfEvent, excerpt } from "./kube-error.js";
@@ -15,8 +15,8 @@ export interface WatchEvent<T extends KubeObject> {
 const NEWLINE = 0x0a;
 
 /**
- * Splits chunks into lines of text. Lines are cut at the byte, so a character may be spread over chunks. Throws KUBE_API when a line
- * is over `maxBytes`, and UNAVAILABLE when the stream ends inside a line.
+ * Splits chunks into lines of text. Lines are cut at the byte, so a character may be spread over chunks. Throws
+ * KUBE_API when a line is over `maxBytes`, and UNAVAILABLE when the stream ends inside a line.
  */
 export async function* splitLines(
   chunks: AsyncIterable<Uint8Array>,

@@ -10,8 +10,8 @@ export function stopRequest(shutdown: Promise<string>): Promise<string> {
 }
 
 /**
- * Finds the `npm start` or `npx` that runs this process, directly or through its `sh -c`. npm cannot forward SIGKILL, and that shell
- * forwards no signal. Other parents are not watched, because a script may start `rhea &` and exit.
+ * Finds the `npm start` or `npx` that runs this process, directly or through its `sh -c`. npm cannot forward SIGKILL,
+ * and that shell forwards no signal. Other parents are not watched, because a script may start `rhea &` and exit.
  */
 function findNpm(): ProcessIdentity | undefined {
   let ancestor = describeProcess(process.ppid);

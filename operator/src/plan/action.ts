@@ -12,7 +12,10 @@ export interface StorePlacement {
 
 /** What an action does. Every kind is idempotent. */
 export type Step =
-  /** Starts an existing PD member on its own directory. `isFirst`: it bootstraps PD, because no member has served or all have lost their data. */
+  /**
+   * Starts an existing PD member on its own directory. `isFirst`: it bootstraps PD, because no member has served or all
+   * have lost their data.
+   */
   | { readonly kind: "startPd"; readonly name: string; readonly isFirst: boolean }
   /** Creates and starts a PD member. Unless it is the first, it joins the existing members. */
   | { readonly kind: "addPd"; readonly name: string; readonly ordinal: number; readonly isFirst: boolean }
@@ -21,7 +24,9 @@ export type Step =
   /** Deletes the record and directory of a removed PD member. */
   | { readonly kind: "deletePd"; readonly name: string }
   | { readonly kind: "transferPdLeader"; readonly toName: string }
-  /** Keeps raft leaders off a store for `ttlMs`. The lease is renewed while needed, so it expires if the operator stops. */
+  /**
+   * Keeps raft leaders off a store for `ttlMs`. The lease is renewed while needed, so it expires if the operator stops.
+   */
   | { readonly kind: "evictLeaders"; readonly name: string; readonly storeId: number; readonly ttlMs: number }
   | { readonly kind: "releaseLeaders"; readonly name: string; readonly storeId: number }
   /** Creates and starts a store. */
@@ -35,7 +40,10 @@ export type Step =
   | { readonly kind: "cancelDrain"; readonly name: string; readonly storeId: number }
   /** Marks the store as a tombstone in PD. `force`: the store is dead and has no peers left. */
   | { readonly kind: "removeStore"; readonly name: string; readonly storeId: number; readonly force: boolean }
-  /** Deletes the process, record and data of a store that is a tombstone or never registered. On a lost host the process is force-deleted. */
+  /**
+   * Deletes the process, record and data of a store that is a tombstone or never registered. On a lost host the process
+   * is force-deleted.
+   */
   | { readonly kind: "deleteStore"; readonly name: string }
   /** Asks PD for the operation replace-peer with origin `operator`. */
   | {

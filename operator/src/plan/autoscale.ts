@@ -20,9 +20,9 @@ export interface Scaling {
 /**
  * Returns `stores.replicas`, or with `stores.autoscale` a number that follows the load, in steps from the current one.
  *
- * It scales out when regions per store exceed the target, or by one store when queueing delay or memory has exceeded its target for
- * `scaleOutDelaySeconds`. It scales in when fewer stores would have stayed within 80 % of the targets for `scaleInDelaySeconds`. It does nothing while
- * the cluster is unhealthy or changing.
+ * It scales out when regions per store exceed the target, or by one store when queueing delay or memory has exceeded
+ * its target for `scaleOutDelaySeconds`. It scales in when fewer stores would have stayed within 80 % of the targets
+ * for `scaleInDelaySeconds`. It does nothing while the cluster is unhealthy or changing.
  */
 export function decideScaling(context: Context): Scaling {
   const { desired, view, observed, now } = context;

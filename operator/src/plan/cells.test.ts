@@ -56,8 +56,8 @@ type Wanted = "keep" | "leave" | "mark";
 type Cell = readonly [pd: keyof typeof PD, pod: keyof typeof POD, keep: string, leave: string, mark: string];
 
 /**
- * The plan for the store x among four, where x leads nothing: 4 stores are wanted (keep), 3 (leave), 4 and x is marked by its user (mark). Other
- * stores serve. `add` is the store that takes its place.
+ * The plan for the store x among four, where x leads nothing: 4 stores are wanted (keep), 3 (leave), 4 and x is marked
+ * by its user (mark). Other stores serve. `add` is the store that takes its place.
  */
 // prettier-ignore
 const CELLS: readonly Cell[] = [

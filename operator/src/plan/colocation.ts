@@ -8,7 +8,10 @@ const ZONE = "topology.kubernetes.io/zone";
 /** For each level, the domain that holds the majority, once per affected region. */
 export type Colocation = Readonly<Record<"node" | "zone", readonly string[]>>;
 
-/** Undefined without PD's full view, and on a single machine. Zones are ignored if all eligible nodes are in the same one. */
+/**
+ * Undefined without PD's full view, and on a single machine. Zones are ignored if all eligible nodes are in the same
+ * one.
+ */
 export function findColocation({ observed: { schedulableHosts }, view, stores }: Context): Colocation | undefined {
   if (schedulableHosts === undefined || view?.isBootstrapped !== true || view.isPartial === true) return undefined;
   const hosts = new Map(stores.map(({ pd, record }) => [pd?.storeId, record.host]));

@@ -5,8 +5,8 @@ import { LEASE_MS, RENEW_BELOW_MS } from "./rollout.js";
 import { isRegistered } from "./victim.js";
 
 /**
- * Evicts raft leaders from stores on cordoned nodes, ahead of a node drain. The eviction lease is renewed while the node is cordoned. Stores are handled
- * one at a time, and the last store that can lead is never evicted.
+ * Evicts raft leaders from stores on cordoned nodes, ahead of a node drain. The eviction lease is renewed while the
+ * node is cordoned. Stores are handled one at a time, and the last store that can lead is never evicted.
  */
 export function planCordons({ view, stores }: Context): PlanPart {
   if (view === undefined) return EMPTY_PLAN;

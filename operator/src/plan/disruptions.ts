@@ -9,9 +9,10 @@ export interface Disruptions {
 }
 
 /**
- * Allows as many evictions as every region, and PD, can survive with a quorum. A healthy cluster always allows one, even with a single replica, so that
- * node drains do not hang. While PD is unreachable none is allowed, except of a sole store or member. Unresponsive pods that are still Ready raise the
- * minimum, because Kubernetes takes about 40 s to notice a dead node.
+ * Allows as many evictions as every region, and PD, can survive with a quorum. A healthy cluster always allows one,
+ * even with a single replica, so that node drains do not hang. While PD is unreachable none is allowed, except of a
+ * sole store or member. Unresponsive pods that are still Ready raise the minimum, because Kubernetes takes about 40 s
+ * to notice a dead node.
  */
 export function computeDisruptions({ view, stores, pds }: Context): Disruptions {
   return { storesMinAvailable: storesMinAvailable({ view, stores }), pdMinAvailable: pdMinAvailable({ view, pds }) };

@@ -22,9 +22,9 @@ export interface Drains {
 }
 
 /**
- * Starts drains of stores that must be replaced, and removes drained stores from PD. A scale-in drain is cancelled if more stores are desired again, or
- * if another store has at most half as many regions to move, as when a dead store returns after its replacement was created. Drains that a user started
- * through PD are never cancelled.
+ * Starts drains of stores that must be replaced, and removes drained stores from PD. A scale-in drain is cancelled if
+ * more stores are desired again, or if another store has at most half as many regions to move, as when a dead store
+ * returns after its replacement was created. Drains that a user started through PD are never cancelled.
  *
  * @param missing desired minus present stores; negative if there are too many
  */
@@ -50,7 +50,10 @@ export function planDrains(context: Context, view: PdView, missing: number): Dra
   return { part: part.actions.length + part.blocked.length === 0 ? EMPTY_PLAN : part, cancelledCount: toCancel.length };
 }
 
-/** Cancels a drain if another store is much cheaper to remove. Each switch halves the regions to move, so it cannot oscillate. */
+/**
+ * Cancels a drain if another store is much cheaper to remove. Each switch halves the regions to move, so it cannot
+ * oscillate.
+ */
 function switchVictim(store: RegisteredStore, context: Context): PlanPart {
   const { health, pd } = store;
   if (health.kind !== "draining" || !health.isRunning || pd.regionCount === 0) return EMPTY_PLAN;

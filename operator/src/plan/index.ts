@@ -1,7 +1,8 @@
 /**
- * plan: all of the operator's decisions, as a pure function. Each platform (Kubernetes or local processes) calls `plan(observed, desired, now)` once per
- * reconcile and executes the result. `store-health` and `pd-health` classify each store and each member of the placement driver (PD). Every other
- * concern, such as scaling, replacement or rollout, then plans independently in its own file. `status` and `conditions` report the outcome.
+ * plan: all of the operator's decisions, as a pure function. Each platform (Kubernetes or local processes) calls
+ * `plan(observed, desired, now)` once per reconcile and executes the result. `store-health` and `pd-health` classify
+ * each store and each member of the placement driver (PD). Every other concern, such as scaling, replacement or
+ * rollout, then plans independently in its own file. `status` and `conditions` report the outcome.
  */
 export { plan } from "./plan.js";
 export type { Plan } from "./plan.js";

@@ -1,10 +1,16 @@
-/** The planner's copy of PD's isolation rule: no two voters of a region may share a failure domain at `regions.isolationLevel`. */
+/**
+ * The planner's copy of PD's isolation rule: no two voters of a region may share a failure domain at
+ * `regions.isolationLevel`.
+ */
 import { labelNames } from "@rhea/proto";
 import { EMPTY_PLAN, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { PdConfig, PdStore } from "./observed.js";
 
-/** Whether the rule allows a voter on `store`, given voters on `others`. PD enforces it; this only avoids requests that PD would reject. */
+/**
+ * Whether the rule allows a voter on `store`, given voters on `others`. PD enforces it; this only avoids requests that
+ * PD would reject.
+ */
 export function isIsolated(store: PdStore, others: readonly PdStore[], config: PdConfig): boolean {
   const { isolationLevel: level = "", locationLabels = "" } = config;
   if (level === "") return true;

@@ -52,7 +52,10 @@ function checkPdHosts({ pds, desired }: Context): PlanPart {
   );
 }
 
-/** Retains the volume of a store that a forced recovery has removed, since it may be a region's only other copy. Undefined if it may be deleted. */
+/**
+ * Retains the volume of a store that a forced recovery has removed, since it may be a region's only other copy.
+ * Undefined if it may be deleted.
+ */
 export function retainVolume({ record, pd }: ClassifiedStore, { regions }: PdView): PlanPart | undefined {
   const { name, directory, process } = record;
   if (pd?.drainOrigin !== "recovery" || directory === "missing" || directory === "terminating") return undefined;

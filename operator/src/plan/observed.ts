@@ -1,4 +1,7 @@
-/** The planner's input: the platform's records of processes and volumes, and the view polled from the placement driver (PD). Plain data. */
+/**
+ * The planner's input: the platform's records of processes and volumes, and the view polled from the placement driver
+ * (PD). Plain data.
+ */
 import type { ClusterConfig, ClusterSettingName } from "@rhea/proto";
 
 /** The process of a store or of a PD member, as the platform sees it. Times are on the clock of `now`. */
@@ -74,7 +77,10 @@ export interface MemberRecord {
   readonly process: ProcessState;
   /** Its data directory or volume. `terminating`: it is deleted as soon as the process exits. */
   readonly directory: "present" | "missing" | "terminating";
-  /** Where it runs, or, without a running process, where its volume is tied to. Absent where neither is known, or where there is only one machine. */
+  /**
+   * Where it runs, or, without a running process, where its volume is tied to. Absent where neither is known, or where
+   * there is only one machine.
+   */
   readonly host?: Host;
   /** What it runs: the full reference of the image. */
   readonly image?: string;
@@ -173,7 +179,10 @@ export interface PdRegion {
   readonly wantedLearners: number;
   /** Learners that were added by hand. */
   readonly pinnedPeerIds: readonly number[];
-  /** The wanted number of voters, no peer down or pending, no learner left over. Learners may be missing: nothing has to wait for them. */
+  /**
+   * The wanted number of voters, no peer down or pending, no learner left over. Learners may be missing: nothing has to
+   * wait for them.
+   */
   readonly isFullyReplicated: boolean;
   /** It accepts only deletes, because too many of its voters are low on space. */
   readonly isDiskFull?: true;
@@ -225,13 +234,18 @@ export interface PdView {
   readonly isBootstrapped: boolean;
   /** The feature level in force. */
   readonly featureLevel?: number;
-  /** The cluster refuses clients until a restore has finished: `closed` since its creation, or by a `manual` restore. */
+  /**
+   * The cluster refuses clients until a restore has finished: `closed` since its creation, or by a `manual` restore.
+   */
   readonly restoreGate?: "closed" | "manual";
   /** The point of the last restore, if that finished. */
   readonly restoredFrom?: string;
   /** The evidence that PD has lost its data. The view then lists only PD's members. */
   readonly recordsLost?: string;
-  /** PD's metadata was rebuilt, and not every key range has been reported by a leader yet: there may be regions that are not in the list. */
+  /**
+   * PD's metadata was rebuilt, and not every key range has been reported by a leader yet: there may be regions that are
+   * not in the list.
+   */
   readonly isPartial?: true;
   /** PD's members; removed ones are not among them. */
   readonly members: readonly PdMember[];
@@ -277,9 +291,14 @@ export interface Observed {
   readonly nextPdOrdinal: number;
   /** Absent when PD has not answered since the operator started. */
   readonly view: PdView | undefined;
-  /** The error of the last poll, as `CODE: message`, with stable text while the cause persists. Absent if it succeeded. */
+  /**
+   * The error of the last poll, as `CODE: message`, with stable text while the cause persists. Absent if it succeeded.
+   */
   readonly pdError?: string;
-  /** Set for a guest cluster, which uses the PD of this host cluster. `blocker` says why it cannot, as a phrase that follows the host's name. */
+  /**
+   * Set for a guest cluster, which uses the PD of this host cluster. `blocker` says why it cannot, as a phrase that
+   * follows the host's name.
+   */
   readonly host?: { readonly name: string; readonly blocker?: string };
   /** Set for a host cluster: the guests that need its PD now. A deleted host is planned like a suspended one. */
   readonly guests?: { readonly names: readonly string[]; readonly isHostDeleted: boolean };

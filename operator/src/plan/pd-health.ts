@@ -1,4 +1,7 @@
-/** Classifies the health of each placement driver (PD) member for the planner, from the platform's record and the PD leader's view. */
+/**
+ * Classifies the health of each placement driver (PD) member for the planner, from the platform's record and the PD
+ * leader's view.
+ */
 import type { DesiredCluster } from "../api/resolve.js";
 import { START_GRACE_MS, describeProcessState, diskLossOf, failureOf, hostLossOf, outdatedOf } from "./member-state.js";
 import type { PdMember, PdRecord, PdView } from "./observed.js";
@@ -26,7 +29,9 @@ export interface ClassifiedPd {
   readonly health: PdHealth;
 }
 
-/** PD's leader reports a member as healthy for 3 s after its last message, and Kubernetes rounds start times to seconds. */
+/**
+ * PD's leader reports a member as healthy for 3 s after its last message, and Kubernetes rounds start times to seconds.
+ */
 const EARLIER_RUN_MS = 4_000;
 
 /** Whether the health that PD reports for a member may date from before its restart. */
@@ -100,7 +105,10 @@ function classifyPd(
   };
 }
 
-/** Whether nothing of a member is left: it has lost its data, does not run, and its directory or volume does not exist any more. */
+/**
+ * Whether nothing of a member is left: it has lost its data, does not run, and its directory or volume does not exist
+ * any more.
+ */
 export function isGone({ record }: Pick<ClassifiedPd, "record">): boolean {
   const { directory, process } = record;
   const hasEnded = process.kind !== "running" && process.kind !== "stopping";

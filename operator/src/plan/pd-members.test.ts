@@ -17,7 +17,9 @@ import {
 
 const LOST_HOST = (sinceMs: number): Host => ({ name: "h", state: "notReady", sinceMs, isCordoned: false, labels: {} });
 
-/** PD members: what the platform says of each, and what PD does; an absent second part is one that PD does not count. */
+/**
+ * PD members: what the platform says of each, and what PD does; an absent second part is one that PD does not count.
+ */
 function pds(...parts: readonly (readonly [Partial<PdRecord>, Partial<PdMember>?])[]): Observed {
   return observed({
     pds: parts.map(([change], i) => pdRecord(i, change)),
@@ -192,7 +194,8 @@ describe("PD members", () => {
     assert.match(blockedOf(lost(gone, failed), three), /delete what is left of all members' directories/);
     assert.deepEqual(actionsOf(lost({ ...failed, directory: "missing" }), three), ["add demo-pd-1"]);
     const joiner = { initialised: false, joins: true } as const;
-    assert.deepEqual(actionsOf(lost(gone, gone, joiner), three), ["stop demo-pd-2"]); // it would wait for the others for ever
+    // it would wait for the others for ever
+    assert.deepEqual(actionsOf(lost(gone, gone, joiner), three), ["stop demo-pd-2"]);
     assert.deepEqual(actionsOf(lost(gone, {}, joiner), three), []);
     assert.match(blockedOf(lost(gone, gone, {}), three), /demo-pd-0: the placement driver's data is lost/);
     assert.deepEqual(actionsOf(lost(gone, gone, { process: DISK_LOST }), three), []);

@@ -9,8 +9,9 @@ import { isVolumeTerminating } from "./volumes.js";
 /**
  * Plans membership changes of PD's raft group, one at a time, towards `pd.replicas`.
  *
- * A dead member is removed if a quorum remains, and replaced under a new name. If a member's volume is being deleted, its replacement joins first.
- * Scale-out waits until all members are healthy voters, and scale-in removes a follower. Only the first member bootstraps the group.
+ * A dead member is removed if a quorum remains, and replaced under a new name. If a member's volume is being deleted,
+ * its replacement joins first. Scale-out waits until all members are healthy voters, and scale-in removes a follower.
+ * Only the first member bootstraps the group.
  */
 export function planPdMembers(context: Context): PlanPart {
   const { pds, view, desired } = context;
@@ -69,7 +70,8 @@ function reportDataLoss({ record, health }: ClassifiedPd, context: Context): Pla
 
 /** Stops a removed member, then deletes its data. */
 function deleteRemovedMember({ record, health, member }: ClassifiedPd, { pds, now }: Context, view: PdView): PlanPart {
-  if (health.kind !== "removed" || member !== undefined || view.ageMs >= FRESH_POLL_MS) return EMPTY_PLAN; // it may have joined since
+  // it may have joined since
+  if (health.kind !== "removed" || member !== undefined || view.ageMs >= FRESH_POLL_MS) return EMPTY_PLAN;
   const { name, process } = record;
   const proof = `PD's ${pds.length - 1} other members no longer list it`;
   if (process.kind === "running") {

@@ -4,8 +4,9 @@ import { isHealthStale, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { isPodUnready, outdatedOf } from "./member-state.js";
 
 /**
- * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has moved. Each waits until all
- * the others are healthy voters. Regions and stores do not matter here: they serve without PD.
+ * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has
+ * moved. Each waits until all the others are healthy voters. Regions and stores do not matter here: they serve without
+ * PD.
  */
 export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
   const members = pds.filter(({ health }) => health.kind !== "dead" && health.kind !== "removed");

@@ -2,7 +2,10 @@ import type { Action, PlanPart } from "./action.js";
 import type { SpreadDecision } from "./spread.js";
 import { isMember, type Context } from "./store-health.js";
 
-/** Gives each store that is started its placement. Dead and leaving stores are left out, so that a replacement can take over their host. */
+/**
+ * Gives each store that is started its placement. Dead and leaving stores are left out, so that a replacement can take
+ * over their host.
+ */
 export function placeStores({ observed, stores }: Context, { extra }: SpreadDecision, part: PlanPart): PlanPart {
   if (observed.schedulableHosts === undefined) return part;
   const staying = [

@@ -1,4 +1,7 @@
-/** What queueing delay and memory say about the number of stores. Messages hold no measurements, because each change is a status write. */
+/**
+ * What queueing delay and memory say about the number of stores. Messages hold no measurements, because each change is
+ * a status write.
+ */
 import type { DesiredAutoscale } from "../api/resolve.js";
 import type { PdPressure } from "./observed.js";
 

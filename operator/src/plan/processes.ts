@@ -26,7 +26,10 @@ export function planProcesses(context: Context): PlanPart {
   );
 }
 
-/** Plans `spec.suspend`. Stores stop first, while PD is still up for their leader transfers, then PD's followers, then its leader. */
+/**
+ * Plans `spec.suspend`. Stores stop first, while PD is still up for their leader transfers, then PD's followers, then
+ * its leader.
+ */
 export function planSuspend({ observed, stores, pds }: Context): PlanPart {
   const active = (record: MemberRecord) => record.process.kind !== "stopped" && record.process.kind !== "stopping";
   const isLeader = ({ record }: ClassifiedPd) =>
@@ -52,7 +55,8 @@ export function planSuspend({ observed, stores, pds }: Context): PlanPart {
 }
 
 function ensurePdRunning({ record, health }: ClassifiedPd, { now }: Context, isFirst: boolean): PlanPart {
-  if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return EMPTY_PLAN; // see planPdMembers
+  // see planPdMembers
+  if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return EMPTY_PLAN;
   return start(record, now, {
     kind: "startPd",
     name: record.name,
@@ -153,8 +157,9 @@ function reportRunning(record: MemberRecord, now: number): PlanPart {
 }
 
 /**
- * Restarts a running store that has long sent no heartbeat; sooner if its settings are outdated. Only one restarts at a time, and never one that a
- * quorum may depend on, because stores that are merely partitioned from PD still serve. Stores on lost hosts are skipped, since no kubelet would act.
+ * Restarts a running store that has long sent no heartbeat; sooner if its settings are outdated. Only one restarts at a
+ * time, and never one that a quorum may depend on, because stores that are merely partitioned from PD still serve.
+ * Stores on lost hosts are skipped, since no kubelet would act.
  */
 function restartUnresponsive(context: Context): PlanPart {
   const { stores, now, desired, view } = context;

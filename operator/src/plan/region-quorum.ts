@@ -37,8 +37,9 @@ export function quorumOf(
 }
 
 /**
- * The regions that may lose their quorum if a silent store stops. PD shows all its peers as down, even if it is only partitioned from PD and still leads
- * them. So a store that passes its readiness probe counts as serving; without a probe it is assumed to hang.
+ * The regions that may lose their quorum if a silent store stops. PD shows all its peers as down, even if it is only
+ * partitioned from PD and still leads them. So a store that passes its readiness probe counts as serving; without a
+ * probe it is assumed to hang.
  */
 export function regionsThatNeed({ view, stores }: Context, store: ClassifiedStore): readonly PdRegion[] {
   if (!passesReadiness(store)) return [];

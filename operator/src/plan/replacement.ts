@@ -12,8 +12,9 @@ import { compareSortKeys, isRegistered, type RegisteredStore } from "./victim.js
 const RETRY_AFTER_MS = 5_000;
 
 /**
- * Plans the failover of dead stores: reports lost disks to PD, moves each dead peer to a live store with PD's replace-peer operation, and removes a dead
- * store once it is empty. {@link planScale} creates the new stores, because a dead store does not count as a member.
+ * Plans the failover of dead stores: reports lost disks to PD, moves each dead peer to a live store with PD's
+ * replace-peer operation, and removes a dead store once it is empty. {@link planScale} creates the new stores, because
+ * a dead store does not count as a member.
  */
 export function planReplacement(context: Context): PlanPart {
   const { view } = context;
@@ -33,8 +34,8 @@ export function planReplacement(context: Context): PlanPart {
 }
 
 /**
- * Splits dead stores into those replaced now (`taken`) and those beyond `failover.maxReplacements` (`left`). Replacements in progress come first, then
- * lost disks.
+ * Splits dead stores into those replaced now (`taken`) and those beyond `failover.maxReplacements` (`left`).
+ * Replacements in progress come first, then lost disks.
  */
 export function deadStores({ stores, desired, view }: Context): {
   readonly taken: readonly ClassifiedStore[];
@@ -153,9 +154,10 @@ function unsafeReason(context: Context, view: PdView, region: PdRegion): { reado
 }
 
 /**
- * Chooses the store for a replacement voter, among live stores that have no voter of the region and satisfy the isolation level. In order, it prefers:
- * one with a learner, which already has the data (but a pinned learner comes last); an uncordoned host; the failure domains with the fewest of the
- * region's voters; the fewest regions, including planned moves.
+ * Chooses the store for a replacement voter, among live stores that have no voter of the region and satisfy the
+ * isolation level. In order, it prefers: one with a learner, which already has the data (but a pinned learner comes
+ * last); an uncordoned host; the failure domains with the fewest of the region's voters; the fewest regions, including
+ * planned moves.
  */
 function targetFor(
   { stores, desired }: Context,
@@ -227,7 +229,8 @@ export function protectUnknownStore({ record, pd }: ClassifiedStore): PlanPart {
 /** Requires a poll of PD after the process exited: on a wiped volume, it could have registered as a new store. */
 function deleteRemoved({ record, pd }: ClassifiedStore, view: PdView, now: number): PlanPart {
   const { process } = record;
-  const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined; // a lost host never confirms the stop
+  // a lost host never confirms the stop
+  const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined;
   if (!isStuck && !hadEnded(process, view, now)) return EMPTY_PLAN;
   return deletion(record.name, "it has left the cluster", `store ${pd?.storeId ?? 0} is a tombstone in PD`);
 }

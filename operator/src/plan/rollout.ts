@@ -29,10 +29,12 @@ const LEADER_EVICTION_TIMEOUT_MS = 30_000;
 const RECENT_RUN_MS = 600_000;
 
 /**
- * Plans a rolling restart of processes with outdated settings: first those that are down anyway, then PD, then one store at a time. For each store it
- * evicts the leaders under a lease, restarts it, waits for full replication, and releases the lease.
+ * Plans a rolling restart of processes with outdated settings: first those that are down anyway, then PD, then one
+ * store at a time. For each store it evicts the leaders under a lease, restarts it, waits for full replication, and
+ * releases the lease.
  *
- * Progress is derived from leases, settings and health, so a rollout survives an operator restart and converges if the spec changes again.
+ * Progress is derived from leases, settings and health, so a rollout survives an operator restart and converges if the
+ * spec changes again.
  */
 export function planRollout(context: Context): PlanPart {
   const broken = restartBroken(context);
@@ -78,7 +80,8 @@ function rollStores(context: Context): PlanPart {
   };
   const inProgress = members.filter(isInProgress);
   const outdated = members.filter(isOutdated);
-  // A store with down peers goes first: it blocks all others, and may need the new settings (such as more memory) to recover.
+  // A store with down peers goes first: it blocks all others, and may need the new settings (such as more memory) to
+  // recover.
   const next = outdated.find((store) => store.health.kind === "live" && hasDownPeer(view, store)) ?? outdated[0];
   const current = inProgress.find((store) => !isOutdated(store)) ?? inProgress[0] ?? next;
   if (current === undefined) return EMPTY_PLAN;
@@ -195,7 +198,10 @@ function reportStall({ record: { name }, health }: RegisteredStore, remaining: n
   }
 }
 
-/** Why the store must not restart now: another store is unhealthy, or regions are degraded for reasons other than this store. */
+/**
+ * Why the store must not restart now: another store is unhealthy, or regions are degraded for reasons other than this
+ * store.
+ */
 function blockerOf({ stores }: Context, view: PdView, current: RegisteredStore): string | undefined {
   const others = stores.filter(
     ({ record, health }) => record.name !== current.record.name && health.kind !== "removed",

@@ -14,9 +14,10 @@ import { deadStores, deleteUnregistered, protectUnknownStore } from "./replaceme
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 
 /**
- * Brings the number of members (stores that neither drain, leave nor are dead) to `wanted`. Out: drains in progress are cancelled first, then stores
- * are added, `stores.maxParallelScaleOut` at a time once the cluster is bootstrapped. In: one store at a time drains, becomes a tombstone, is
- * deleted. Raising the number again cancels at every step before the tombstone.
+ * Brings the number of members (stores that neither drain, leave nor are dead) to `wanted`. Out: drains in progress are
+ * cancelled first, then stores are added, `stores.maxParallelScaleOut` at a time once the cluster is bootstrapped. In:
+ * one store at a time drains, becomes a tombstone, is deleted. Raising the number again cancels at every step before
+ * the tombstone.
  *
  * @param wanted `stores.replicas`, or what the autoscaler decided
  * @param cause the autoscaler's signal, for the event
@@ -35,12 +36,14 @@ export function planScale(
   const why = cause === undefined ? "" : `; ${cause}`;
   const goal = extra?.reason ?? `${wanted} stores desired, ${members.length} present${why}`;
   if (view === undefined) {
-    // Without a view of PD, add stores only to bootstrap a new cluster. A cluster on another's PD must be admitted first.
+    // Without a view of PD, add stores only to bootstrap a new cluster. A cluster on another's PD must be admitted
+    // first.
     const isNew =
       observed.host === undefined && [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);
     return isNew && missing > 0 ? addStores(context, missing, "the cluster is new") : EMPTY_PLAN;
   }
-  // Finish deleting stores that have only a record left, or they would be started on a new volume during any wait below.
+  // Finish deleting stores that have only a record left, or they would be started on a new volume during any wait
+  // below.
   const recordOnly = members.filter(
     (store) => store.record.process.kind === "stopped" && neverRegistered(store, context),
   );
@@ -57,7 +60,9 @@ export function planScale(
   return missing < 0 ? scaleIn(context, members, -missing, goal) : EMPTY_PLAN;
 }
 
-/** Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod. */
+/**
+ * Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod.
+ */
 function isEmpty({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
   const isUnused = pd === undefined && !record.initialised && record.wasCreatedEmpty === true;
   return isUnused && view?.isBootstrapped === true && hadEnded(record.process, view, now);

@@ -1,4 +1,6 @@
-/** Planning for a shared placement driver (PD): a host cluster runs it, and guest clusters use it in place of their own. */
+/**
+ * Planning for a shared placement driver (PD): a host cluster runs it, and guest clusters use it in place of their own.
+ */
 import { blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { Observed } from "./observed.js";

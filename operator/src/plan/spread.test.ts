@@ -14,7 +14,10 @@ const PENDING: ProcessState = { kind: "pending", sinceMs: NOW - 5_000, cause: "s
 const UNSCHEDULABLE: ProcessState = { ...PENDING, cause: "unschedulable" };
 const tried = (agoMs: number, count = 1) => ({ ordinal: 4, startedMs: NOW - agoMs, count });
 
-/** Store 3 replaced store 2 beside store 0, and host c came back after that. `added` has registered unless it is pending. */
+/**
+ * Store 3 replaced store 2 beside store 0, and host c came back after that. `added` has registered unless it is
+ * pending.
+ */
 function colocated(change: Partial<Observed> = {}, ...added: StoreRecord[]): Observed {
   const known = added
     .filter(({ initialised }) => initialised)

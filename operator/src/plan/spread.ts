@@ -1,8 +1,9 @@
 /**
- * Moves a store out of a shared node or zone. An extra store is added, restricted to the hosts where it helps. Once it has registered, the
- * ordinary scale-in drains a store of the fullest domain.
+ * Moves a store out of a shared node or zone. An extra store is added, restricted to the hosts where it helps. Once it
+ * has registered, the ordinary scale-in drains a store of the fullest domain.
  *
- * Every move lowers {@link costOf}, so the moves end. An extra store that cannot start is deleted without moving any data, and retried with backoff.
+ * Every move lowers {@link costOf}, so the moves end. An extra store that cannot start is deleted without moving any
+ * data, and retried with backoff.
  */
 import { isMember, isServing, type Context, type ClassifiedStore } from "./store-health.js";
 import { outdatedOf } from "./member-state.js";
@@ -23,7 +24,10 @@ const MAX_TARGETS = 100;
 export interface SpreadDecision {
   /** Present while an extra store is wanted. */
   readonly extra?: { readonly ordinal: number; readonly reason: string; readonly hosts: readonly Host[] };
-  /** An extra store that timed out. Its restriction may keep it pending forever, so it cannot stand in for any other store. */
+  /**
+   * An extra store that timed out. Its restriction may keep it pending forever, so it cannot stand in for any other
+   * store.
+   */
   readonly abandoned?: ClassifiedStore;
   /** State for the next reconcile's `Observed.spread`. */
   readonly attempt: SpreadAttempt | undefined;
@@ -126,7 +130,10 @@ function targetsOf(stores: readonly RegisteredStore[], context: Context): readon
     .slice(0, MAX_TARGETS);
 }
 
-/** For each topology key, the pairs of a region's voters that must share a domain. Then the pairs of stores that share a host. */
+/**
+ * For each topology key, the pairs of a region's voters that must share a domain. Then the pairs of stores that share a
+ * host.
+ */
 function costOf(hosts: readonly Host[], topologyKeys: readonly string[], voters: number): readonly number[] {
   const names = hosts.map(({ name }) => name);
   const domains = topologyKeys.map((key) => hosts.map(({ labels }) => labels[key]));
@@ -166,7 +173,10 @@ function isSteady({ stores, view }: Context): boolean {
   return stores.every(isHealthy) && view?.regions.every(({ isFullyReplicated }) => isFullyReplicated) === true;
 }
 
-/** Whether the isolation level blocks a repair. The cluster then stays degraded until a store runs in another failure domain. */
+/**
+ * Whether the isolation level blocks a repair. The cluster then stays degraded until a store runs in another failure
+ * domain.
+ */
 function lacksDomain({ stores, view }: Context): boolean {
   const isStuck = view?.regions.some(({ isolationProblem = "" }) => isolationProblem !== "") === true;
   return isStuck && stores.every((store) => isServing(store) || store.health.kind === "dead");

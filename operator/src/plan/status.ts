@@ -12,8 +12,8 @@ import { spareLearners } from "./region-quorum.js";
 import { describeSlowStores } from "./slow-stores.js";
 
 /**
- * The part of a RheaCluster's status that the planner computes. It is stable while the cluster is. The platform adds timestamps, ids, endpoints and
- * certificates.
+ * The part of a RheaCluster's status that the planner computes. It is stable while the cluster is. The platform adds
+ * timestamps, ids, endpoints and certificates.
  */
 export interface PlannedStatus {
   readonly observedGeneration: number;

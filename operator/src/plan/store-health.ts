@@ -1,4 +1,7 @@
-/** Classifies the health of each store, from the platform's record and the placement driver's (PD's) view, and builds the planner's context. */
+/**
+ * Classifies the health of each store, from the platform's record and the placement driver's (PD's) view, and builds
+ * the planner's context.
+ */
 import type { DesiredCluster } from "../api/resolve.js";
 import { markUnreadyFollowers, classifyPds, type ClassifiedPd } from "./pd-health.js";
 import {
@@ -40,7 +43,10 @@ export interface ClassifiedStore {
   /** Absent if it has not registered, or if PD's view is missing or stale. */
   readonly pd: PdStore | undefined;
   readonly health: StoreHealth;
-  /** Selected to be drained and replaced now, because the user marked it, its volume is being deleted, or its storage class changed. */
+  /**
+   * Selected to be drained and replaced now, because the user marked it, its volume is being deleted, or its storage
+   * class changed.
+   */
   readonly isLeaving: boolean;
 }
 
@@ -84,8 +90,8 @@ function isCurrent(view: PdView, observed: Observed): boolean {
 }
 
 /**
- * Detects a view from a member that bootstrapped a second, empty PD on a wiped volume: it has no regions although stores have served, and omits members
- * that still have data. Acting on it would delete those members.
+ * Detects a view from a member that bootstrapped a second, empty PD on a wiped volume: it has no regions although
+ * stores have served, and omits members that still have data. Acting on it would delete those members.
  */
 function isReinitialized({ isBootstrapped, members }: PdView, { pds, stores }: Observed): boolean {
   if (isBootstrapped || !stores.some(({ initialised }) => initialised)) return false;
@@ -109,7 +115,10 @@ export function isMember({ health, isLeaving }: ClassifiedStore): boolean {
   }
 }
 
-/** Stricter than `live`: PD may not have noticed a lost host yet, or may have a new leader that the store has not connected to. */
+/**
+ * Stricter than `live`: PD may not have noticed a lost host yet, or may have a new leader that the store has not
+ * connected to.
+ */
 export function isServing(store: ClassifiedStore): boolean {
   return store.health.kind === "live" && isConnectedToPd(store);
 }
@@ -139,7 +148,10 @@ export function mustLeave({ wantsDrain, initialised, directory }: StoreRecord): 
   return wantsDrain || (initialised && directory === "terminating");
 }
 
-/** Whether the store provably holds no data: its volume was created empty, a bootstrapped PD does not know it, and it has not run since PD was polled. */
+/**
+ * Whether the store provably holds no data: its volume was created empty, a bootstrapped PD does not know it, and it
+ * has not run since PD was polled.
+ */
 export function neverRegistered({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
   if (pd !== undefined || view?.isBootstrapped !== true || record.initialised || record.wasCreatedEmpty !== true)
     return false;
@@ -149,7 +161,10 @@ export function neverRegistered({ record, pd }: ClassifiedStore, { view, now }: 
   return process.kind === "pending" && process.sinceMs <= now - view.ageMs;
 }
 
-/** Whether the store of this name was removed. A tombstone is not enough: on a wiped volume, the process may have registered under a new id. */
+/**
+ * Whether the store of this name was removed. A tombstone is not enough: on a wiped volume, the process may have
+ * registered under a new id.
+ */
 export function hasLeft(view: PdView | undefined, name: string): boolean {
   return view !== undefined && pdStoreOf(view, name)?.state === "tombstone";
 }
@@ -161,8 +176,8 @@ function pdStoreOf(view: PdView, name: string): PdStore | undefined {
 }
 
 /**
- * Selects the stores to replace now, those already draining first. Each needs a new store, so together with dead stores they are limited to
- * `failover.maxReplacements` (at least one). The others count as members until they are selected.
+ * Selects the stores to replace now, those already draining first. Each needs a new store, so together with dead stores
+ * they are limited to `failover.maxReplacements` (at least one). The others count as members until they are selected.
  */
 function leavingNames(
   stores: readonly Omit<ClassifiedStore, "isLeaving">[],
@@ -205,7 +220,8 @@ function classifyStore(
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const { process } = record;
   const heartbeatAgeMs = pd === undefined || view === undefined ? 0 : pd.heartbeatMsAgo + view.ageMs;
-  // A store that crashes on new settings stalls the rollout and is not replaced, because its replacement would crash too.
+  // A store that crashes on new settings stalls the rollout and is not replaced, because its replacement would crash
+  // too.
   const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
   const cause = hostLossOf(record) ?? failure;
   if (heartbeatAgeMs >= deadAfterMs && cause !== undefined) {

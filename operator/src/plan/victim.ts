@@ -12,9 +12,9 @@ export function isRegistered(store: ClassifiedStore): store is RegisteredStore {
 }
 
 /**
- * Chooses the store to remove in a scale-in. In order, it prefers one that: the isolation level does not need; is in the fullest failure domain, by each
- * topology key; is not running; is not serving; is marked `removeFirst`; has the fewest regions, so that the least data moves; is on a cordoned host; is
- * the newest.
+ * Chooses the store to remove in a scale-in. In order, it prefers one that: the isolation level does not need; is in
+ * the fullest failure domain, by each topology key; is not running; is not serving; is marked `removeFirst`; has the
+ * fewest regions, so that the least data moves; is on a cordoned host; is the newest.
  */
 export function chooseVictim(
   members: readonly RegisteredStore[],
@@ -54,7 +54,10 @@ export function describeVictim({ record, pd, health }: RegisteredStore): string 
   return `${record.name}${mark} has ${pd.regionCount} regions`;
 }
 
-/** Returns a host's skew for each topology key: how many more stores its domain has than the emptiest one. 0 without the label. */
+/**
+ * Returns a host's skew for each topology key: how many more stores its domain has than the emptiest one. 0 without the
+ * label.
+ */
 function skewsOf(
   stores: readonly ClassifiedStore[],
   topologyKeys: readonly string[],

@@ -8,8 +8,8 @@ export function isVolumeTerminating({ initialised, directory, process }: MemberR
 }
 
 /**
- * The plan's last safety filter: blocks stops and restarts of members whose volume is being deleted, because Kubernetes deletes it once it is unused.
- * Members already removed from the cluster may stop.
+ * The plan's last safety filter: blocks stops and restarts of members whose volume is being deleted, because Kubernetes
+ * deletes it once it is unused. Members already removed from the cluster may stop.
  */
 export function protectVolumes(context: Context, { actions, blocked: blockers }: PlanPart): PlanPart {
   return joinParts(...actions.map((action) => protectVolume(context, action)), { actions: [], blocked: blockers });

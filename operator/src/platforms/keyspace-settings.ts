@@ -3,7 +3,9 @@ import { clientSettingsOf, type KeyspaceSettingsInit } from "@rhea/proto";
 import { quantityBytes, type RheaKeyspaceSpec } from "../api/index.js";
 import { defined } from "../defined.js";
 
-/** What the spec leaves out stays as it is: a default would cut the quota or the history of a keyspace that is adopted. */
+/**
+ * What the spec leaves out stays as it is: a default would cut the quota or the history of a keyspace that is adopted.
+ */
 export function keyspaceSettings({ quota, history }: RheaKeyspaceSpec): { quotaBytes?: number; historyMs?: number } {
   return defined({
     quotaBytes: quota === undefined ? undefined : quantityBytes(quota),

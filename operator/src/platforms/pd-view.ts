@@ -34,8 +34,8 @@ const NO_RECORDS = [[], { routes: [], health: [] }, []] as const;
 export type PdReads = Pick<Admin, "clusterInfo" | "stores" | "regions" | "operations">;
 
 /**
- * Polls the placement driver (PD) for the planner's view of members, stores, regions and operations. The caller keeps `ageMs` up to date. If PD has lost
- * its data, only its members are read.
+ * Polls the placement driver (PD) for the planner's view of members, stores, regions and operations. The caller keeps
+ * `ageMs` up to date. If PD has lost its data, only its members are read.
  */
 export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdView> {
   const options = { timeoutMs };

@@ -14,7 +14,10 @@ export interface ControllerOptions {
   /** For logs and metrics: `rheacluster`. */
   readonly name: string;
   readonly queue: WorkQueue;
-  /** Reconciles one object. Without `requeueAfterMs`, it runs again only after a change. `signal` aborts when the controller closes. */
+  /**
+   * Reconciles one object. Without `requeueAfterMs`, it runs again only after a change. `signal` aborts when the
+   * controller closes.
+   */
   readonly reconcile: (key: string, signal: AbortSignal) => Promise<{ readonly requeueAfterMs?: number }>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -23,7 +26,10 @@ export interface ControllerOptions {
   readonly metrics?: { reconciled(controller: string, outcome: ReconcileOutcome, seconds: number): void } | undefined;
 }
 
-/** Creates a controller. A failed reconcile is logged and requeued after the error's `retryAfterMs`, or else with backoff. Success resets the backoff. */
+/**
+ * Creates a controller. A failed reconcile is logged and requeued after the error's `retryAfterMs`, or else with
+ * backoff. Success resets the backoff.
+ */
 export function createController(options: ControllerOptions): Controller {
   const { name, queue, clock, logger } = options;
   const closing = new AbortController();

@@ -19,8 +19,8 @@ interface Write {
 }
 
 /**
- * Tracks the operator's writes by reconcile key until the caches reflect them. A reconcile checks `satisfied` first: on an older cache it would repeat a
- * write, or miss an object that it just created.
+ * Tracks the operator's writes by reconcile key until the caches reflect them. A reconcile checks `satisfied` first: on
+ * an older cache it would repeat a write, or miss an object that it just created.
  */
 export class Expectations {
   readonly #clock: Clock;
@@ -33,7 +33,10 @@ export class Expectations {
     this.#logger = logger;
   }
 
-  /** Remembers a write: the object as the API server answered with it, or the one that was deleted. Call it right after each write. */
+  /**
+   * Remembers a write: the object as the API server answered with it, or the one that was deleted. Call it right after
+   * each write.
+   */
   observeWrite(key: string, resource: Resource<KubeObject>, object: KubeObject, outcome: Write["outcome"]): void {
     const own = this.#writes.get(key) ?? new Map<string, Write>();
     this.#writes.set(key, own);
@@ -42,8 +45,8 @@ export class Expectations {
   }
 
   /**
-   * Checks the writes of `key` against the caches. A write that is not observed within 10 s forces a relist, which satisfies it whatever became of the
-   * object.
+   * Checks the writes of `key` against the caches. A write that is not observed within 10 s forces a relist, which
+   * satisfies it whatever became of the object.
    */
   satisfied(key: string, views: readonly InformerView<KubeObject>[]): CacheState {
     const own = this.#writes.get(key);

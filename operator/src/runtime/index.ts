@@ -1,6 +1,7 @@
 /**
- * runtime: a small equivalent of controller-runtime, with work queue, workers, leader election, expectations, event recorder and metrics. client-node
- * has none of these. The Kubernetes platform builds its controllers from it. It knows nothing of Rhea's resources.
+ * runtime: a small equivalent of controller-runtime, with work queue, workers, leader election, expectations, event
+ * recorder and metrics. client-node has none of these. The Kubernetes platform builds its controllers from it. It knows
+ * nothing of Rhea's resources.
  */
 export { createController } from "./controller.js";
 export { EventRecorder, type EventInput } from "./event-recorder.js";

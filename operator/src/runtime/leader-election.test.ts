@@ -121,7 +121,8 @@ describe("leader election", () => {
     a.election.start();
     await time.advance(1_000);
     const written = leases.lease;
-    leases.lease = { ...written, metadata: { ...written?.metadata, resourceVersion: "99" } }; // a write that it knows nothing of
+    // a write that it knows nothing of
+    leases.lease = { ...written, metadata: { ...written?.metadata, resourceVersion: "99" } };
     await time.advance(20_000);
     assert.deepEqual(a.log, ["started at 0"]);
   });

@@ -5,7 +5,10 @@ import { microTime } from "./kube-time.js";
 
 /** Others leave a lease alone for this long after they saw it change. */
 const LEASE_DURATION_MS = 15_000;
-/** The leader gives up this long after its last renewal. Invariant: 1.2 * RETRY_PERIOD_MS < RENEW_DEADLINE_MS < LEASE_DURATION_MS. */
+/**
+ * The leader gives up this long after its last renewal. Invariant: 1.2 * RETRY_PERIOD_MS < RENEW_DEADLINE_MS <
+ * LEASE_DURATION_MS.
+ */
 const RENEW_DEADLINE_MS = 10_000;
 const RETRY_PERIOD_MS = 2_000;
 /** Waits between tries are spread over 1..2.2 periods, as in client-go. */
@@ -20,14 +23,16 @@ export interface LeaderElectionOptions extends Pick<Environment, "clock" | "sche
   readonly identity: string;
   /** Called when this process starts to lead. Must not throw. */
   readonly onStartedLeading: () => void;
-  /** Called when leadership ends. `close()` releases the lease only after this resolves, so that leaders never overlap. */
+  /**
+   * Called when leadership ends. `close()` releases the lease only after this resolves, so that leaders never overlap.
+   */
   readonly onStoppedLeading: () => Promise<void> | void;
   readonly metrics?: { leads(name: string, isLeader: boolean): void } | undefined;
 }
 
 /**
- * A candidate. It takes over a lease whose record has not changed for its duration on the local monotonic clock, so clock skew does not matter. After
- * losing the lease, it campaigns again.
+ * A candidate. It takes over a lease whose record has not changed for its duration on the local monotonic clock, so
+ * clock skew does not matter. After losing the lease, it campaigns again.
  */
 export class LeaderElection {
   readonly #options: LeaderElectionOptions;
@@ -51,8 +56,8 @@ export class LeaderElection {
   }
 
   /**
-   * Whether this process may act as the leader: a renewal that was *begun* less than the renew deadline ago succeeded. Goes false by the
-   * clock alone, so ask right before each write.
+   * Whether this process may act as the leader: a renewal that was *begun* less than the renew deadline ago succeeded.
+   * Goes false by the clock alone, so ask right before each write.
    */
   isLeader(): boolean {
     return (
@@ -194,7 +199,8 @@ export class LeaderElection {
       await this.#attempt();
       const jitterMs =
         this.#leadership === undefined ? this.#options.rng.int(Math.ceil(RETRY_PERIOD_MS * JITTER_RATIO)) : 0;
-      await delay(this.#options.scheduler, RETRY_PERIOD_MS + jitterMs, this.#lifetime.signal).catch(() => undefined); // closed
+      // closed
+      await delay(this.#options.scheduler, RETRY_PERIOD_MS + jitterMs, this.#lifetime.signal).catch(() => undefined);
     }
   }
 

@@ -1,4 +1,6 @@
-/** The pod of a backup agent, a backup on demand or a restore. No other pod gets the credentials of a backup location. */
+/**
+ * The pod of a backup agent, a backup on demand or a restore. No other pod gets the credentials of a backup location.
+ */
 import { posix } from "node:path";
 import { podOf, type BackupLocation, type DesiredCluster } from "../api/index.js";
 import { argumentsOf, type Job } from "../backup/index.js";
@@ -34,7 +36,10 @@ interface BackupPodInput {
   readonly hash: string;
 }
 
-/** @throws {RheaError} INVALID_CONFIG for a directory without a claim, or a template that is malformed or would break the job */
+/**
+ * @throws {RheaError} INVALID_CONFIG for a directory without a claim, or a template that is malformed or would break
+ *   the job
+ */
 export function buildBackupPod(input: BackupPodInput): Pod {
   const { cluster, desired, name, job, hash } = input;
   const { s3, directory } = job.location;

@@ -2,7 +2,8 @@ import type { PodDisruptionBudget } from "../kube/index.js";
 import { gatewayName, metadataOf, selectorOf, serviceName, type ClusterIdentity, type Component } from "./identity.js";
 
 /**
- * Builds the budget of a component. Pods that are not ready may always be evicted: keeping them helps nobody and blocks a node's drain.
+ * Builds the budget of a component. Pods that are not ready may always be evicted: keeping them helps nobody and blocks
+ * a node's drain.
  *
  * @param minAvailable what the plan computed from the regions' safety
  */

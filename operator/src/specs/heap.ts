@@ -1,4 +1,6 @@
-/** Sizes the JavaScript heap of a pod. Node's own choice stays at 2 GiB up to 14Gi of memory, and exceeds small limits. */
+/**
+ * Sizes the JavaScript heap of a pod. Node's own choice stays at 2 GiB up to 14Gi of memory, and exceeds small limits.
+ */
 import { quantityBytes } from "../api/index.js";
 import type { Container } from "./pod-template.js";
 

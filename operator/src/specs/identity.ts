@@ -1,4 +1,7 @@
-/** The names, labels and annotations of a cluster's Kubernetes objects. Users rely on them: see docs/internals/operator.md. */
+/**
+ * The names, labels and annotations of a cluster's Kubernetes objects. Users rely on them: see
+ * docs/internals/operator.md.
+ */
 import { RAFT_PORT_OFFSET } from "@rhea/common";
 import { createHash } from "node:crypto";
 import { API_VERSION, KIND } from "../api/index.js";
@@ -54,7 +57,10 @@ export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const INITIALISED_ANNOTATION = "rheakv.io/initialised";
 /** Annotation of volume claims: uid of the RheaCluster for which the operator made the volume, empty. */
 export const CREATED_EMPTY_ANNOTATION = "rheakv.io/made-empty-for";
-/** Annotations of volume claims: the size and class that the operator requested, whatever a webhook or a user made of them. */
+/**
+ * Annotations of volume claims: the size and class that the operator requested, whatever a webhook or a user made of
+ * them.
+ */
 export const REQUESTED_SIZE_ANNOTATION = "rheakv.io/requested-size";
 export const REQUESTED_CLASS_ANNOTATION = "rheakv.io/requested-class";
 /** Its value if the spec named no class. No StorageClass can have this name. */
@@ -68,18 +74,28 @@ export const LOG_VOLUME_ANNOTATION = "rheakv.io/log-volume";
 export const CLUSTER_ID_ANNOTATION = "rheakv.io/cluster-id";
 /** Annotation of Services: the lowest ordinal that was never assigned. */
 export const NEXT_ORDINAL_ANNOTATION = "rheakv.io/next-ordinal";
-/** Annotation of volume claims: the cluster's `namespace/name`. Claims never move, so one with another value is a copy. */
+/**
+ * Annotation of volume claims: the cluster's `namespace/name`. Claims never move, so one with another value is a copy.
+ */
 export const CLUSTER_KEY_ANNOTATION = "rheakv.io/cluster-place";
-/** Annotation of volume claims, and of a RheaCluster whose volumes were copied by hand: ids of the clusters that they are copies of, with commas between. */
+/**
+ * Annotation of volume claims, and of a RheaCluster whose volumes were copied by hand: ids of the clusters that they
+ * are copies of, with commas between.
+ */
 const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
 /** On a RheaCluster: another value asks for a restart of every pod, one by one (`kubectl rhea restart`). */
 export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
-/** Annotation of PD's pods: `initialState`, what an empty volume means. The container reads it at each start, so it can change while the pod lives. */
+/**
+ * Annotation of PD's pods: `initialState`, what an empty volume means. The container reads it at each start, so it can
+ * change while the pod lives.
+ */
 export const INITIAL_STATE_ANNOTATION = "rheakv.io/initial-state";
 /** Annotation of pods: the user's settings that the pod was created with, as JSON. See pod-settings.ts. */
 export const POD_SETTINGS_ANNOTATION = "rheakv.io/intent";
 
-/** Computes the id that earlier versions gave to a cluster: the first 48 bits of a hash of `namespace/name`, at least 1. */
+/**
+ * Computes the id that earlier versions gave to a cluster: the first 48 bits of a hash of `namespace/name`, at least 1.
+ */
 export function legacyClusterId(namespace: string, name: string): number {
   return Math.max(1, createHash("sha256").update(`${namespace}/${name}`).digest().readUIntBE(0, 6));
 }

@@ -1,4 +1,7 @@
-/** specs: pure builders of a cluster's Kubernetes objects, from the defaulted RheaCluster. `platforms/kubernetes` decides when to write them. */
+/**
+ * specs: pure builders of a cluster's Kubernetes objects, from the defaulted RheaCluster. `platforms/kubernetes`
+ * decides when to write them.
+ */
 export {
   CLUSTER_ID_ANNOTATION,
   CLUSTER_LABEL,

@@ -18,14 +18,23 @@ export const KEYSPACE_LABEL = "rheakv.io/keyspace";
 export const KEYSPACE_CLUSTER_LABEL = "rheakv.io/keyspace-cluster";
 /** Label of a keyspace's Secrets, only outside its cluster's namespace: that namespace. */
 export const KEYSPACE_CLUSTER_NAMESPACE_LABEL = "rheakv.io/keyspace-cluster-namespace";
-/** Added before the first change to the keyspace. Deletion then waits until the data is deleted or its certificates are revoked. */
+/**
+ * Added before the first change to the keyspace. Deletion then waits until the data is deleted or its certificates are
+ * revoked.
+ */
 export const KEYSPACE_FINALIZER = "rheakv.io/keyspace";
-/** On a RheaKeyspace: the id of its keyspace. It outlives a backup that drops the status, and a user changes it to adopt another. */
+/**
+ * On a RheaKeyspace: the id of its keyspace. It outlives a backup that drops the status, and a user changes it to adopt
+ * another.
+ */
 export const KEYSPACE_ID_ANNOTATION = "rheakv.io/keyspace-id";
 
 type Keyspace = KubeObject & { readonly spec: RheaKeyspaceSpec };
 
-/** Returns the names of the Secrets of its clients and of its CA. The second does not end in `-ca`, as that of a cluster does. */
+/**
+ * Returns the names of the Secrets of its clients and of its CA. The second does not end in `-ca`, as that of a cluster
+ * does.
+ */
 export function keyspaceSecretNames({ metadata, spec }: Keyspace): Readonly<Record<"client" | "issuer", string>> {
   const name = metadata?.name ?? "";
   return { client: spec.secretName ?? `${name}-etcd`, issuer: `${name}-etcd-issuer` };

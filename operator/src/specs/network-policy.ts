@@ -8,7 +8,10 @@ import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Workload } fr
  * OpenShift's DNS uses 5353. The policy selects DNS by port, because the resolver's location varies between clusters.
  */
 const DNS_PORTS = [53, 5353];
-/** A policy cannot select the API server, and sees its port behind the Service. The last two are minikube's and MicroK8s'. */
+/**
+ * A policy cannot select the API server, and sees its port behind the Service. The last two are minikube's and
+ * MicroK8s'.
+ */
 const API_SERVER_PORTS = [443, 6443, 8443, 16443];
 
 const tcp = (port: number) => ({ protocol: "TCP", port });
@@ -17,8 +20,9 @@ const namespaces = (labels: Readonly<Record<string, string>> | undefined) => ({
 });
 
 /**
- * Builds a cluster's NetworkPolicy. Ingress: its own pods on the raft ports, clients and the operator on the gRPC ports, and anyone on the read-only
- * status ports. Egress: its own pods, DNS, and the PD of another cluster if it uses that.
+ * Builds a cluster's NetworkPolicy. Ingress: its own pods on the raft ports, clients and the operator on the gRPC
+ * ports, and anyone on the read-only status ports. Egress: its own pods, DNS, and the PD of another cluster if it uses
+ * that.
  *
  * @param clientNamespaceLabels labels of the namespaces whose pods are clients; absent: all namespaces
  * @param guests names of the clusters that use this one's PD
@@ -81,7 +85,10 @@ export function buildNetworkPolicy(
   };
 }
 
-/** Lets the backup and restore pods reach any address: a NetworkPolicy cannot select a bucket or an identity provider by name. */
+/**
+ * Lets the backup and restore pods reach any address: a NetworkPolicy cannot select a bucket or an identity provider by
+ * name.
+ */
 export function buildBackupNetworkPolicy(cluster: ClusterIdentity): NetworkPolicy {
   return {
     apiVersion: "networking.k8s.io/v1",

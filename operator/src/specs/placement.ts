@@ -11,7 +11,10 @@ type Affinity = NonNullable<PodSpec["affinity"]>;
 
 const HOSTNAME = "kubernetes.io/hostname";
 
-/** Spreading is preferred, not required. Pods tolerate a lost node indefinitely, because the planner decides when to fail over. */
+/**
+ * Spreading is preferred, not required. Pods tolerate a lost node indefinitely, because the planner decides when to
+ * fail over.
+ */
 export function placement(cluster: ClusterIdentity, component: Component, desiredPod: DesiredPod): Partial<PodSpec> {
   const tolerateForever = (key: string) => ({ key, operator: "Exists", effect: "NoExecute" });
   return {
@@ -42,15 +45,19 @@ export function spreading(cluster: ClusterIdentity, component: Workload, desired
   };
 }
 
-/** The scheduler ignores all spread constraints on a node that lacks one of their keys, as nodes without a zone do. Anti-affinity still applies. */
+/**
+ * The scheduler ignores all spread constraints on a node that lacks one of their keys, as nodes without a zone do.
+ * Anti-affinity still applies.
+ */
 function antiAffinity(cluster: ClusterIdentity, component: Workload): Affinity {
   const podAffinityTerm = { topologyKey: HOSTNAME, labelSelector: { matchLabels: selectorOf(cluster, component) } };
   return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } };
 }
 
 /**
- * Applies the plan's placement to a store's pod, after the podTemplate is merged. Selectors list the stores that stay, and not those that leave,
- * because anti-affinity is symmetric: a leaving pod would otherwise repel its own replacement.
+ * Applies the plan's placement to a store's pod, after the podTemplate is merged. Selectors list the stores that stay,
+ * and not those that leave, because anti-affinity is symmetric: a leaving pod would otherwise repel its own
+ * replacement.
  */
 export function withPlacement(pod: Pod, cluster: ClusterIdentity, wanted: StorePlacement | undefined): Pod {
   if (wanted === undefined || pod.spec === undefined) return pod;

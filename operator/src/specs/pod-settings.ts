@@ -1,6 +1,6 @@
 /**
- * Detects outdated pods. Each pod records the spec fields whose change needs a restart, in the annotation `rheakv.io/intent`, much like a
- * pod-template-hash.
+ * Detects outdated pods. Each pod records the spec fields whose change needs a restart, in the annotation
+ * `rheakv.io/intent`, much like a pod-template-hash.
  */
 import {
   asTexts,
@@ -14,7 +14,10 @@ import {
 import { defined } from "../defined.js";
 import { RESTARTED_AT_ANNOTATION, type Component } from "./identity.js";
 
-/** The user's settings as text; empty where unset. Defaults are not included, so an operator upgrade that changes them restarts nothing. */
+/**
+ * The user's settings as text; empty where unset. Defaults are not included, so an operator upgrade that changes them
+ * restarts nothing.
+ */
 export type PodSettings = Readonly<Record<string, string>>;
 
 /**
@@ -71,7 +74,8 @@ export function hasSameTemplate(one: PodSettings, other: PodSettings): boolean {
 }
 
 /**
- * Describes how a pod's settings differ from the desired ones, if they do. A key that an older operator did not record counts as unset.
+ * Describes how a pod's settings differ from the desired ones, if they do. A key that an older operator did not record
+ * counts as unset.
  *
  * @param recorded undefined if the annotation is gone: then only the image is compared
  * @param image the container's image; only a fallback, because a webhook may have substituted a mirror or a digest

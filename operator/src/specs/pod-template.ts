@@ -1,4 +1,7 @@
-/** Merges a podTemplate over the operator's pod. Unknown fields are passed on, and the API server's strict validation names them. */
+/**
+ * Merges a podTemplate over the operator's pod. Unknown fields are passed on, and the API server's strict validation
+ * names them.
+ */
 import { RheaError } from "@rhea/common";
 import type { PodTemplate } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
@@ -8,7 +11,10 @@ export type Container = PodSpec["containers"][number];
 export type BuiltPod = Pod & { readonly spec: PodSpec };
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Lists whose items are matched by a key. Where an item has one of several sources, the template's item replaces the operator's. */
+/**
+ * Lists whose items are matched by a key. Where an item has one of several sources, the template's item replaces the
+ * operator's.
+ */
 const KEYED_LISTS = new Map([
   ["containers", { key: "name", isMerged: true }],
   ["initContainers", { key: "name", isMerged: true }],

@@ -85,7 +85,9 @@ interface PodOptions extends PodInput {
   readonly plugins?: string | undefined;
   /** For a PD member: a cluster that it bootstraps waits for a restore. */
   readonly awaitsRestore?: boolean | undefined;
-  /** For a PD member: what an empty volume means. Passed through an annotation, so that it can change without a new pod. */
+  /**
+   * For a PD member: what an empty volume means. Passed through an annotation, so that it can change without a new pod.
+   */
   readonly initialState?: "new" | "existing" | "lost";
 }
 

@@ -35,8 +35,8 @@ export function secretTexts({ data = {} }: Pick<Secret, "data">): Record<string,
 }
 
 /**
- * Returns what applications mount besides certificates: `addresses` of PD for the client library, and the `cluster.json` that `rheactl`
- * reads, whose file names are those beside it.
+ * Returns what applications mount besides certificates: `addresses` of PD for the client library, and the
+ * `cluster.json` that `rheactl` reads, whose file names are those beside it.
  */
 export function clientFiles(cluster: ClusterIdentity, hasTls: boolean): Readonly<Record<string, string>> {
   const pd = [serviceAddress(cluster, "pd")];

@@ -15,7 +15,8 @@ import {
 import { withUserMetadata } from "./user-metadata.js";
 
 /**
- * Builds a component's headless Service. It publishes unready pods too, because members must reach each other to become ready.
+ * Builds a component's headless Service. It publishes unready pods too, because members must reach each other to become
+ * ready.
  *
  * @param nextOrdinal persisted as an annotation, so that ordinals are never reused
  */

@@ -2,7 +2,9 @@
 import type { MetadataSpec } from "../api/index.js";
 import type { ObjectMeta } from "../kube/index.js";
 
-/** Lists the keys that came from the RheaCluster, as `labels:KEY,annotations:KEY`, so that they can be removed again. */
+/**
+ * Lists the keys that came from the RheaCluster, as `labels:KEY,annotations:KEY`, so that they can be removed again.
+ */
 export const USER_KEYS_ANNOTATION = "rheakv.io/user-keys";
 
 const MAPS = ["labels", "annotations"] as const;
@@ -18,7 +20,9 @@ export function withUserMetadata(own: ObjectMeta, user: MetadataSpec = {}): Obje
   };
 }
 
-/** Returns the merge patch that sets the wanted keys and removes the user's former ones; undefined if nothing differs. */
+/**
+ * Returns the merge patch that sets the wanted keys and removes the user's former ones; undefined if nothing differs.
+ */
 export function metadataPatch(wanted: ObjectMeta, live: ObjectMeta = {}): object | undefined {
   const former = [
     ...(live.annotations?.[USER_KEYS_ANNOTATION]?.split(",") ?? []),

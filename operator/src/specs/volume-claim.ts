@@ -15,14 +15,19 @@ import {
 } from "./identity.js";
 import { withUserMetadata } from "./user-metadata.js";
 
-/** A retained object has no owner, so a GitOps tool that tracks objects by label takes it for one that was removed from Git. */
+/**
+ * A retained object has no owner, so a GitOps tool that tracks objects by label takes it for one that was removed from
+ * Git.
+ */
 export const PRUNE_PROTECTION = {
   "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
   "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
   "kustomize.toolkit.fluxcd.io/prune": "disabled",
 };
 
-/** Returns the metadata of a claim that the operator does not depend on: the user's, over the protection from pruning. */
+/**
+ * Returns the metadata of a claim that the operator does not depend on: the user's, over the protection from pruning.
+ */
 export function extraClaimMetadata(user: MetadataSpec | undefined): ObjectMeta {
   const metadata = withUserMetadata({}, user);
   return { ...metadata, annotations: { ...PRUNE_PROTECTION, ...metadata.annotations } };

@@ -13,8 +13,8 @@ import {
 } from "@rhea/resources";
 
 /**
- * A test case for CRD validation: a create or an update, with its expected result. Unit tests evaluate it with the CEL library, and end-to-end tests
- * against a real API server.
+ * A test case for CRD validation: a create or an update, with its expected result. Unit tests evaluate it with the CEL
+ * library, and end-to-end tests against a real API server.
  */
 export interface RuleCase {
   /** What the row shows, unique. */
@@ -22,7 +22,9 @@ export interface RuleCase {
   /** The object as it was accepted before; absent for a new one. */
   readonly old?: RheaCluster | RheaStore | RheaKeyspace | RheaData;
   readonly object: RheaCluster | RheaStore | RheaKeyspace | RheaData;
-  /** `accepted`; or `schema`, refused by type, range or form; or part of the message of the CEL rule that refuses it. */
+  /**
+   * `accepted`; or `schema`, refused by type, range or form; or part of the message of the CEL rule that refuses it.
+   */
   readonly outcome: string;
 }
 

@@ -1,6 +1,7 @@
 /**
- * cluster: what PD knows, in memory: regions ordered by key, stores, pinned learners, settings, the id window. Pure structures; the service changes them on
- * the event loop, everything else reads {@link ClusterView}. No clock, no I/O, no decision.
+ * cluster: what PD knows, in memory: regions ordered by key, stores, pinned learners, settings, the id window. Pure
+ * structures; the service changes them on the event loop, everything else reads {@link ClusterView}. No clock, no I/O,
+ * no decision.
  */
 export { createCluster } from "./cluster.js";
 export type { Cluster, ClusterView } from "./cluster.js";

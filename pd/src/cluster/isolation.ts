@@ -1,4 +1,7 @@
-/** Failure domains, and the hard rule that no two voters of a region share one at the isolation level (docs/internals/pd.md). Pure. */
+/**
+ * Failure domains, and the hard rule that no two voters of a region share one at the isolation level
+ * (docs/internals/pd.md). Pure.
+ */
 import { labelNames } from "@rhea/proto";
 import type { ClusterView } from "./cluster.js";
 import { isVoter, votersOf, type RegionDescriptor } from "./region.js";
@@ -42,7 +45,9 @@ export function voterInSameDomain(
   return undefined;
 }
 
-/** Why the isolation level allows no new voter of the region on the store ("store 4 is ..."), or undefined if it does. */
+/**
+ * Why the isolation level allows no new voter of the region on the store ("store 4 is ..."), or undefined if it does.
+ */
 export function isolationRefusal(
   region: RegionDescriptor,
   storeId: number,

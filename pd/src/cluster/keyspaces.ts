@@ -1,13 +1,15 @@
 /**
- * Recognizes the regions of keyspaces (virtual etcd clusters, one region each). PD has no record of keyspaces and goes by key range alone, so a region
- * matches also before its keyspace is created and after it is deleted.
+ * Recognizes the regions of keyspaces (virtual etcd clusters, one region each). PD has no record of keyspaces and goes
+ * by key range alone, so a region matches also before its keyspace is created and after it is deleted.
  */
 import { ALL_KEYSPACES, keyspaceAt } from "@rhea/proto";
 import type { KeyRange } from "./pins.js";
 import type { RegionView } from "./region.js";
 import type { ClusterSettings } from "./settings.js";
 
-/** Minimum idle time before a merge, whatever `mergeAfterMs` is: enough for a new keyspace's first rows to be reported. */
+/**
+ * Minimum idle time before a merge, whatever `mergeAfterMs` is: enough for a new keyspace's first rows to be reported.
+ */
 const MIN_IDLE_MS = 15_000;
 
 /** The name of the keyspace that has exactly this range, if any. */

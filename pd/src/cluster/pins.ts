@@ -1,6 +1,6 @@
 /**
- * Pinned learners: read replicas that an administrator added on a specific store. They are recorded as key ranges per store, so they survive region
- * splits and rebuilt peers.
+ * Pinned learners: read replicas that an administrator added on a specific store. They are recorded as key ranges per
+ * store, so they survive region splits and rebuilt peers.
  */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import type { StoreLearners, StoreLearnersInit } from "@rhea/proto";

@@ -1,12 +1,20 @@
-/** Moving averages of region load, for the hot-region schedulers. Load is keys per second, with every 4 KiB counted as one more key. */
+/**
+ * Moving averages of region load, for the hot-region schedulers. Load is keys per second, with every 4 KiB counted as
+ * one more key.
+ */
 import { loadOf } from "@rhea/proto";
 import type { RegionView } from "./region.js";
 
 /** Time constant of the moving average, ms. */
 const SMOOTH_MS = 15_000;
-/** A region with traffic reports every 5 s, and an idle one does not report. A longer gap than this counts as zero load. */
+/**
+ * A region with traffic reports every 5 s, and an idle one does not report. A longer gap than this counts as zero load.
+ */
 const REPORT_TIMEOUT_MS = 12_000;
-/** A region is moved only after its load has lasted this long: by then the average is within 5 %, and earlier load has decayed. */
+/**
+ * A region is moved only after its load has lasted this long: by then the average is within 5 %, and earlier load has
+ * decayed.
+ */
 const STEADY_MS = 45_000;
 /** Regions below this share of `hotRegionLoad` are not tracked. */
 const FLOOR_RATIO = 0.1;

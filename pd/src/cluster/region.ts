@@ -43,7 +43,10 @@ export interface RegionView extends RegionDescriptor {
   readonly mergingWith: number;
   /** Monotonic ms of the last report; -1: none since this PD member became leader. */
   readonly reportedAtMs: number;
-  /** Monotonic ms since which it is idle (no load and no split); -1: not reported since. /debug/cluster shows this field by name. */
+  /**
+   * Monotonic ms since which it is idle (no load and no split); -1: not reported since. /debug/cluster shows this field
+   * by name.
+   */
   readonly quietSinceMs: number;
   /**
    * Since when the region has kept its raft term and gained no keys by a merge, in monotonic ms; -1 until the next

@@ -1,4 +1,7 @@
-/** Cluster settings and their validation: the process's configuration, overridden by what SetClusterConfig has persisted. */
+/**
+ * Cluster settings and their validation: the process's configuration, overridden by what SetClusterConfig has
+ * persisted.
+ */
 import { RheaError, type ConfigKey, type ConfigOf } from "@rhea/common";
 import {
   CLUSTER_SETTINGS,
@@ -104,9 +107,9 @@ export function clampTimeouts<T extends Pick<ClusterConfig, "disconnectedAfterMs
 }
 
 /**
- * Adjusts persisted overrides so that they are valid on top of `base`, which may have changed. It must never throw: without a leader nobody could
- * correct them. Numbers out of range are dropped, `maxDownTimeMs` is raised to `disconnectedAfterMs`, and an isolation level that is not among the
- * location labels becomes the only label.
+ * Adjusts persisted overrides so that they are valid on top of `base`, which may have changed. It must never throw:
+ * without a leader nobody could correct them. Numbers out of range are dropped, `maxDownTimeMs` is raised to
+ * `disconnectedAfterMs`, and an isolation level that is not among the location labels becomes the only label.
  */
 export function sanitizeOverrides(base: ClusterSettings, written: ClusterConfig): ClusterConfig {
   const cleared = Object.fromEntries(numbersOutOfRange(written).map(({ name }) => [name, null]));

@@ -1,6 +1,6 @@
 /**
- * Tracks recently split key ranges for the scatter scheduler. The regions of such a range (a split group) start on the same stores, and tend to be hot
- * together.
+ * Tracks recently split key ranges for the scatter scheduler. The regions of such a range (a split group) start on the
+ * same stores, and tend to be hot together.
  */
 import { isInKeyspaceRange } from "./keyspaces.js";
 import type { KeyRange } from "./pins.js";
@@ -37,7 +37,8 @@ export class SplitGroupTable implements SplitGroupsView {
    */
   record(older: KeyRange, newer: KeyRange, nowMs: number): void {
     if (!rangeCovers(older, newer) || rangeCovers(newer, older)) return;
-    // Keyspaces (virtual etcd clusters) have their own balancers, which should not wait for empty regions to be scattered.
+    // Keyspaces (virtual etcd clusters) have their own balancers, which should not wait for empty regions to be
+    // scattered.
     const newBoundary = newer.startKey === older.startKey ? newer.endKey : newer.startKey;
     if (isInKeyspaceRange(newBoundary)) return;
     const known = this.#splitGroups.find((group) => rangeCovers(group, older) && nowMs - group.firstSplitMs < GROUP_MS);

@@ -8,7 +8,10 @@ import {
   type StoreView,
 } from "./store.js";
 
-/** A reported log position above this is ignored: recording it would make the store look rolled back at every later start. */
+/**
+ * A reported log position above this is ignored: recording it would make the store look rolled back at every later
+ * start.
+ */
 const MAX_FRAME = 2 ** 48;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -51,7 +54,10 @@ export class StoreTable implements StoresView {
     });
   }
 
-  /** Adds or updates a store's identity. A different uuid under the same id replaces the whole record. Returns whether anything changed. */
+  /**
+   * Adds or updates a store's identity. A different uuid under the same id replaces the whole record. Returns whether
+   * anything changed.
+   */
   putIdentity(identity: StoreIdentity, nowMs: number): boolean {
     const known = this.#stores.get(identity.storeId);
     if (known?.uuid !== identity.uuid) {

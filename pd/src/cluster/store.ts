@@ -86,14 +86,17 @@ export function isLiveStore(store: StoreView | undefined, nowMs: number, setting
 }
 
 /**
- * Whether the store is busy for a reason other than write load. `engine_behind` lasts as long as clients saturate the cluster, and repairs and drains
- * cannot wait for that.
+ * Whether the store is busy for a reason other than write load. `engine_behind` lasts as long as clients saturate the
+ * cluster, and repairs and drains cannot wait for that.
  */
 export function isStalled({ stats }: StoreView): boolean {
   return stats?.isBusy === true && stats.busyReasons.join() !== "engine_behind";
 }
 
-/** Whether the store is busy for any reason, or slow. It is then no target for balancing, and the last choice for repairs. */
+/**
+ * Whether the store is busy for any reason, or slow. It is then no target for balancing, and the last choice for
+ * repairs.
+ */
 export function isBusyStore(store: StoreView | undefined): boolean {
   return store?.stats?.isBusy === true || store?.isAvoided === true;
 }

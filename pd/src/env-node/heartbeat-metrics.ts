@@ -1,4 +1,7 @@
-/** The statistics that stores and regions report in their heartbeats, as metrics of PD's leader. A series for each store, none for a region. */
+/**
+ * The statistics that stores and regions report in their heartbeats, as metrics of PD's leader. A series for each
+ * store, none for a region.
+ */
 import type { StoreStats } from "@rhea/proto";
 import { isLiveStore, reportedSlowCause, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
 import { gauge, type Metric } from "./metric-definition.js";

@@ -1,4 +1,6 @@
-/** Metric definitions, and their collection into a prom-client registry. Labels are bounded: never region ids or keys. */
+/**
+ * Metric definitions, and their collection into a prom-client registry. Labels are bounded: never region ids or keys.
+ */
 import { Counter, Gauge, type Registry } from "prom-client";
 
 /** A value with its label values, in the order of the metric's `labels`. */
@@ -31,8 +33,8 @@ export function countStates(states: readonly string[]): readonly Sample[] {
 }
 
 /**
- * Reads each metric into the registry of one scrape. `guests` are the other clusters that share this PD: their samples carry the cluster id
- * in the label `guest`.
+ * Reads each metric into the registry of one scrape. `guests` are the other clusters that share this PD: their samples
+ * carry the cluster id in the label `guest`.
  */
 export function collectMetrics<Source>(
   registry: Registry,

@@ -1,6 +1,7 @@
 /**
- * Announces this PD member's address to the others: at startup, while its record is outdated, and while it has no leader. Members whose addresses
- * changed find each other this way. A response lists the other members, or says that this one was removed.
+ * Announces this PD member's address to the others: at startup, while its record is outdated, and while it has no
+ * leader. Members whose addresses changed find each other this way. A response lists the other members, or says that
+ * this one was removed.
  */
 import { RheaError, isUnknownCall, callOnce, type Net } from "@rhea/common";
 import { PdMethods, type AnnounceMemberRequestInit } from "@rhea/proto";
@@ -45,7 +46,8 @@ export class Announcer {
   }
 
   /**
-   * Announces to an unknown member, only to see whether it refuses. If so, this member lost its disk and founded a second PD, and must stop.
+   * Announces to an unknown member, only to see whether it refuses. If so, this member lost its disk and founded a
+   * second PD, and must stop.
    */
   probe(address: string): void {
     if (!this.#isClosed) void this.#send(address, this.#options.request(), () => undefined);
@@ -72,7 +74,10 @@ export class Announcer {
   }
 }
 
-/** Whether this process must stop. Another cluster at the address, or a server that is not PD, only means that nobody listens there. */
+/**
+ * Whether this process must stop. Another cluster at the address, or a server that is not PD, only means that nobody
+ * listens there.
+ */
 function isFinal(error: RheaError): boolean {
   return error.code === "STALE_IDENTITY" || (error.code === "VERSION_UNSUPPORTED" && !isUnknownCall(error));
 }

@@ -1,6 +1,6 @@
 /**
- * members: PD's own raft membership: member records, each process's address cache, the leader's reconciler, and joining. Used by the service and by
- * process startup; it knows nothing of stores and regions.
+ * members: PD's own raft membership: member records, each process's address cache, the leader's reconciler, and
+ * joining. Used by the service and by process startup; it knows nothing of stores and regions.
  */
 export { Announcer } from "./announcer.js";
 export { joinMembers } from "./join.js";

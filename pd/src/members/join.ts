@@ -1,4 +1,7 @@
-/** Joins an existing PD: requests a member id from its leader. Called once per data directory, before the storage engine opens. */
+/**
+ * Joins an existing PD: requests a member id from its leader. Called once per data directory, before the storage engine
+ * opens.
+ */
 import { isWrongEndpoint, RheaError, sleep, type Environment } from "@rhea/common";
 import { PdMethods, type AddMemberRequestInit } from "@rhea/proto";
 import { memberFromProto, type MemberView } from "./member.js";

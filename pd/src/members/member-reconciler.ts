@@ -1,6 +1,7 @@
 /**
- * Reconciles PD's own raft membership on its leader: allocates ids to new members, and changes the raft configuration one step at a time to match the
- * member records. Level-triggered, so a new leader continues where the last one stopped.
+ * Reconciles PD's own raft membership on its leader: allocates ids to new members, and changes the raft configuration
+ * one step at a time to match the member records. Level-triggered, so a new leader continues where the last one
+ * stopped.
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
@@ -121,8 +122,9 @@ export class MemberReconciler {
   }
 
   /**
-   * Notes a member's current address. Throws STALE_IDENTITY for an unknown or removed id. The record is written asynchronously, because the write may
-   * need that member's vote, and the member may need this response first. The member repeats the announcement until it sees the record.
+   * Notes a member's current address. Throws STALE_IDENTITY for an unknown or removed id. The record is written
+   * asynchronously, because the write may need that member's vote, and the member may need this response first. The
+   * member repeats the announcement until it sees the record.
    */
   announce(announcement: MemberWithUuid): void {
     this.#requireLevel(announcement.name, announcement.featureLevel);
@@ -134,7 +136,8 @@ export class MemberReconciler {
       );
     }
     requirePresent(known);
-    if (announcement.memberId === this.#options.self().memberId) return; // a copy of this member: the leader knows best where it is
+    // a copy of this member: the leader knows best where it is
+    if (announcement.memberId === this.#options.self().memberId) return;
     if (announcement.incarnation < (this.#announced.get(announcement.memberId) ?? known).incarnation) return;
     this.#announced.set(announcement.memberId, announcement);
     this.step();

@@ -1,6 +1,6 @@
 /**
- * This process's cache of PD member addresses, filled from the metadata and from other members' announcements. It is saved to a file, so that a
- * restarted member finds its peers without a leader.
+ * This process's cache of PD member addresses, filled from the metadata and from other members' announcements. It is
+ * saved to a file, so that a restarted member finds its peers without a leader.
  */
 import { readWholeFile, replaceFile, type Disk, type Logger } from "@rhea/common";
 import type { MemberView } from "./member.js";
@@ -109,8 +109,9 @@ function merge(known: MemberView | undefined, incoming: MemberView): MemberView 
 }
 
 /**
- * Whether `entry` merely omits the raft address that `other` has: older versions forward entries without it, and a member does not know its own until
- * it listens. False if the member has moved, or was downgraded to a version with one port.
+ * Whether `entry` merely omits the raft address that `other` has: older versions forward entries without it, and a
+ * member does not know its own until it listens. False if the member has moved, or was downgraded to a version with one
+ * port.
  */
 function omitsRaft(entry: MemberView, other: MemberView): boolean {
   if ((entry.raftAddress ?? "") !== "" || (other.raftAddress ?? "") === "") return false;

@@ -2,8 +2,8 @@
 import type { PdMember, PdMemberInit, PdMemberRecord, PdMemberRecordInit } from "@rhea/proto";
 
 /**
- * `joining`: has its id, not yet a voter; `member`: a voter; `removing`: is taken out of the configuration; `removed`: out permanently, its id is
- * never given again.
+ * `joining`: has its id, not yet a voter; `member`: a voter; `removing`: is taken out of the configuration; `removed`:
+ * out permanently, its id is never given again.
  */
 export type MemberState = "joining" | "member" | "removing" | "removed";
 

@@ -38,7 +38,10 @@ export function pickSuccessor(leaderId: number, progress: readonly GroupProgress
   return (eligible.find(({ isCaughtUp }) => isCaughtUp) ?? eligible[0])?.memberId;
 }
 
-/** Plans the next step, or undefined when there is nothing to do or nothing that may be done now. `leaderId`: this member. */
+/**
+ * Plans the next step, or undefined when there is nothing to do or nothing that may be done now. `leaderId`: this
+ * member.
+ */
 export function planStep(
   records: Iterable<MemberRecord>,
   progress: readonly GroupProgress[],

@@ -1,4 +1,7 @@
-/** PD's replicated metadata store: an embedded store engine with one region, raft group 1. It plays the role of TiKV PD's embedded etcd. */
+/**
+ * PD's replicated metadata store: an embedded store engine with one region, raft group 1. It plays the role of TiKV
+ * PD's embedded etcd.
+ */
 import { asBuffer, fromLatin1, RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import {

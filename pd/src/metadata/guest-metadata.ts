@@ -1,6 +1,6 @@
 /**
- * The metadata of a guest cluster (one that shares the PD of another, the host): a view of PD's store under the prefix `of/ID/`, for one coordinator's
- * lifetime.
+ * The metadata of a guest cluster (one that shares the PD of another, the host): a view of PD's store under the prefix
+ * `of/ID/`, for one coordinator's lifetime.
  */
 import { RheaError } from "@rhea/common";
 import type { MemberGroup } from "../members/index.js";

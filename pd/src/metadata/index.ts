@@ -1,6 +1,7 @@
 /**
- * metadata: what PD keeps for ever, in a replicated key-value store of its own (group 1). Used by the service: everything is loaded when
- * leadership begins, changes are written as they happen. It decides nothing and caches nothing.
+ * metadata: what PD keeps for ever, in a replicated key-value store of its own (group 1). Used by the service:
+ * everything is loaded when leadership begins, changes are written as they happen. It decides nothing and caches
+ * nothing.
  */
 export { openEngineMetadata } from "./engine-metadata.js";
 export { GuestMetadata } from "./guest-metadata.js";

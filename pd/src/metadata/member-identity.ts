@@ -1,4 +1,6 @@
-/** This PD member's identity, in a file of its data directory: created at the first start, checked at every later one. */
+/**
+ * This PD member's identity, in a file of its data directory: created at the first start, checked at every later one.
+ */
 import { randomClusterId, readWholeFile, replaceFile, RheaError, type Disk, type Rng } from "@rhea/common";
 
 const FILE = "identity.json";

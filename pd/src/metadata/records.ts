@@ -1,4 +1,7 @@
-/** What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `timestamps`, `store/ID`, `pins/ID`, `region/ID`, `operation/ID`, `member/ID`, `guest/ID`, `former/ID` (ids as 16 hexadecimal digits). */
+/**
+ * What PD keeps and under which keys: `cluster`, `config`, `ids`, `feature`, `loss`, `timestamps`, `store/ID`,
+ * `pins/ID`, `region/ID`, `operation/ID`, `member/ID`, `guest/ID`, `former/ID` (ids as 16 hexadecimal digits).
+ */
 import { InvariantError, RheaError } from "@rhea/common";
 import {
   ClusterConfig,
@@ -65,8 +68,9 @@ export interface PersistedState {
 }
 
 /**
- * Reads and writes PD's records for one term of leadership. A leader loads them once and then trusts its memory, so late writes from the same member's
- * earlier term must be fenced: raft would accept them, and the current leader would never see them.
+ * Reads and writes PD's records for one term of leadership. A leader loads them once and then trusts its memory, so
+ * late writes from the same member's earlier term must be fenced: raft would accept them, and the current leader would
+ * never see them.
  */
 export class Records {
   readonly #metadata: MetadataStore;
@@ -179,13 +183,19 @@ export class Records {
     else await this.#put([{ key, value: StoreLearners.encode(pinsToProto(storeId, ranges)).finish() }]);
   }
 
-  /** Moves the end of the id window from `from` to `to`. Returns false when another leader has moved it: this one is stale. */
+  /**
+   * Moves the end of the id window from `from` to `to`. Returns false when another leader has moved it: this one is
+   * stale.
+   */
   async moveIdEnd(from: number, to: number): Promise<boolean> {
     const expect = from === FIRST_ID ? undefined : PdIdWindow.encode({ end: from }).finish();
     return this.#compareAndPut(IDS_KEY, expect, PdIdWindow.encode({ end: to }).finish());
   }
 
-  /** Writes regions, then removes the evicted. A crash in between leaves an older overlapping record, which loading drops. */
+  /**
+   * Writes regions, then removes the evicted. A crash in between leaves an older overlapping record, which loading
+   * drops.
+   */
   async saveRegions(changed: readonly RegionDescriptor[], removedIds: readonly number[]): Promise<void> {
     const entries: MetadataEntry[] = changed.map((region) => ({
       key: idKey("region", region.regionId),

@@ -1,6 +1,7 @@
 /**
- * Writes region changes, pins and requested operations some time after they happened, one batch at a time. The heartbeats would bring a lost
- * region change again, so nobody waits for it; what must be durable first (ids, stores, bootstrap) does not pass here.
+ * Writes region changes, pins and requested operations some time after they happened, one batch at a time. The
+ * heartbeats would bring a lost region change again, so nobody waits for it; what must be durable first (ids, stores,
+ * bootstrap) does not pass here.
  */
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
 import { descriptorOf, type KeyRange, type RegionDescriptor } from "../cluster/index.js";

@@ -1,7 +1,10 @@
 /** Tracks whether a new peer is catching up, so that its operation times out only when the peer stalls. Pure. */
 import type { PeerProgress } from "@rhea/proto";
 
-/** A peer's best position so far. Only an improvement counts as progress: a restarting snapshot or a growing lag does not. */
+/**
+ * A peer's best position so far. Only an improvement counts as progress: a restarting snapshot or a growing lag does
+ * not.
+ */
 export interface CatchUpProgress {
   readonly snapshotBytes: number;
   /** Entries behind the leader; Infinity while it has none. */

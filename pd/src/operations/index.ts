@@ -1,6 +1,7 @@
 /**
- * operations: multi-step changes to regions (operators, in TiKV's PD): their steps, progress, quorum checks, and the table of running and finished
- * ones. Called by the service. It does not decide what to do (schedule/) and sends nothing.
+ * operations: multi-step changes to regions (operators, in TiKV's PD): their steps, progress, quorum checks, and the
+ * table of running and finished ones. Called by the service. It does not decide what to do (schedule/) and sends
+ * nothing.
  */
 export { isRequestedKind, operationFromProto, operationToProto, PRIORITY, REQUESTED_KINDS } from "./operation.js";
 export type { OperationKind, OperationView, Proposal, SchedulerKind } from "./operation.js";

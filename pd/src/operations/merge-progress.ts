@@ -1,4 +1,7 @@
-/** Tracks a merge operation. It compares key ranges, not versions, because a merge that the stores roll back also raises the version. Pure. */
+/**
+ * Tracks a merge operation. It compares key ranges, not versions, because a merge that the stores roll back also raises
+ * the version. Pure.
+ */
 import {
   sharedBoundary,
   describeRegion,

@@ -144,7 +144,10 @@ describe("OperationTable", () => {
   });
 
   it("waits for a new peer as long as it makes progress, and not for one that only begins again", () => {
-    /** The minute in which the step times out; `at` gives the peer's bytes of a snapshot and its index, of the leader's 10,000. */
+    /**
+     * The minute in which the step times out; `at` gives the peer's bytes of a snapshot and its index, of the leader's
+     * 10,000.
+     */
     const endOf = (at: (minute: number) => readonly [snapshotBytes: number, match: number]): number => {
       const { cluster, table } = setUp();
       addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3], [4]), { pendingPeerIds: [704] });

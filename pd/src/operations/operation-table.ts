@@ -1,6 +1,6 @@
 /**
- * PD's running operations (at most one per region) and recently finished ones, like TiKV's operator controller. It advances them from region heartbeats
- * and returns the next step to send. It neither creates proposals nor does I/O.
+ * PD's running operations (at most one per region) and recently finished ones, like TiKV's operator controller. It
+ * advances them from region heartbeats and returns the next step to send. It neither creates proposals nor does I/O.
  */
 import { ERROR_CODES, isErrorCode } from "@rhea/common";
 import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
@@ -17,7 +17,10 @@ interface OperationRecord extends Mutable<OperationView> {
   sentAtMs: number;
   /** No step is sent before this time, after a transient error. */
   heldUntilMs: number;
-  /** Since when the new peer is unresponsive although its store is up; 0 if it responds. /debug/cluster shows this field by name. */
+  /**
+   * Since when the new peer is unresponsive although its store is up; 0 if it responds. /debug/cluster shows this field
+   * by name.
+   */
   deafSinceMs: number;
   /** Catch-up progress of the peer that the current step waits for. /debug/cluster shows this field by name. */
   headway?: CatchUpProgress;
@@ -223,7 +226,10 @@ export class OperationTable {
     operation.headway = nextProgress(operation.headway ?? NO_PROGRESS, step.peerId, progress, nowMs);
   }
 
-  /** The step to send to the leader of an {@link OperationTable.stepRecipient} now, if it has an operation and nothing has to be waited for. */
+  /**
+   * The step to send to the leader of an {@link OperationTable.stepRecipient} now, if it has an operation and nothing
+   * has to be waited for.
+   */
   command(region: RegionView, nowMs: number): OperationStepInit | undefined {
     const operation = this.#operationOn(region.regionId);
     if (operation === undefined || nowMs < operation.heldUntilMs) return undefined;
@@ -261,8 +267,8 @@ export class OperationTable {
   }
 
   /**
-   * Handles a step's result; call it after the region report of the same heartbeat. A non-retryable error ends the operation. Success is read from the
-   * region report.
+   * Handles a step's result; call it after the region report of the same heartbeat. A non-retryable error ends the
+   * operation. Success is read from the region report.
    */
   onStepResult(result: StepResult, nowMs: number): void {
     const operation = this.#operationOn(result.regionId);
@@ -316,7 +322,10 @@ export class OperationTable {
     return this.#running.get(regionId) ?? this.#byTarget.get(regionId);
   }
 
-  /** Ends a merge that is done or cannot be done, and any other operation whose region was merged away. Says whether it did. */
+  /**
+   * Ends a merge that is done or cannot be done, and any other operation whose region was merged away. Says whether it
+   * did.
+   */
   #endsByMerge(operation: OperationRecord, nowMs: number): boolean {
     const merge = mergeOf(operation);
     if (merge === undefined) {

@@ -1,4 +1,7 @@
-/** An operation: a sequence of steps that changes one region (an operator, in TiKV's PD). A merge also locks its target region. */
+/**
+ * An operation: a sequence of steps that changes one region (an operator, in TiKV's PD). A merge also locks its target
+ * region.
+ */
 import type { Operation as OperationMessage, OperationInit } from "@rhea/proto";
 import { stepFromProto, stepToProto, type Step } from "./step.js";
 
@@ -35,9 +38,9 @@ export type OperationKind =
 export type SchedulerKind = `${"balance" | "evict" | "hot" | "scatter"}-${string}`;
 
 /**
- * Where an operation is. `running`: steps are sent. `succeeded`: all steps show in the region. `cancelled`: someone asked, or the region changed
- * under it. `replaced`: a more urgent one took the region. `timed-out`: a step took too long. `expired`: no leader of the region ever
- * reported. `failed`: the store refused a step permanently.
+ * Where an operation is. `running`: steps are sent. `succeeded`: all steps show in the region. `cancelled`: someone
+ * asked, or the region changed under it. `replaced`: a more urgent one took the region. `timed-out`: a step took too
+ * long. `expired`: no leader of the region ever reported. `failed`: the store refused a step permanently.
  */
 export type OperationState = "running" | "succeeded" | "cancelled" | "replaced" | "timed-out" | "expired" | "failed";
 
@@ -59,7 +62,9 @@ export interface Proposal {
 /** An operation as the table shows it. */
 export interface OperationView extends Proposal {
   readonly operationId: number;
-  /** The region's epoch when it was made. Invariant: confVer may since have risen only by this operation's own changes. */
+  /**
+   * The region's epoch when it was made. Invariant: confVer may since have risen only by this operation's own changes.
+   */
   readonly confVer: number;
   readonly version: number;
   /** Index of the first step that is not done. */
@@ -109,7 +114,10 @@ export function isRequestedKind(kind: string): kind is OperationKind {
   return REQUESTED_KINDS.includes(kind);
 }
 
-/** Reads a persisted requested operation; undefined if it is not one that can be resumed. Its clock starts again at `nowMs`. */
+/**
+ * Reads a persisted requested operation; undefined if it is not one that can be resumed. Its clock starts again at
+ * `nowMs`.
+ */
 export function operationFromProto(message: OperationMessage, nowMs: number): OperationView | undefined {
   const steps = message.steps.map(stepFromProto).filter((step) => step !== undefined);
   const { kind, origin } = message;

@@ -1,4 +1,7 @@
-/** Derives an operation's progress and next step from its region's latest heartbeat. Called by the operation table. Pure. */
+/**
+ * Derives an operation's progress and next step from its region's latest heartbeat. Called by the operation table.
+ * Pure.
+ */
 import { describeRegion, isolationRefusal, peerById, type ClusterView, type RegionView } from "../cluster/index.js";
 import { mergeBlocker, mergeStep } from "./merge-progress.js";
 import type { OperationView } from "./operation.js";
@@ -37,8 +40,9 @@ export type NextCommand =
   | { readonly kind: "wait"; readonly reason: string };
 
 /**
- * Picks the command for the current step. Unsafe ones wait: a removal or promotion that is not proven against the live voters, a
- * transfer to a peer that cannot lead. Removing the leader's own peer is turned into a transfer first. `region`: the one whose leader gets it.
+ * Picks the command for the current step. Unsafe ones wait: a removal or promotion that is not proven against the live
+ * voters, a transfer to a peer that cannot lead. Removing the leader's own peer is turned into a transfer first.
+ * `region`: the one whose leader gets it.
  */
 export function nextCommand(
   operation: OperationView,

@@ -1,4 +1,7 @@
-/** Checks that a membership change keeps a live quorum, and which peers may lead. Used when an operation is planned, and again before each step. Pure. */
+/**
+ * Checks that a membership change keeps a live quorum, and which peers may lead. Used when an operation is planned, and
+ * again before each step. Pure.
+ */
 import {
   isBusyStore,
   isEvictingLeaders,
@@ -16,7 +19,9 @@ export type QuorumCheck =
   | { readonly isSafe: true; readonly rationale: string }
   | { readonly isSafe: false; readonly reason: string };
 
-/** Whether a peer can be counted on: its store answers, its leader is in contact with it, it has its data and no fault. */
+/**
+ * Whether a peer can be counted on: its store answers, its leader is in contact with it, it has its data and no fault.
+ */
 export function isLivePeer(region: RegionView, peer: RegionPeer, view: ClusterView, nowMs: number): boolean {
   const store = view.stores.get(peer.storeId);
   return (
@@ -82,7 +87,10 @@ export function leaderRefusal(
   return isEvictingLeaders(store, nowMs) ? `leaders are being evicted from store ${store.storeId}` : undefined;
 }
 
-/** The voters that may take the leadership now, without the present leader; those with the fewest leaders first, those on busy and then slow stores last. */
+/**
+ * The voters that may take the leadership now, without the present leader; those with the fewest leaders first, those
+ * on busy and then slow stores last.
+ */
 export function leaderCandidates(region: RegionView, view: ClusterView, nowMs: number): readonly RegionPeer[] {
   const leaders = (peer: RegionPeer) => view.regions.usage(peer.storeId).leaderRegionIds.size;
   const busy = (peer: RegionPeer) => Number(isBusyStore(view.stores.get(peer.storeId)));

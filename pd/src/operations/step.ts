@@ -1,4 +1,6 @@
-/** The steps of an operation on a region: their types, completion conditions, timeouts and protobuf conversions. Pure. */
+/**
+ * The steps of an operation on a region: their types, completion conditions, timeouts and protobuf conversions. Pure.
+ */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { StepKind, type OperationStep, type OperationStepInit } from "@rhea/proto";
 import {
@@ -12,8 +14,8 @@ import {
 } from "../cluster/index.js";
 
 /**
- * A region that splits off. An empty key lets the store choose. A region id of 0 is filled in when the operation is made; the peers, one for each
- * member of the parent, whenever the step is sent.
+ * A region that splits off. An empty key lets the store choose. A region id of 0 is filled in when the operation is
+ * made; the peers, one for each member of the parent, whenever the step is sent.
  */
 interface SplitChild {
   readonly splitKey: string;
@@ -24,7 +26,10 @@ interface SplitChild {
 /** As on the wire: the first child, then the others by ascending keys. */
 type SplitStep = SplitChild & { readonly kind: "split"; readonly furtherChildren?: readonly SplitChild[] };
 
-/** One step. A peer id of 0 in a proposal stands for "the new peer on this store": it is filled in when the operation is made. */
+/**
+ * One step. A peer id of 0 in a proposal stands for "the new peer on this store": it is filled in when the operation is
+ * made.
+ */
 export type Step =
   /** Done when the peer is a member and has caught up with the leader. */
   | { readonly kind: "addLearner"; readonly storeId: number; readonly peerId: number }
@@ -34,7 +39,9 @@ export type Step =
   | SplitStep
   | MergeStep;
 
-/** The last step of a merge operation on the source region. It is sent to the target's leader, with both current epochs. */
+/**
+ * The last step of a merge operation on the source region. It is sent to the target's leader, with both current epochs.
+ */
 export interface MergeStep {
   readonly kind: "merge";
   readonly source: RegionDescriptor;

@@ -1,4 +1,7 @@
-/** The built-in handlers of a region heartbeat, in order: validate, persist, region-cache, statistics, held-peers, operations, checkers, answer. */
+/**
+ * The built-in handlers of a region heartbeat, in order: validate, persist, region-cache, statistics, held-peers,
+ * operations, checkers, answer.
+ */
 import type { OperationStepInit, RegionStats } from "@rhea/proto";
 import { peerById, regionFromProto, type Cluster, type RegionDescriptor, type RegionView } from "../cluster/index.js";
 import type { OperationTable } from "../operations/index.js";
@@ -107,7 +110,8 @@ function statistics({ cluster }: HandlerDependencies): HeartbeatHandler {
     handle(report) {
       const { region, stats } = report;
       if (region === undefined) return undefined;
-      // A former leader's last report may have a newer epoch than its successor's first: accept the epoch, but not the leader.
+      // A former leader's last report may have a newer epoch than its successor's first: accept the epoch, but not the
+      // leader.
       if (stats.term < region.term) return `term ${stats.term} is older than ${region.term}`;
       cluster.regions.report(region.regionId, reportFields(stats, report));
       cluster.regionLoad.record(region, cluster.settings.hotRegionLoad);
@@ -146,8 +150,8 @@ function caughtUp(stats: RegionStats): readonly number[] {
 }
 
 /**
- * Tells stores to destroy orphan peers. The store listed the peer well before this report, and a leader reports a membership change at once, so a newly
- * added peer would be in the report.
+ * Tells stores to destroy orphan peers. The store listed the peer well before this report, and a leader reports a
+ * membership change at once, so a newly added peer would be in the report.
  */
 function orphanPeers({ takeOrphanPeers, sendDestroy, operations }: HandlerDependencies): HeartbeatHandler {
   return {

@@ -50,7 +50,10 @@ export class HeartbeatPipeline {
     this.#onFailure = onFailure;
   }
 
-  /** Adds a handler at the end, or before the one named `before`. Names are unique; an unknown `before` is a mistake of the caller. */
+  /**
+   * Adds a handler at the end, or before the one named `before`. Names are unique; an unknown `before` is a mistake of
+   * the caller.
+   */
   registerHandler(handler: HeartbeatHandler, before?: string): void {
     if (this.#stages.some((stage) => stage.handler.name === handler.name)) {
       throw new RangeError(`a heartbeat handler named ${handler.name} already exists`);

@@ -62,8 +62,8 @@ export function isEligibleForPlugins(region: RegionView, context: ScheduleContex
 }
 
 /**
- * Plans a plugin's request like an API request, with stricter rules and the lowest priority. Undefined if there is nothing to do. Throws what {@link
- * planRequest} throws.
+ * Plans a plugin's request like an API request, with stricter rules and the lowest priority. Undefined if there is
+ * nothing to do. Throws what {@link planRequest} throws.
  */
 export function planPluginRequest(
   request: OperationRequest,

@@ -18,7 +18,8 @@ const load = (...made: unknown[]) =>
   );
 
 /**
- * Region 1 is healthy on stores 1 to 3, in zones a to c, with a learner on 7. Region 2 has a peer down. Store 4 is in zone c, 5 in zone a, and 6 is full.
+ * Region 1 is healthy on stores 1 to 3, in zones a to c, with a learner on 7. Region 2 has a peer down. Store 4 is in
+ * zone c, 5 in zone a, and 6 is full.
  */
 async function start(parts: object) {
   const cluster = sampleCluster(0, { learners: 1 });

@@ -1,4 +1,7 @@
-/** Runs scheduling plugins for one cluster on PD's leader. It catches their errors, and passes on only validated proposals. */
+/**
+ * Runs scheduling plugins for one cluster on PD's leader. It catches their errors, and passes on only validated
+ * proposals.
+ */
 import { RheaError, type Logger } from "@rhea/common";
 import type { RegionView } from "../cluster/index.js";
 import type { OperationView, Proposal } from "../operations/index.js";
@@ -10,10 +13,15 @@ import { isEligibleForPlugins, planPluginRequest, parsePluginRequest } from "./p
 
 /** Requests taken from one scheduler per tick, since a generator may never end. */
 const MAX_REQUESTS = 64;
-/** Per-region cooldown after a plugin's operation, so that two conflicting plugins cannot move a region continuously. */
+/**
+ * Per-region cooldown after a plugin's operation, so that two conflicting plugins cannot move a region continuously.
+ */
 const COOLDOWN_MS = 10_000;
 
-/** `threw` includes returning a promise. `invalid`: the result is not a request. `refused`: the request is unsafe or impossible. */
+/**
+ * `threw` includes returning a promise. `invalid`: the result is not a request. `refused`: the request is unsafe or
+ * impossible.
+ */
 type Failure = "threw" | "invalid" | "refused";
 /** Starts an operation, if the limits allow it. */
 type Start = (proposal: Proposal) => OperationView | undefined;

@@ -1,6 +1,6 @@
 /**
- * Starts a PD member: locks its directory, loads its identity, joins the raft group, and opens the engine and the services. It works in any
- * environment, and closes in reverse order.
+ * Starts a PD member: locks its directory, loads its identity, joins the raft group, and opens the engine and the
+ * services. It works in any environment, and closes in reverse order.
  */
 import {
   RheaError,
@@ -46,7 +46,10 @@ export interface MemberConfig extends PortsConfig {
   readonly join: readonly string[];
   /** An empty directory is a lost disk. */
   readonly isExpected: boolean;
-  /** An empty directory reinitializes PD for stores that have data: its metadata counts as lost until rebuilt. Default false. */
+  /**
+   * An empty directory reinitializes PD for stores that have data: its metadata counts as lost until rebuilt. Default
+   * false.
+   */
   readonly beginsWithoutRecords?: boolean;
   /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
   readonly awaitRestore?: boolean | undefined;
@@ -92,8 +95,9 @@ const CLOSE_GRACE_MS = 1000;
 const LEADER_TRANSFER_MS = 3000;
 
 /**
- * Starts a member; it serves when this resolves, and leads or follows when `ready` does. A new member that joins waits here for an answer of
- * PD's leader, with its status pages open. Throws INVALID_CONFIG, DISK_LOST, STALE_IDENTITY, LOCKED, CORRUPTION, UNAVAILABLE (address taken).
+ * Starts a member; it serves when this resolves, and leads or follows when `ready` does. A new member that joins waits
+ * here for an answer of PD's leader, with its status pages open. Throws INVALID_CONFIG, DISK_LOST, STALE_IDENTITY,
+ * LOCKED, CORRUPTION, UNAVAILABLE (address taken).
  */
 export async function startMember(config: MemberConfig, dependencies: MemberDependencies): Promise<RunningPd> {
   const { dataDir } = config;
@@ -158,7 +162,10 @@ async function lockDirectory(
   return { kv, identity, registry, statusAddress: status.address };
 }
 
-/** Starts this member's peer of PD's group. Once that has the records, the directory is marked: from then on an empty one is a lost disk. */
+/**
+ * Starts this member's peer of PD's group. Once that has the records, the directory is marked: from then on an empty
+ * one is a lost disk.
+ */
 async function openMetadata(
   { dataDir, raft }: MemberConfig,
   { env, onFatal }: MemberDependencies,

@@ -6,7 +6,9 @@ import type { StoreIdentity } from "../cluster/index.js";
 export interface PdState {
   /** It has the record of a first region. */
   readonly isBootstrapped: boolean;
-  /** Its metadata was rebuilt from the reports of stores with data: stores that were unreachable then register later. */
+  /**
+   * Its metadata was rebuilt from the reports of stores with data: stores that were unreachable then register later.
+   */
   readonly wasRebuilt: boolean;
   /** The first id that was never allocated. */
   readonly nextId: number;
@@ -24,8 +26,9 @@ export type Classification = { readonly kind: "fine" } | { readonly kind: "lost"
 const FINE: Classification = { kind: "fine" };
 
 /**
- * Classifies a registering store. An unknown store that has held a region shows that PD's metadata is incomplete. But one store of another cluster must
- * not stop a healthy PD, so a bootstrapped PD needs as many unknown stores as it has stores with regions.
+ * Classifies a registering store. An unknown store that has held a region shows that PD's metadata is incomplete. But
+ * one store of another cluster must not stop a healthy PD, so a bootstrapped PD needs as many unknown stores as it has
+ * stores with regions.
  */
 export function classifyStore(store: StoreIdentity, hasHistory: boolean, state: PdState): Classification {
   const { isBootstrapped, wasRebuilt, nextId, knownUuid, storesWithPeers, foreignStores } = state;
@@ -43,8 +46,9 @@ export function classifyStore(store: StoreIdentity, hasHistory: boolean, state: 
 }
 
 /**
- * Returns evidence of lost metadata in a heartbeat, if any: a region or peer id that PD never allocated, or a peer on an unknown store. Uninitialized
- * peers are ignored, because any raft message creates one. After a rebuild, `isKnownStore` is always true.
+ * Returns evidence of lost metadata in a heartbeat, if any: a region or peer id that PD never allocated, or a peer on
+ * an unknown store. Uninitialized peers are ignored, because any raft message creates one. After a rebuild,
+ * `isKnownStore` is always true.
  */
 export function findLossEvidence(
   storeId: number,

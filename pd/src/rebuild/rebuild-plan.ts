@@ -1,6 +1,6 @@
 /**
- * Reconstructs PD's lost metadata from the stores' reports. The resulting plan (`PdSurvey` on the wire) has the stores, the newest regions, gaps, a safe
- * next id, and conflicts for an administrator to resolve. Pure.
+ * Reconstructs PD's lost metadata from the stores' reports. The resulting plan (`PdSurvey` on the wire) has the stores,
+ * the newest regions, gaps, a safe next id, and conflicts for an administrator to resolve. Pure.
  *
  * For example, stores 2 and 3 report, and both know of store 4, which is down:
  *
@@ -184,8 +184,9 @@ function newestIncarnations(storeReports: readonly StoreReport[]): ReadonlyMap<s
 }
 
 /**
- * Disconnected stores that others know. A store that missed a removal still lists the removed store, so one that most do not know is accepted only if a
- * region has a peer there. PD's own records may be stale, and count only if no store lists any.
+ * Disconnected stores that others know. A store that missed a removal still lists the removed store, so one that most
+ * do not know is accepted only if a region has a peer there. PD's own records may be stale, and count only if no store
+ * lists any.
  */
 function disconnectedStores(
   storeReports: readonly StoreReport[],
@@ -213,7 +214,8 @@ function disconnectedStores(
 }
 
 /**
- * Picks each region's newest descriptor. An overlap is a conflict: either a region belongs to another cluster, or its newest report is missing.
+ * Picks each region's newest descriptor. An overlap is a conflict: either a region belongs to another cluster, or its
+ * newest report is missing.
  */
 function chooseRegions(storeReports: readonly StoreReport[]): { regions: RegionDescriptor[]; conflicts: string[] } {
   const newest = new Map<number, RegionDescriptor>();
@@ -242,8 +244,8 @@ function wasMerged(source: RegionDescriptor, by: RegionDescriptor, storeReports:
 }
 
 /**
- * Finds stores with data that no report places in the same cluster. An empty PD reuses ids, so a store that bootstrapped a new cluster with it may have
- * a real store's ids; only uuids distinguish them.
+ * Finds stores with data that no report places in the same cluster. An empty PD reuses ids, so a store that
+ * bootstrapped a new cluster with it may have a real store's ids; only uuids distinguish them.
  */
 function foreignStores(storeReports: readonly StoreReport[]): string[] {
   const withData = storeReports.filter(({ held }) => held.some(({ confVer }) => confVer > 0));

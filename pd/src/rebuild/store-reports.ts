@@ -1,4 +1,7 @@
-/** Collects what stores report to a PD that has lost its metadata: their identity, peers, led regions and known stores. A rebuild uses these reports. */
+/**
+ * Collects what stores report to a PD that has lost its metadata: their identity, peers, led regions and known stores.
+ * A rebuild uses these reports.
+ */
 import type { ErrorInit, HeldPeer, PdToStoreInit, StoreLearners, StoreToPd } from "@rhea/proto";
 import {
   identityFromProto,

@@ -1,4 +1,7 @@
-/** Filters shared by the balancing schedulers. Balancing is optional, so it moves only healthy regions and never makes one less safe. */
+/**
+ * Filters shared by the balancing schedulers. Balancing is optional, so it moves only healthy regions and never makes
+ * one less safe.
+ */
 import {
   isBusyStore,
   isEvictingLeaders,
@@ -67,7 +70,10 @@ export function scattering({ view, nowMs }: ScheduleContext): (region: RegionVie
   return (region) => splitGroups.some((group) => rangesOverlap(group, region));
 }
 
-/** Whether it is a keyspace (a virtual etcd cluster) below the minimum size score. Those are balanced by count, not by size. */
+/**
+ * Whether it is a keyspace (a virtual etcd cluster) below the minimum size score. Those are balanced by count, not by
+ * size.
+ */
 export function isSmallKeyspace(region: RegionView): boolean {
   return keyspaceOf(region) !== undefined && region.approximateSize < regionScore(region);
 }
@@ -78,7 +84,10 @@ export function movablePeer(region: RegionView, storeId: number, context: Schedu
   return isMovable ? peerOnStore(region, storeId) : undefined;
 }
 
-/** Whether the peer may go to `target`: never to a filling disk that is fuller, nor into a worse spread over failure domains, of the voters or of all peers. */
+/**
+ * Whether the peer may go to `target`: never to a filling disk that is fuller, nor into a worse spread over failure
+ * domains, of the voters or of all peers.
+ */
 export function canMovePeerTo(
   region: RegionView,
   peer: RegionPeer,

@@ -1,4 +1,6 @@
-/** The interfaces of checkers and schedulers, and their input: the cluster view, the time and the running operations. */
+/**
+ * The interfaces of checkers and schedulers, and their input: the cluster view, the time and the running operations.
+ */
 import type { ClusterSettings, ClusterView, RegionView } from "../cluster/index.js";
 import type { Influence, OperationKind, OperationTable, Proposal, SchedulerKind, Step } from "../operations/index.js";
 import { RegionCursors } from "./region-cursors.js";

@@ -1,6 +1,7 @@
 /**
- * How one resource is spread over the stores. A store is balanced within a tolerance of its fair share. A move that `improves` the distribution
- * lowers the sum of the squared distances from those bands, and one that it `allows` never raises that sum, so balancing ends.
+ * How one resource is spread over the stores. A store is balanced within a tolerance of its fair share. A move that
+ * `improves` the distribution lowers the sum of the squared distances from those bands, and one that it `allows` never
+ * raises that sum, so balancing ends.
  */
 
 /** Tolerated deviation, as a fraction of the mean. */
@@ -47,7 +48,9 @@ export class Distribution {
     return this.weightOf(regionId) === 0 ? 0 : Math.trunc(this.#excess(storeId) / this.#tolerance);
   }
 
-  /** The sources and targets of which at least one is out of balance, the fullest source and the emptiest target first. */
+  /**
+   * The sources and targets of which at least one is out of balance, the fullest source and the emptiest target first.
+   */
   *unevenPairs(): Generator<readonly [fromId: number, toId: number]> {
     const storeIds = [...this.#shares.keys()].sort((a, b) => this.#excess(a) - this.#excess(b));
     for (const fromId of storeIds.toReversed()) {
@@ -65,7 +68,10 @@ export class Distribution {
     return margin < Math.max(this.#tolerance / 2, MARGIN_RATIO * this.totalOn(fromId)) ? 0 : weight * margin;
   }
 
-  /** Whether a move for another reason clearly narrows the gap between the stores, or leaves both well within the tolerance. */
+  /**
+   * Whether a move for another reason clearly narrows the gap between the stores, or leaves both well within the
+   * tolerance.
+   */
   allows(regionId: number, fromId: number, toId: number): boolean {
     const weight = this.weightOf(regionId);
     if (weight === 0 || !this.#shares.has(fromId)) return true;

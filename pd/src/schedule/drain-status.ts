@@ -17,7 +17,10 @@ export interface DrainStatus {
   readonly blocked: string;
 }
 
-/** Computes the drain's progress and its blocker, if there is one. `blocker`: why the store may have peers that PD does not know of, see {@link unknownPeerRisk}. */
+/**
+ * Computes the drain's progress and its blocker, if there is one. `blocker`: why the store may have peers that PD does
+ * not know of, see {@link unknownPeerRisk}.
+ */
 export function drainStatus(store: StoreView, view: ClusterView, blocker: () => string, nowMs: number): DrainStatus {
   if (store.lifecycle !== "draining") return { drainedRatio: store.lifecycle === "tombstone" ? 1 : 0, blocked: "" };
   const left = view.regions.usage(store.storeId).regionIds.size;
@@ -26,10 +29,12 @@ export function drainStatus(store: StoreView, view: ClusterView, blocker: () => 
 }
 
 /**
- * Why a store without known peers may still have one; empty if it cannot. The record of a region that has not reported to this PD leader may be stale.
+ * Why a store without known peers may still have one; empty if it cannot. The record of a region that has not reported
+ * to this PD leader may be stale.
  * - `mayGainPeer`: a step that adds a peer there may be in flight.
  * - `wasBootstrapped`: the cluster is bootstrapped.
- * - `hasWaited`: regions that have not reported by now may never have a leader again. `isForced` then trusts their records.
+ * - `hasWaited`: regions that have not reported by now may never have a leader again. `isForced` then trusts their
+ *   records.
  * A key range without any record cannot be forced, because the store may have its last copy.
  */
 export function unknownPeerRisk(

@@ -1,6 +1,7 @@
 /**
- * schedule: decides what should be done, and does nothing: checkers examine one region, schedulers the whole cluster, requests come
- * through the API. All are pure: a view of the cluster and the time in, proposals with reasons out. Called by the service.
+ * schedule: decides what should be done, and does nothing: checkers examine one region, schedulers the whole cluster,
+ * requests come through the API. All are pure: a view of the cluster and the time in, proposals with reasons out.
+ * Called by the service.
  */
 export { OperationLimiter, limitOf } from "./operation-limiter.js";
 export { contextOf, type ClusterScheduler, type ScheduleContext } from "./context.js";

@@ -1,6 +1,6 @@
 /**
- * The index memory and load of keyspaces (virtual etcd clusters, one region each) per store, once the running operations are done. Used for placement
- * and balancing.
+ * The index memory and load of keyspaces (virtual etcd clusters, one region each) per store, once the running
+ * operations are done. Used for placement and balancing.
  */
 import type { KeyspaceUsage } from "@rhea/proto";
 import { isLiveStore, keyspaceOf, peerOnStore, type RegionView, type StoreView } from "../cluster/index.js";
@@ -34,11 +34,16 @@ function mergeReports(stores: readonly StoreView[]): ReadonlyMap<number, Keyspac
   return merged;
 }
 
-/** Valid for one decision or one run of a scheduler. The distributions are empty unless every serving store reports its keyspaces. */
+/**
+ * Valid for one decision or one run of a scheduler. The distributions are empty unless every serving store reports its
+ * keyspaces.
+ */
 export class KeyspaceLoads {
   /** Bytes of large indexes. */
   readonly memory: Distribution;
-  /** Writes, plus each replica's share of the reads: a store needs replicas of busy keyspaces before it can lead them. */
+  /**
+   * Writes, plus each replica's share of the reads: a store needs replicas of busy keyspaces before it can lead them.
+   */
   readonly replicaLoad: Distribution;
   readonly leaderLoad: Distribution;
   readonly #context: ScheduleContext;
@@ -100,7 +105,9 @@ export class KeyspaceLoads {
     return byFreeHeap || by(this.memory) || by(this.replicaLoad);
   }
 
-  /** Whether moving the leader (`lead`) or a replica (`write`) keeps keyspaces balanced and within the target's heap. */
+  /**
+   * Whether moving the leader (`lead`) or a replica (`write`) keeps keyspaces balanced and within the target's heap.
+   */
   allows(kind: "lead" | "write", region: RegionView, fromId: number, toId: number): boolean {
     if (!this.#usage.has(region.regionId)) return true;
     if (kind === "write" && !this.fits(region, toId)) return false;
@@ -119,7 +126,10 @@ export class KeyspaceLoads {
   }
 }
 
-/** For placing one replica. The tables are built on first use, and only for a keyspace, because checkers ask about every region. */
+/**
+ * For placing one replica. The tables are built on first use, and only for a keyspace, because checkers ask about every
+ * region.
+ */
 export function keyspacePlacement(region: RegionView, context: ScheduleContext) {
   const isKeyspace = keyspaceOf(region) !== undefined;
   let built: KeyspaceLoads | undefined;

@@ -1,4 +1,7 @@
-/** A keyspace (a virtual etcd cluster) needs a region with exactly its key range. This file checks for that, and plans the split that creates it. Pure. */
+/**
+ * A keyspace (a virtual etcd cluster) needs a region with exactly its key range. This file checks for that, and plans
+ * the split that creates it. Pure.
+ */
 import { MAX_SPLIT_CHILDREN, keyspaceRange } from "@rhea/proto";
 import { describeRegion, type ClusterView, type RegionView } from "../cluster/index.js";
 import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";

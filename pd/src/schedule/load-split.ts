@@ -1,4 +1,7 @@
-/** Load-based splitting: decides whether to split a region that a store reports as hot (docs/internals/regions.md). Pure. */
+/**
+ * Load-based splitting: decides whether to split a region that a store reports as hot (docs/internals/regions.md).
+ * Pure.
+ */
 import { toLatin1 } from "@rhea/common";
 import { LIMITS, loadOf, type HotRange } from "@rhea/proto";
 import { describeRegion, isInKeyspaceRange, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";

@@ -88,7 +88,9 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
   return { kind: "steps", steps: [...steps, mergeStep(source, target)], rationale };
 }
 
-/** Adds each voter's replacement before removing it. A voter is never demoted: it is removed, and a learner is added. */
+/**
+ * Adds each voter's replacement before removing it. A voter is never demoted: it is removed, and a learner is added.
+ */
 function alignmentSteps(source: RegionView, target: RegionView, context: ScheduleContext): readonly Step[] {
   const votesOn = (region: RegionView, storeId: number) =>
     region.peers.some((peer) => peer.storeId === storeId && isVoter(peer));
@@ -115,8 +117,8 @@ function alignmentSteps(source: RegionView, target: RegionView, context: Schedul
 }
 
 /**
- * The index of the peer that shares most failure domains with the store. It is removed first, so that one zone does not have two voters while the next
- * peer is copied.
+ * The index of the peer that shares most failure domains with the store. It is removed first, so that one zone does not
+ * have two voters while the next peer is copied.
  */
 function nearestTo(storeId: number, peers: readonly RegionPeer[], context: ScheduleContext): number {
   const store = context.view.stores.get(storeId);

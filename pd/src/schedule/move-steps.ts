@@ -1,6 +1,6 @@
 /**
- * Builds the steps that add and replace peers, for checkers, schedulers and API requests. A new peer starts as a learner, and only a caught-up voter
- * replaces another.
+ * Builds the steps that add and replace peers, for checkers, schedulers and API requests. A new peer starts as a
+ * learner, and only a caught-up voter replaces another.
  */
 import {
   isLiveStore,
@@ -76,7 +76,10 @@ export function isHealthyRegion(region: RegionView, { view, nowMs }: ScheduleCon
   return region.peers.every((peer) => isLivePeer(region, peer, view, nowMs));
 }
 
-/** Whether a live voter is alone in its domain while two others share one, as after a move that was interrupted: then one of those is the surplus. */
+/**
+ * Whether a live voter is alone in its domain while two others share one, as after a move that was interrupted: then
+ * one of those is the surplus.
+ */
 export function isNeededForIsolation(region: RegionView, voter: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
   const sharesDomain = ({ storeId }: RegionPeer): boolean => {
     const store = view.stores.get(storeId);
@@ -116,7 +119,9 @@ export function planReplacement(region: RegionView, leaving: RegionPeer, context
   return planMove(region, leaving, context);
 }
 
-/** While the leaving voter is live, copying a new voter to a better location is preferred to promoting a read replica. */
+/**
+ * While the leaving voter is live, copying a new voter to a better location is preferred to promoting a read replica.
+ */
 function prefersNewPeer(
   region: RegionView,
   leaving: RegionPeer,

@@ -1,6 +1,6 @@
 /**
- * How a succeeded operation changes the pins: the key ranges in which a store keeps a manually added learner. Nothing is pinned earlier, so the learner
- * of a cancelled operation is cleaned up. Pure.
+ * How a succeeded operation changes the pins: the key ranges in which a store keeps a manually added learner. Nothing
+ * is pinned earlier, so the learner of a cancelled operation is cleaned up. Pure.
  */
 import { withPin, type ClusterView, type KeyRange } from "../cluster/index.js";
 import type { Proposal, Step } from "../operations/index.js";

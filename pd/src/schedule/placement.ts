@@ -76,7 +76,10 @@ export type Role = "voter" | "learner";
 
 export const roleOf = (peer: RegionPeer): Role => (isVoter(peer) ? "voter" : "learner");
 
-/** The stores that a peer should be isolated from. For a voter only other voters count, since learners do not affect the quorum. */
+/**
+ * The stores that a peer should be isolated from. For a voter only other voters count, since learners do not affect the
+ * quorum.
+ */
 export function isolationStoreIds(
   region: RegionView,
   role: Role,
@@ -161,7 +164,10 @@ export function storeScore(storeId: number, context: ScheduleContext): number {
   return context.view.regions.usage(storeId).sizeScore + context.influence(storeId).sizeScore;
 }
 
-/** The share of its disk that a store uses once running operations are done, with `moreBytes` added; 0 if it is not known. */
+/**
+ * The share of its disk that a store uses once running operations are done, with `moreBytes` added; 0 if it is not
+ * known.
+ */
 export function usedRatio({ storeId, stats }: StoreView, context: ScheduleContext, moreBytes = 0): number {
   if (stats === undefined || stats.capacity === 0) return 0;
   return (stats.capacity - stats.available + context.influence(storeId).sizeScore + moreBytes) / stats.capacity;

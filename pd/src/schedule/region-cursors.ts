@@ -1,10 +1,16 @@
-/** Round-robin cursors over each store's regions. They bound the cost of a scheduler run, while every region is eventually examined. */
+/**
+ * Round-robin cursors over each store's regions. They bound the cost of a scheduler run, while every region is
+ * eventually examined.
+ */
 
 export class RegionCursors {
   /** By purpose and store. An iterator of a set sees what is added and removed meanwhile. */
   readonly #cursors = new Map<string, { readonly ids: ReadonlySet<number>; iterator: Iterator<number, undefined> }>();
 
-  /** Yields up to `count` of `ids`, continuing where the last call of this name stopped; a set that small is yielded whole, from its start. */
+  /**
+   * Yields up to `count` of `ids`, continuing where the last call of this name stopped; a set that small is yielded
+   * whole, from its start.
+   */
   *next(name: string, ids: ReadonlySet<number>, count: number): Generator<number> {
     if (ids.size <= count) {
       this.#cursors.delete(name);

@@ -4,7 +4,10 @@ import type { Proposal } from "../operations/index.js";
 import { CHECKERS } from "./checkers/index.js";
 import type { ClusterScheduler, ScheduleContext } from "./context.js";
 
-/** Asks the checkers in order what the region needs. A region without a live leader cannot be changed, so nothing is asked. */
+/**
+ * Asks the checkers in order what the region needs. A region without a live leader cannot be changed, so nothing is
+ * asked.
+ */
 export function checkRegion(region: RegionView, context: ScheduleContext): Proposal | undefined {
   const { view, nowMs } = context;
   const { regionId } = region;

@@ -1,4 +1,7 @@
-/** The load of each store as it will be when the running operations are done, and the one rule that keeps schedulers from undoing what hot-region moves did. */
+/**
+ * The load of each store as it will be when the running operations are done, and the one rule that keeps schedulers
+ * from undoing what hot-region moves did.
+ */
 import type { RegionView } from "../cluster/index.js";
 import type { Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
@@ -52,7 +55,10 @@ export class StoreLoads {
     return this.#means[kind] > 0 && this.ofRegion(kind, region) >= this.#context.view.settings.hotRegionLoad / 2;
   }
 
-  /** Whether a move for another reason than load leaves the target no busier than the source was, or than the mean, and keeps keyspaces balanced. */
+  /**
+   * Whether a move for another reason than load leaves the target no busier than the source was, or than the mean, and
+   * keeps keyspaces balanced.
+   */
   allows(kind: LoadKind, region: RegionView, fromId: number, toId: number): boolean {
     return this.keyspaces.allows(kind, region, fromId, toId) && this.#allowsLoad(kind, region, fromId, toId);
   }
@@ -62,12 +68,17 @@ export class StoreLoads {
     return this.of(kind, toId) + this.ofRegion(kind, region) <= Math.max(this.of(kind, fromId), this.#means[kind]);
   }
 
-  /** As {@link StoreLoads.allows}, for a peer. A warm leader's peer stays, because its next leader would not be chosen by load. */
+  /**
+   * As {@link StoreLoads.allows}, for a peer. A warm leader's peer stays, because its next leader would not be chosen
+   * by load.
+   */
   allowsPeer(region: RegionView, fromId: number, toId: number): boolean {
     return this.keyspaces.allows("write", region, fromId, toId) && this.allowsLowSpaceMove(region, fromId, toId);
   }
 
-  /** As {@link StoreLoads.allowsPeer}, for a peer on a filling disk, which matters more than the balance of keyspaces. */
+  /**
+   * As {@link StoreLoads.allowsPeer}, for a peer on a filling disk, which matters more than the balance of keyspaces.
+   */
   allowsLowSpaceMove(region: RegionView, fromId: number, toId: number): boolean {
     if (region.leaderStoreId === fromId && this.isWarm("lead", region)) return false;
     return this.keyspaces.fits(region, toId) && this.#allowsLoad("write", region, fromId, toId);

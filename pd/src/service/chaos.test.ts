@@ -71,7 +71,9 @@ async function disturb(
   }
 }
 
-/** Every region has its voters, and the learners that are pinned or set, as far as there are stores. All of them work. */
+/**
+ * Every region has its voters, and the learners that are pinned or set, as far as there are stores. All of them work.
+ */
 function assertWhole(sim: VirtualCluster, learners: number): void {
   const { cluster } = sim.leading;
   const up = cluster.stores.all().filter(({ lifecycle }) => lifecycle === "up").length;

@@ -1,11 +1,14 @@
 /**
- * Checks the cluster id of every request. PD serves its own (host) cluster and the guest clusters that share it, each only about itself. The check runs
- * first, so that other callers do not even learn the leader's address.
+ * Checks the cluster id of every request. PD serves its own (host) cluster and the guest clusters that share it, each
+ * only about itself. The check runs first, so that other callers do not even learn the leader's address.
  */
 import { RheaError, requireOwnName, type Caller, type RpcServer } from "@rhea/common";
 import { PdMethods, type PdGuestRecord, type PdHeader } from "@rhea/proto";
 
-/** Maximum length of a request's `origin` and `reason`. They are logged, and kept with each of the last thousand operations. */
+/**
+ * Maximum length of a request's `origin` and `reason`. They are logged, and kept with each of the last thousand
+ * operations.
+ */
 const MAX_TEXT_LENGTH = 4_096;
 
 /** The clusters that a member knows of. */
@@ -20,7 +23,10 @@ export interface RequestWithHeader {
   readonly header: PdHeader | null;
 }
 
-/** Returns the id of the cluster that a request is for. Throws CLUSTER_MISMATCH unless that is served here, and the caller belongs to it. */
+/**
+ * Returns the id of the cluster that a request is for. Throws CLUSTER_MISMATCH unless that is served here, and the
+ * caller belongs to it.
+ */
 export async function requireCluster(
   { header }: RequestWithHeader,
   caller: Caller | undefined,
@@ -66,8 +72,8 @@ function requireShortTexts(path: string, request: Partial<Record<"origin" | "rea
 }
 
 /**
- * Wraps a server so that every unary call is checked. Only ClusterInfo accepts cluster id 0, for discovery: it means the cluster of the caller's
- * certificate, or else the host.
+ * Wraps a server so that every unary call is checked. Only ClusterInfo accepts cluster id 0, for discovery: it means
+ * the cluster of the caller's certificate, or else the host.
  */
 export function guardCluster(server: RpcServer, served: ServedClusters): Pick<RpcServer, "unary"> {
   return {

@@ -41,7 +41,10 @@ export class ConfigManager {
     return this.#changeConfig((earlier) => mergeUpdates(earlier, update));
   }
 
-  /** After a rebuild of PD's metadata, raises the replica counts to what the stores have, so that no replica is removed as surplus. */
+  /**
+   * After a rebuild of PD's metadata, raises the replica counts to what the stores have, so that no replica is removed
+   * as surplus.
+   */
   async raiseReplicaCounts({ replicas, learners }: Pick<ClusterSettings, "replicas" | "learners">): Promise<void> {
     const { settings } = this.#pd.cluster;
     const raised = {
@@ -51,7 +54,10 @@ export class ConfigManager {
     if (Object.keys(raised).length > 0) await this.#changeConfig((earlier) => ({ ...earlier, ...raised }));
   }
 
-  /** Changes the key ranges in which stores keep a manually added learner: in memory at once, on disk and on the stores asynchronously. */
+  /**
+   * Changes the key ranges in which stores keep a manually added learner: in memory at once, on disk and on the stores
+   * asynchronously.
+   */
   setPins(changes: readonly PinChange[]): void {
     for (const { storeId, ranges } of changes) {
       this.#pd.cluster.pins.set(storeId, ranges);

@@ -1,6 +1,7 @@
 /**
- * The state of PD's leader for one cluster: wires its components together, loads the persisted metadata into them, and drives them with a
- * periodic tick. PD has one coordinator for its own (host) cluster, and one for each guest cluster that shares it.
+ * The state of PD's leader for one cluster: wires its components together, loads the persisted metadata into them, and
+ * drives them with a periodic tick. PD has one coordinator for its own (host) cluster, and one for each guest cluster
+ * that shares it.
  */
 import { RheaError, rateLimitedLogger, type Logger, type TimerHandle } from "@rhea/common";
 import type { ErrorInit } from "@rhea/proto";
@@ -186,7 +187,8 @@ export class Coordinator {
     this.#slowStores.tick(nowMs, 0);
     const known = regions.length === 0 && bootstrap?.firstRegion ? [regionFromProto(bootstrap.firstRegion)] : regions;
     for (const region of [...known].sort((a, b) => a.version - b.version)) this.cluster.regions.put(region);
-    // The record of a merged region is deleted after the merge target's is written: an earlier leader may have ended in between.
+    // The record of a merged region is deleted after the merge target's is written: an earlier leader may have ended in
+    // between.
     for (const { regionId } of known) if (!this.cluster.regions.get(regionId)) this.writeBehind.removeRegion(regionId);
     for (const [storeId, ranges] of pins) this.cluster.pins.set(storeId, ranges);
     for (const operation of operations) this.operations.resume(operation);

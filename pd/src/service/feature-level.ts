@@ -1,6 +1,6 @@
 /**
- * The cluster's feature level, like etcd's cluster version: the highest that all stores and PD members support. It is persisted before it is announced,
- * and never lowered.
+ * The cluster's feature level, like etcd's cluster version: the highest that all stores and PD members support. It is
+ * persisted before it is announced, and never lowered.
  */
 import { RheaError, type Logger } from "@rhea/common";
 
@@ -30,7 +30,10 @@ export class FeatureLevel {
     return Math.max(this.#activeLevel, this.#raisingTo);
   }
 
-  /** Raises the level to the least of `supported` if that is higher; none: nothing. Resolves when the raise in progress has succeeded or failed. */
+  /**
+   * Raises the level to the least of `supported` if that is higher; none: nothing. Resolves when the raise in progress
+   * has succeeded or failed.
+   */
   maybeRaise(supported: readonly number[]): Promise<void> {
     const least = Math.max(1, Math.min(...supported));
     if (supported.length > 0 && least > this.#activeLevel && this.#raisingTo === 0) this.#raising = this.#raise(least);

@@ -1,6 +1,6 @@
 /**
- * Supervises the coordinator of a guest cluster: one that shares the PD of another, the host. An exception stops only that coordinator, and a new one is
- * loaded from the metadata.
+ * Supervises the coordinator of a guest cluster: one that shares the PD of another, the host. An exception stops only
+ * that coordinator, and a new one is loaded from the metadata.
  */
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";

@@ -1,6 +1,6 @@
 /**
- * Admits, lists and removes guests: the other clusters that share this PD with its own (host) cluster. Lives for one term of leadership
- * (docs/internals/pd.md).
+ * Admits, lists and removes guests: the other clusters that share this PD with its own (host) cluster. Lives for one
+ * term of leadership (docs/internals/pd.md).
  */
 import { RheaError, type Caller } from "@rhea/common";
 import {

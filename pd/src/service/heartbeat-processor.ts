@@ -1,4 +1,7 @@
-/** Applies store heartbeats on PD's leader: opens and closes sessions, updates the cluster model, and runs region reports through the pipeline. */
+/**
+ * Applies store heartbeats on PD's leader: opens and closes sessions, updates the cluster model, and runs region
+ * reports through the pipeline.
+ */
 import { RheaError, type Logger } from "@rhea/common";
 import type { RegionStats, StoreToPd } from "@rhea/proto";
 import {

@@ -1,4 +1,7 @@
-/** The server side of a store's heartbeat stream: admits the store by its first message, then hands every message to the coordinator. */
+/**
+ * The server side of a store's heartbeat stream: admits the store by its first message, then hands every message to the
+ * coordinator.
+ */
 import { RheaError, requireOwnName, type RpcStream } from "@rhea/common";
 import type { PdToStoreInit, StoreToPd } from "@rhea/proto";
 import { identityFromProto, type StoreIdentity } from "../cluster/index.js";
@@ -6,7 +9,10 @@ import type { Coordinator } from "./coordinator.js";
 import { requireCluster, type ServedClusters } from "./cluster-guard.js";
 import type { Listener } from "./sessions.js";
 
-/** Serves one stream. `leading` throws PD_NOT_LEADER where this member does not lead. `onThrown`: a coordinator has thrown on a message. */
+/**
+ * Serves one stream. `leading` throws PD_NOT_LEADER where this member does not lead. `onThrown`: a coordinator has
+ * thrown on a message.
+ */
 export function serveHeartbeats(
   stream: RpcStream<StoreToPd, PdToStoreInit>,
   served: ServedClusters,
@@ -33,7 +39,8 @@ export function serveHeartbeats(
     if (!isOpen()) return;
     requireOwnName(stream.caller, identityOf(first));
     const coordinator = (serving = leading(clusterId));
-    // Before the store counts as connected, so that a rebuild includes its timestamp floor. The metadata may also be stale undetected.
+    // Before the store counts as connected, so that a rebuild includes its timestamp floor. The metadata may also be
+    // stale undetected.
     if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
     if (coordinator.loss.isLost) {
       if (!mayBegin(coordinator)) return;

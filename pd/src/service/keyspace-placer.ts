@@ -1,6 +1,6 @@
 /**
- * Serves PlaceKeyspace, a long poll that splits off a region for a new keyspace (a virtual etcd cluster). Nothing is persisted: callers retry, also at
- * PD's next leader.
+ * Serves PlaceKeyspace, a long poll that splits off a region for a new keyspace (a virtual etcd cluster). Nothing is
+ * persisted: callers retry, also at PD's next leader.
  */
 import { RheaError, type Scheduler } from "@rhea/common";
 import { KEYSPACES_LEVEL, keyspaceNameProblem } from "@rhea/proto";
@@ -41,7 +41,10 @@ export class KeyspacePlacer {
     this.#scheduler = scheduler;
   }
 
-  /** The id of the keyspace's region, or 0 if it has none with a leader yet. Rejects with INVALID_ARGUMENT, VERSION_UNSUPPORTED or OPERATION_REFUSED. */
+  /**
+   * The id of the keyspace's region, or 0 if it has none with a leader yet. Rejects with INVALID_ARGUMENT,
+   * VERSION_UNSUPPORTED or OPERATION_REFUSED.
+   */
   async place(name: string): Promise<number> {
     this.#requirePlaceable(name);
     if (this.#pending.size >= MAX_PENDING) return 0;

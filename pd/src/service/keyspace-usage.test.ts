@@ -22,7 +22,8 @@ class Simulation extends ScaleSimulation {
   async addReportingStore(limitMib = 1000): Promise<VirtualStore> {
     const store = await this.addStore();
     const noisy = (load: number) => Math.round(load * (1 + this.noise * (2 * this.random.fraction() - 1)));
-    // Like a real store, it reports a moving average, so reads do not vanish between two stores' reports of a leader transfer.
+    // Like a real store, it reports a moving average, so reads do not vanish between two stores' reports of a leader
+    // transfer.
     const averages = new Map<number, { load: number; atMs: number }>();
     const averaged = (regionId: number, target: number) => {
       const { nowMs } = this.time;

@@ -28,13 +28,16 @@ export async function addMember(coordinator: Coordinator, request: AddMemberRequ
 export interface AnnouncementContext {
   readonly registry: MemberRegistry;
   readonly leading: Coordinator | undefined;
-  /** Called with the address of an unknown member, which may belong to the PD that this member was in before it lost its disk. */
+  /**
+   * Called with the address of an unknown member, which may belong to the PD that this member was in before it lost its
+   * disk.
+   */
   readonly onUnknownMember: (address: string) => void;
 }
 
 /**
- * Records a member's address in the local registry and, on the leader, in the metadata. Throws STALE_IDENTITY, which stops the member, if it was
- * removed; CLUSTER_MISMATCH, which does not, if this PD has no metadata.
+ * Records a member's address in the local registry and, on the leader, in the metadata. Throws STALE_IDENTITY, which
+ * stops the member, if it was removed; CLUSTER_MISMATCH, which does not, if this PD has no metadata.
  */
 export function announceMember(
   { registry, leading, onUnknownMember }: AnnouncementContext,

@@ -1,7 +1,7 @@
 /**
- * Handles lost or rolled-back metadata (records) on PD's leader: persists that state, collects the stores' reports without serving them, and rebuilds
- * on an administrator's request. Scheduling stays paused until every range has reported or timed out. Each state change starts a new coordinator, so
- * nothing stale stays in memory.
+ * Handles lost or rolled-back metadata (records) on PD's leader: persists that state, collects the stores' reports
+ * without serving them, and rebuilds on an administrator's request. Scheduling stays paused until every range has
+ * reported or timed out. Each state change starts a new coordinator, so nothing stale stays in memory.
  */
 import { RheaError, type Logger } from "@rhea/common";
 import type { PdLoss, StoreToPd } from "@rhea/proto";
@@ -65,8 +65,8 @@ export class MetadataLoss {
   }
 
   /**
-   * Nothing is scheduled or destroyed while the metadata is lost, or rebuilt with ranges still unreported. After `maxDownTimeMs` those count as lost,
-   * and no longer block the repair of others.
+   * Nothing is scheduled or destroyed while the metadata is lost, or rebuilt with ranges still unreported. After
+   * `maxDownTimeMs` those count as lost, and no longer block the repair of others.
    */
   get blocksScheduling(): boolean {
     if (this.#state?.whole !== false) return false;
@@ -87,7 +87,10 @@ export class MetadataLoss {
     if (this.isLost) throw new RheaError("PD_RECORDS_LOST", this.describe());
   }
 
-  /** Checks a registering store. Throws PD_RECORDS_LOST if it shows that metadata is lost, OPERATION_REFUSED if it belongs to another cluster. */
+  /**
+   * Checks a registering store. Throws PD_RECORDS_LOST if it shows that metadata is lost, OPERATION_REFUSED if it
+   * belongs to another cluster.
+   */
   async admit(store: StoreIdentity, hasHistory: boolean): Promise<void> {
     this.requireRecords();
     const { cluster, ids, isBootstrapped, wasRebuilt, logger } = this.#options;
@@ -150,13 +153,19 @@ export class MetadataLoss {
     return planRebuild(this.storeReports.all(), cluster.stores.all(), ids.next);
   }
 
-  /** Persists the plan. The loss marker is cleared last, so an interrupted rebuild can be repeated. Concurrent calls share one run. */
+  /**
+   * Persists the plan. The loss marker is cleared last, so an interrupted rebuild can be repeated. Concurrent calls
+   * share one run.
+   */
   rebuild(plan: RebuildPlan): Promise<void> {
     this.#rebuilding ??= this.#rebuild(plan).finally(() => (this.#rebuilding = undefined));
     return this.#rebuilding;
   }
 
-  /** Forgets all regions and operations, and ends this coordinator. After a forced recovery, the stores may have older regions than PD. */
+  /**
+   * Forgets all regions and operations, and ends this coordinator. After a forced recovery, the stores may have older
+   * regions than PD.
+   */
   async forgetRegions({ nextId, featureLevel }: Pick<RebuildPlan, "nextId" | "featureLevel">): Promise<void> {
     const { records, ids, onChanged } = this.#options;
     await ids.endAt(nextId);
@@ -202,8 +211,8 @@ export class MetadataLoss {
     // The configured replica counts were lost, and the defaults must not remove replicas.
     await raiseReplicaCounts(plan);
     for (const [storeId, ranges] of plan.pins) await records.savePins(storeId, ranges);
-    // Also without any region leader, since stores may need PD before they serve. This overwrites a bootstrap made since the loss. A null first region
-    // marks the metadata as rebuilt.
+    // Also without any region leader, since stores may need PD before they serve. This overwrites a bootstrap made
+    // since the loss. A null first region marks the metadata as rebuilt.
     if (wasBootstrapped) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs });
     await records.saveFeatureLevel(Math.max(plan.featureLevel, featureLevel()));
     const state = { ...this.#state, rebuiltAt: nowMs };

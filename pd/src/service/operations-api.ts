@@ -1,4 +1,7 @@
-/** Handlers of the RPCs that add, list and cancel operations on regions (peer changes, leader transfers, splits and merges). */
+/**
+ * Handlers of the RPCs that add, list and cancel operations on regions (peer changes, leader transfers, splits and
+ * merges).
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { LIMITS, MAX_SPLIT_CHILDREN } from "@rhea/proto";
 import type {
@@ -22,7 +25,10 @@ const DEFAULT_LIST = 1000;
 /** Ids that one operation needs at most: itself, and each child region with up to 14 peers. */
 const MAX_IDS_PER_OPERATION = 1 + MAX_SPLIT_CHILDREN * 15;
 
-/** Makes an operation. Idempotent: the same request while it runs answers with it, and what is done already with `alreadyDone`. */
+/**
+ * Makes an operation. Idempotent: the same request while it runs answers with it, and what is done already with
+ * `alreadyDone`.
+ */
 export async function addOperation(
   coordinator: Coordinator,
   message: AddOperationRequest,
@@ -127,7 +133,8 @@ export function listOperations(coordinator: Coordinator, request: ListOperations
 }
 
 /**
- * Durably cancels a running operation. Its finished steps remain, and the checkers clean up. A finished operation is returned as it ended.
+ * Durably cancels a running operation. Its finished steps remain, and the checkers clean up. A finished operation is
+ * returned as it ended.
  */
 export async function cancelOperation(
   coordinator: Coordinator,

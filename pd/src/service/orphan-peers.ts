@@ -1,11 +1,14 @@
-/** Suspected orphan peers: a store claims to have them, but their region does not list them. A later region report decides whether they are destroyed. */
+/**
+ * Suspected orphan peers: a store claims to have them, but their region does not list them. A later region report
+ * decides whether they are destroyed.
+ */
 
 /** Candidates beyond this limit are dropped until the store's next full heartbeat. */
 const MAX_CANDIDATES = 100_000;
 
 /**
- * Only a region report that arrives this much later decides a candidate. Streams of different stores are not ordered, so a report sent before the peer
- * was added would otherwise get a new peer destroyed.
+ * Only a region report that arrives this much later decides a candidate. Streams of different stores are not ordered,
+ * so a report sent before the peer was added would otherwise get a new peer destroyed.
  */
 const GRACE_MS = 5000;
 

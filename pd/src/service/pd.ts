@@ -1,6 +1,6 @@
 /**
- * One PD member: registers the RPC handlers, and runs the coordinators while it leads PD's raft group. It serves its own (host) cluster, and guest
- * clusters that share this PD.
+ * One PD member: registers the RPC handlers, and runs the coordinators while it leads PD's raft group. It serves its
+ * own (host) cluster, and guest clusters that share this PD.
  */
 import { RheaError, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import {
@@ -77,7 +77,10 @@ export type Readiness = { readonly isReady: true } | { readonly isReady: false; 
 export interface Pd {
   /** Registers all methods; before the server listens. */
   serve(server: RpcServer): void;
-  /** Adds a heartbeat handler, before the one named or at the end. Takes effect when this member next begins to lead, and now if it leads. */
+  /**
+   * Adds a heartbeat handler, before the one named or at the end. Takes effect when this member next begins to lead,
+   * and now if it leads.
+   */
   registerHandler(handler: HeartbeatHandler, before?: string): void;
   /** The host cluster's coordinator; undefined while this member does not lead. */
   readonly leading: Coordinator | undefined;
@@ -274,14 +277,19 @@ class PdMember implements Pd {
     trustGuests?.(await new Records(metadata).guestAuthorities());
   }
 
-  /** What a guest's coordinator throws ends that coordinator. The host's ends the process: PD's members depend on it. */
+  /**
+   * What a guest's coordinator throws ends that coordinator. The host's ends the process: PD's members depend on it.
+   */
   #onCoordinatorError(coordinator: Coordinator, thrown: unknown): void {
     if (coordinator.clusterId === this.#options.clusterId) throw thrown;
     const guest = this.#guests?.get(coordinator.clusterId);
     if (guest?.coordinator === coordinator) guest.fail(thrown);
   }
 
-  /** Refusing an identity stops that process, and a deposed leader may have stale records. So leadership is confirmed before refusing. */
+  /**
+   * Refusing an identity stops that process, and a deposed leader may have stale records. So leadership is confirmed
+   * before refusing.
+   */
   async #withConfirmedRefusal<T>(request: RequestWithHeader, admit: () => T | Promise<T>): Promise<T> {
     const { metadata } = this.#options;
     const serving = () => this.#coordinatorOf(request.header?.clusterId ?? 0);
@@ -306,7 +314,10 @@ class PdMember implements Pd {
     });
   }
 
-  /** Runs a handler on the request's coordinator, even if the metadata is lost. Losing leadership meanwhile gives PD_NOT_LEADER. */
+  /**
+   * Runs a handler on the request's coordinator, even if the metadata is lost. Losing leadership meanwhile gives
+   * PD_NOT_LEADER.
+   */
   async #handleAlways<T>(
     { header }: RequestWithHeader,
     work: (coordinator: Coordinator) => T | Promise<T>,
@@ -463,13 +474,16 @@ class PdMember implements Pd {
     });
   }
 
-  /** What every member takes from the records as applied here: where the others are, the guests' CAs, and the log level. */
+  /**
+   * What every member takes from the records as applied here: where the others are, the guests' CAs, and the log level.
+   */
   async #pollRecords(): Promise<void> {
     const { metadata, registry, self, onLogLevel, announce, probeMember } = this.#options;
     this.onGroupChange();
     if (this.#unknownMember !== "") probeMember?.(this.#unknownMember);
     this.#unknownMember = "";
-    // An unreachable member may have lost its disk and founded a second PD. The announcement tells it that this one exists.
+    // An unreachable member may have lost its disk and founded a second PD. The announcement tells it that this one
+    // exists.
     const hasUnreachableMember = this.#leading?.members.list().some(({ healthy }) => !healthy) === true;
     if (metadata.group.leaderId === 0 || (hasUnreachableMember && this.#polls++ % POLLS_PER_ANNOUNCEMENT === 0))
       announce?.();

@@ -82,7 +82,10 @@ export class Planner {
     else if (this.#start(plan, nowMs) !== undefined) this.#options.dispatch(regionId);
   }
 
-  /** Uses capacity that an ended operation or a new store has freed. It runs after every operation, so it checks few regions. */
+  /**
+   * Uses capacity that an ended operation or a new store has freed. It runs after every operation, so it checks few
+   * regions.
+   */
   useCapacity(nowMs: number): void {
     this.#checkUrgent(nowMs);
     this.#patrol(PATROL_BETWEEN, nowMs);

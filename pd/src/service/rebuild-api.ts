@@ -5,8 +5,8 @@ import { isIncomplete, rebuildPlanToProto, type RebuildPlan } from "../rebuild/i
 import type { Coordinator } from "./coordinator.js";
 
 /**
- * Returns the reconstructed state, and persists it unless `preview` is set. A PD that has its metadata refuses, so repeated calls are safe; a request
- * that names an already repaired loss gets `alreadyDone`.
+ * Returns the reconstructed state, and persists it unless `preview` is set. A PD that has its metadata refuses, so
+ * repeated calls are safe; a request that names an already repaired loss gets `alreadyDone`.
  */
 export async function rebuildRecords(
   coordinator: Coordinator,

@@ -1,4 +1,7 @@
-/** PD's part in a forced recovery: it locates the stores, and records which of them survived (docs/internals/recovery.md). */
+/**
+ * PD's part in a forced recovery: it locates the stores, and records which of them survived
+ * (docs/internals/recovery.md).
+ */
 import { RheaError } from "@rhea/common";
 import {
   StoreState,

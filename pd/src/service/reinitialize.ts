@@ -1,4 +1,7 @@
-/** The BeginAnew RPC: a store whose disk was rolled back asks to reinitialize, empty and under a new id. PD allows it once no region needs its data. */
+/**
+ * The BeginAnew RPC: a store whose disk was rolled back asks to reinitialize, empty and under a new id. PD allows it
+ * once no region needs its data.
+ */
 import { RheaError } from "@rhea/common";
 import type { BeginAnewRequest, BeginAnewResponseInit } from "@rhea/proto";
 import {
@@ -16,8 +19,8 @@ import type { Coordinator } from "./coordinator.js";
 import { RECONNECT_MS } from "./region-health.js";
 
 /**
- * If the store may reinitialize, its old id is marked lost: its peers are replaced, and it then becomes a tombstone. Otherwise `waitsFor` says why not
- * yet. Throws OPERATION_REFUSED if an administrator or the operator must decide.
+ * If the store may reinitialize, its old id is marked lost: its peers are replaced, and it then becomes a tombstone.
+ * Otherwise `waitsFor` says why not yet. Throws OPERATION_REFUSED if an administrator or the operator must decide.
  */
 export async function reinitializeStore(
   coordinator: Coordinator,
@@ -59,7 +62,10 @@ function requireSoleProcess(identity: StoreIdentity, known: StoreView, connected
     throw refusal(storeId, "another process of it is running: this disk is a copy");
 }
 
-/** Why the data of a store may still be needed; empty if every region has a leader and a live majority without it, and no range is missing. */
+/**
+ * Why the data of a store may still be needed; empty if every region has a leader and a live majority without it, and
+ * no range is missing.
+ */
 function whyNeeded({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, nowMs: number): string {
   // A process with the current disk may be reconnecting. If it arrives later, the decision is reverted.
   if (nowMs - lastHeartbeatMs < RECONNECT_MS) return `PD heard from store ${storeId} a moment ago`;

@@ -1,4 +1,7 @@
-/** Closes a cluster to clients while it is being restored. The state is part of the bootstrap record, so a new cluster can begin closed. */
+/**
+ * Closes a cluster to clients while it is being restored. The state is part of the bootstrap record, so a new cluster
+ * can begin closed.
+ */
 import { RheaError } from "@rhea/common";
 import { RAISE_LEVEL, type PdBootstrapRecord, type SetRestoreRequest } from "@rhea/proto";
 import type { Records } from "../metadata/index.js";

@@ -1,4 +1,6 @@
-/** PD's open heartbeat streams, one per store. Outgoing messages are batched, and sent once per event-loop iteration. */
+/**
+ * PD's open heartbeat streams, one per store. Outgoing messages are batched, and sent once per event-loop iteration.
+ */
 import type { Scheduler } from "@rhea/common";
 import type {
   ClusterConfigInit,
@@ -136,7 +138,10 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
-  /** Sends every store the upper bound of issued timestamps, so that it survives a loss of PD's metadata. Every message carries it. */
+  /**
+   * Sends every store the upper bound of issued timestamps, so that it survives a loss of PD's metadata. Every message
+   * carries it.
+   */
   broadcastTimestampsEnd(endMs: number): void {
     this.#timestampsEndMs = Math.max(this.#timestampsEndMs, endMs);
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);

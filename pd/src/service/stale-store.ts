@@ -10,7 +10,10 @@ export function retireStaleStore(drainTotal: number): DesiredStoreState {
   return { diskLost: true, diskLostReason, lifecycle: "draining", drainTotal, drainOrigin: DRAIN_ORIGIN };
 }
 
-/** Reverts {@link retireStaleStore} when the store returns with its current disk after all. Undefined if there is nothing to revert. */
+/**
+ * Reverts {@link retireStaleStore} when the store returns with its current disk after all. Undefined if there is
+ * nothing to revert.
+ */
 export function undoRetirement({ drainOrigin, lifecycle }: StoreView): DesiredStoreState | undefined {
   if (drainOrigin !== DRAIN_ORIGIN || lifecycle !== "draining") return undefined;
   return { diskLost: false, diskLostReason: "", lifecycle: "up", drainTotal: 0, drainOrigin: "" };

@@ -1,4 +1,7 @@
-/** The lifecycle of stores on PD's leader: registration, durable changes of their records, and the step from drained to tombstone. */
+/**
+ * The lifecycle of stores on PD's leader: registration, durable changes of their records, and the step from drained to
+ * tombstone.
+ */
 import { RheaError, type Logger } from "@rhea/common";
 import type { StoreInit } from "@rhea/proto";
 import {
@@ -53,8 +56,8 @@ export class StoreManager {
   }
 
   /**
-   * Registers or updates a store; durable when it resolves. `hasHistory`: it holds or ever held a region. Throws what {@link requireAdmissible} and
-   * {@link MetadataLoss.admit} throw.
+   * Registers or updates a store; durable when it resolves. `hasHistory`: it holds or ever held a region. Throws what
+   * {@link requireAdmissible} and {@link MetadataLoss.admit} throw.
    */
   async putStore(identity: StoreIdentity, hasHistory = false, logEnd = 0): Promise<void> {
     const { stores } = this.#pd.cluster;
@@ -84,8 +87,8 @@ export class StoreManager {
   }
 
   /**
-   * Changes a store's record, first on disk, then in memory, after all earlier changes of that store. `decide` sees the store at that time and
-   * returns the change ({} persists the record as it is), or undefined for none; it may throw.
+   * Changes a store's record, first on disk, then in memory, after all earlier changes of that store. `decide` sees the
+   * store at that time and returns the change ({} persists the record as it is), or undefined for none; it may throw.
    */
   changeStore(storeId: number, decide: (store: StoreView) => DesiredStoreState | undefined): Promise<void> {
     return this.#updateQueue.run(storeId, async () => {
@@ -98,8 +101,8 @@ export class StoreManager {
   }
 
   /**
-   * Durably makes a store a tombstone, after flushing all region metadata. `mayBury` is checked before and after the flush, and may throw; no
-   * peer is placed on the store in between.
+   * Durably makes a store a tombstone, after flushing all region metadata. `mayBury` is checked before and after the
+   * flush, and may throw; no peer is placed on the store in between.
    */
   buryStore(storeId: number, mayBury: (store: StoreView) => boolean): Promise<void> {
     const { stores } = this.#pd.cluster;
@@ -123,8 +126,8 @@ export class StoreManager {
   }
 
   /**
-   * Why the store may still have a peer that PD does not know of; empty if it cannot. `isForced` trusts the persisted record of a region that
-   * has not reported for `maxDownTimeMs`, and treats a disconnected store as dead at once.
+   * Why the store may still have a peer that PD does not know of; empty if it cannot. `isForced` trusts the persisted
+   * record of a region that has not reported for `maxDownTimeMs`, and treats a disconnected store as dead at once.
    */
   removalBlocker(storeId: number, isForced = false): string {
     const nowMs = this.#pd.nowMs();
@@ -172,7 +175,10 @@ export class StoreManager {
     return storeToProto(store, stateForWire(store, this.#pd.nowMs(), this.#pd.cluster.settings));
   }
 
-  /** Persists the position of a store's log. After a restart of the whole cluster, it may be the only way to detect a rolled-back disk. */
+  /**
+   * Persists the position of a store's log. After a restart of the whole cluster, it may be the only way to detect a
+   * rolled-back disk.
+   */
   #saveLogFrame({ storeId, logFrame }: StoreView, nowMs: number): void {
     const saved = this.#savedFrames.get(storeId) ?? { logFrame: 0, atMs: -Infinity };
     if (logFrame === saved.logFrame || nowMs - saved.atMs < SAVE_FRAME_MS) return;

@@ -1,6 +1,6 @@
 /**
- * Serializes the changes of each store's record. Otherwise an earlier write could overwrite a later one on disk, and a drain could be both cancelled
- * and finished.
+ * Serializes the changes of each store's record. Otherwise an earlier write could overwrite a later one on disk, and a
+ * drain could be both cancelled and finished.
  */
 
 const ignore = (): void => undefined;

@@ -1,4 +1,6 @@
-/** Handlers of the store RPCs: list, drain, cancel a drain, remove, report a lost disk, evict leaders and set labels. */
+/**
+ * Handlers of the store RPCs: list, drain, cancel a drain, remove, report a lost disk, evict leaders and set labels.
+ */
 import { RheaError } from "@rhea/common";
 import {
   StoreState,
@@ -144,8 +146,8 @@ function cancelDrainOperations(coordinator: Coordinator, storeId: number): void 
 }
 
 /**
- * Makes a store without regions a tombstone. `force` is needed if it is up (its process is then told to stop), or while some regions are permanently
- * without a leader.
+ * Makes a store without regions a tombstone. `force` is needed if it is up (its process is then told to stop), or while
+ * some regions are permanently without a leader.
  */
 export async function removeStore(coordinator: Coordinator, request: StoreRequest): Promise<StoreResponseInit> {
   const store = requireStore(coordinator, request.storeId);
@@ -186,7 +188,8 @@ export async function reportDiskLost(
 }
 
 /**
- * Overrides the labels that a store registers with, also across its restarts. An empty value removes an override. Other labels are unchanged.
+ * Overrides the labels that a store registers with, also across its restarts. An empty value removes an override. Other
+ * labels are unchanged.
  */
 export async function setStoreLabels(
   coordinator: Coordinator,

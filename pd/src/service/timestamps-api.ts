@@ -8,7 +8,10 @@ import { requireBootstrapped } from "./regions-api.js";
 /** How long a new leader waits for a first store. Longer than stores take to leave a leader that hangs. */
 const STORE_WAIT_MS = 5_000;
 
-/** Waits for a first store: if PD's metadata is lost or stale, only the stores know the upper bound of issued timestamps. */
+/**
+ * Waits for a first store: if PD's metadata is lost or stale, only the stores know the upper bound of issued
+ * timestamps.
+ */
 export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => boolean): Promise<TimestampRange> {
   requireBootstrapped(pd);
   if (pd.restoreGate.state.restore !== null)

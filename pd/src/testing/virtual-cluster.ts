@@ -1,6 +1,6 @@
 /**
- * A PD with simulated stores on virtual time: regions change as raft would let them, every change of members is checked for a live
- * quorum, and every step that PD sends is counted.
+ * A PD with simulated stores on virtual time: regions change as raft would let them, every change of members is checked
+ * for a live quorum, and every step that PD sends is counted.
  */
 import { RheaError, silentLogger } from "@rhea/common";
 import {

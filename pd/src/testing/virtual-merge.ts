@@ -1,4 +1,7 @@
-/** Simulates a merge for PD's tests: both regions enter the merging state, and a moment later the merge commits or rolls back. */
+/**
+ * Simulates a merge for PD's tests: both regions enter the merging state, and a moment later the merge commits or rolls
+ * back.
+ */
 import type { OperationStep } from "@rhea/proto";
 import type { VirtualTime } from "@rhea/testkit";
 import { sharedBoundary, peerOnStore, type RegionPeer } from "../cluster/index.js";

@@ -1,4 +1,7 @@
-/** A simulated region for PD's tests: the state that its raft group would have agreed on. It rejects the steps that raft would. */
+/**
+ * A simulated region for PD's tests: the state that its raft group would have agreed on. It rejects the steps that raft
+ * would.
+ */
 import { PeerRole, StepKind, type OperationStep, type RegionStatsInit } from "@rhea/proto";
 import { toLatin1 } from "@rhea/common";
 import { regionToProto, type RegionPeer } from "../cluster/index.js";

@@ -1,4 +1,7 @@
-/** The timestamp oracle's hybrid clock: physical milliseconds and a logical counter. Pure: the clock readings are passed in. */
+/**
+ * The timestamp oracle's hybrid clock: physical milliseconds and a logical counter. Pure: the clock readings are passed
+ * in.
+ */
 import { TIMESTAMP_LIMITS } from "@rhea/proto";
 
 const PER_MS = 2 ** TIMESTAMP_LIMITS.logicalBits;

@@ -13,7 +13,10 @@ const MOST = TIMESTAMP_LIMITS.count;
 
 const valueOf = ({ physicalMs, logical }: TimestampRange): bigint => (BigInt(physicalMs) << 18n) + BigInt(logical);
 
-/** Members on the same records, each of which believes that it leads. What one reads is as old as its last ReadIndex or write. */
+/**
+ * Members on the same records, each of which believes that it leads. What one reads is as old as its last ReadIndex or
+ * write.
+ */
 function makeGroup() {
   const time = new VirtualTime();
   const records = new Map<string, Uint8Array>();

@@ -1,6 +1,6 @@
 /**
- * The timestamp oracle (TSO). It issues timestamps below a persisted upper bound (the window), and checks for each batch of requests that no other
- * leader has raised that bound.
+ * The timestamp oracle (TSO). It issues timestamps below a persisted upper bound (the window), and checks for each
+ * batch of requests that no other leader has raised that bound.
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { PdTimestampWindow, TIMESTAMP_LIMITS } from "@rhea/proto";
@@ -49,8 +49,9 @@ export class TimestampOracle {
   }
 
   /**
-   * Allocates `count` consecutive timestamps, above all that any oracle allocated before this call. A request that is abandoned while it is queued
-   * takes none and is CANCELLED. Rejects with INVALID_ARGUMENT, SERVER_BUSY, NOT_LEADER, or what the metadata store throws.
+   * Allocates `count` consecutive timestamps, above all that any oracle allocated before this call. A request that is
+   * abandoned while it is queued takes none and is CANCELLED. Rejects with INVALID_ARGUMENT, SERVER_BUSY, NOT_LEADER,
+   * or what the metadata store throws.
    */
   async take(count: number, isWanted = (): boolean => true): Promise<TimestampRange> {
     const max = TIMESTAMP_LIMITS.count;
@@ -100,7 +101,8 @@ export class TimestampOracle {
     const { metadata, scheduler } = this.#options;
     this.#requireOpen();
     await metadata.confirmLeadership();
-    // A ReadIndex also succeeds at a member that has just become a follower. The record shows whether anybody has taken over.
+    // A ReadIndex also succeeds at a member that has just become a follower. The record shows whether anybody has taken
+    // over.
     let recordedMs = await this.#read();
     this.counters.rounds++;
     this.#advance();

@@ -6,7 +6,10 @@ import type { TimestampRange } from "./hybrid-clock.js";
 /** A few hundred responses. */
 const MAX_UNREAD_BYTES = 4096;
 
-/** Answers requests in order, and one per round, so that a stream gains nothing on others by sending many. The first error ends the stream. */
+/**
+ * Answers requests in order, and one per round, so that a stream gains nothing on others by sending many. The first
+ * error ends the stream.
+ */
 export function serveTimestamps(
   stream: RpcStream<TimestampsRequest, TimestampsResponseInit>,
   take: (request: TimestampsRequest, isWanted: () => boolean) => Promise<TimestampRange>,

@@ -18,7 +18,10 @@ const TYPES: readonly ConfChangeType[] = ["addNode", "removeNode", "updateNode",
 const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "jointImplicit", "jointExplicit"];
 const CHANGE_BYTES = 9;
 
-/** Encodes a membership change as the data of a "confChangeV2" entry; a plain "leave the joint configuration" takes no bytes. */
+/**
+ * Encodes a membership change as the data of a "confChangeV2" entry; a plain "leave the joint configuration" takes no
+ * bytes.
+ */
 export function encodeConfChangeV2(change: ConfChangeV2): Uint8Array {
   const { transition, changes, context } = change;
   if (transition === "auto" && changes.length === 0 && context.length === 0) return EMPTY_BYTES;

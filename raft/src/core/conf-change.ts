@@ -194,7 +194,8 @@ class Draft {
     if (pr.isLearner) return;
     this.#remove(id);
     this.progress.set(id, pr);
-    // A peer that still votes in the outgoing half must not be a learner as well: it becomes one when the joint state is left.
+    // A peer that still votes in the outgoing half must not be a learner as well: it becomes one when the joint state
+    // is left.
     if (this.votersOutgoing.has(id)) {
       this.learnersNext.add(id);
     } else {

@@ -4,8 +4,8 @@ import { confChangeOfEntry } from "./conf-change-codec.js";
 import type { Entry } from "./types.js";
 
 /**
- * Returns the bytes an entry counts against size limits: what etcd-io/raft's protobuf encoding of it takes, so that limits mean the
- * same as there.
+ * Returns the bytes an entry counts against size limits: what etcd-io/raft's protobuf encoding of it takes, so that
+ * limits mean the same as there.
  */
 export function entrySize(entry: Entry): number {
   const head = 1 + varintSize(entry.term) + 1 + varintSize(entry.index);

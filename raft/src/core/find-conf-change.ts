@@ -3,7 +3,10 @@ import type { Storage } from "./types.js";
 
 const PAGE_BYTES = 1024 * 1024;
 
-/** Whether a stored entry in [lo, hi) is a membership change. Reads the entries in pages if the storage has no `hasConfChange`. */
+/**
+ * Whether a stored entry in [lo, hi) is a membership change. Reads the entries in pages if the storage has no
+ * `hasConfChange`.
+ */
 export function containsConfChange(
   storage: Pick<Storage, "entries" | "hasConfChange">,
   lo: number,

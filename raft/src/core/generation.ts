@@ -1,6 +1,7 @@
 /**
- * Terms of a group whose configuration was set by force. Such a reset begins a new generation: term = generation * 2^32 + n. Whoever is in
- * a lower generation belongs to a history that was abandoned; docs/internals/raft.md says why the term is the place to keep that.
+ * Terms of a group whose configuration was set by force. Such a reset begins a new generation: term = generation *
+ * 2^32 + n. Whoever is in a lower generation belongs to a history that was abandoned; docs/internals/raft.md says why
+ * the term is the place to keep that.
  */
 import { RheaError } from "@rhea/common";
 

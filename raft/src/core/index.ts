@@ -1,7 +1,8 @@
 /**
- * core: the raft algorithm as a pure state machine, one `RawNode` per peer and group. Inputs are method calls, outputs are values:
- * no I/O, clock, randomness or logging happens in here (randomness is a function of the options, events go to `onEvent`).
- * The host in raft/node calls it, from its Ready cycle and never concurrently. It does not store, send, apply or time anything.
+ * core: the raft algorithm as a pure state machine, one `RawNode` per peer and group. Inputs are method calls, outputs
+ * are values: no I/O, clock, randomness or logging happens in here (randomness is a function of the options, events go
+ * to `onEvent`). The host in raft/node calls it, from its Ready cycle and never concurrently. It does not store, send,
+ * apply or time anything.
  */
 export { RawNode } from "./raw-node.js";
 export type { StepResult } from "./raw-node.js";

@@ -1,17 +1,20 @@
 import { InvariantError } from "@rhea/common";
 import type { SharedLoad } from "./types.js";
 
-/** A window shrinks by this fraction of what other groups have in flight to the same process, so 4 full windows close all others. */
+/**
+ * A window shrinks by this fraction of what other groups have in flight to the same process, so 4 full windows close
+ * all others.
+ */
 const SHARED_LOAD_RATIO = 1 / 4;
 /**
- * Scales the byte limit for a message that must be sent although other groups have closed the window. The limit starts at half this fraction of the
- * window, and falls to zero as their inflight bytes double.
+ * Scales the byte limit for a message that must be sent although other groups have closed the window. The limit starts
+ * at half this fraction of the window, and falls to zero as their inflight bytes double.
  */
 const RESERVE_RATIO = 1 / 32;
 
 /**
- * The sliding window of append messages sent to one follower and not yet acknowledged: a ring of (last index, bytes), which
- * grows on demand because most followers never come near the limit.
+ * The sliding window of append messages sent to one follower and not yet acknowledged: a ring of (last index, bytes),
+ * which grows on demand because most followers never come near the limit.
  */
 export class Inflights {
   readonly #maxMsgs: number;

@@ -1,7 +1,7 @@
 /**
- * A leader's right to answer reads on its own for a while. It runs from the start of a heartbeat round that a quorum answered,
- * because none of those that answered votes for anybody else within an election timeout of it (thesis 6.4.1). Times are ticks of the
- * leader's own count. Rounds carry the numbers of `ReadOnlyQueue`.
+ * A leader's right to answer reads on its own for a while. It runs from the start of a heartbeat round that a quorum
+ * answered, because none of those that answered votes for anybody else within an election timeout of it (thesis 6.4.1).
+ * Times are ticks of the leader's own count. Rounds carry the numbers of `ReadOnlyQueue`.
  */
 export class Lease {
   readonly #ticks: number;
@@ -11,9 +11,10 @@ export class Lease {
   #until = 0;
 
   /**
-   * Derives the length from the voters' election timeout. Ticks come up to half a tick late (after that the host ends the lease), so a lease of
-   * n lasts up to n + 0.5, while a voter may count e ticks within e - 1.5: the first right after the heartbeat and late, the last in time. With
-   * clocks that differ by a tenth, (n + 0.5) * 1.1 must not exceed e - 1.5.
+   * Derives the length from the voters' election timeout. Ticks come up to half a tick late (after that the host ends
+   * the lease), so a lease of n lasts up to n + 0.5, while a voter may count e ticks within e - 1.5: the first right
+   * after the heartbeat and late, the last in time. With clocks that differ by a tenth, (n + 0.5) * 1.1 must not exceed
+   * e - 1.5.
    */
   constructor(electionTick: number) {
     this.#ticks = Math.floor((electionTick - 1.5) / 1.1 - 0.5);

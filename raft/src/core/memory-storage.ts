@@ -5,8 +5,8 @@ import { EMPTY_CONF_STATE } from "./tracker.js";
 import { NO_LIMIT, type ConfState, type Entry, type HardState, type Snapshot, type Storage } from "./types.js";
 
 /**
- * Stores a group's log in memory: for tests, and as the reference of what `Storage` means. Entries from `firstIndex` on are kept;
- * the position before the first is remembered with its term.
+ * Stores a group's log in memory: for tests, and as the reference of what `Storage` means. Entries from `firstIndex` on
+ * are kept; the position before the first is remembered with its term.
  */
 export class MemoryStorage implements Storage {
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };

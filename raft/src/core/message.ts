@@ -3,14 +3,20 @@ import { NO_PEER, type Entry, type Message, type MessageType, type PeerId } from
 /** The shared empty list for messages without entries. */
 export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 
-/** The context of an empty append that only announces the commit index. A follower responds only to reject it; older builds always respond. */
+/**
+ * The context of an empty append that only announces the commit index. A follower responds only to reject it; older
+ * builds always respond.
+ */
 export const COMMIT_ANNOUNCEMENT: Uint8Array = Uint8Array.of(1);
 
 export function isCommitAnnouncement({ type, context }: Message): boolean {
   return type === "app" && context?.length === 1 && context[0] === COMMIT_ANNOUNCEMENT[0];
 }
 
-/** Builds a message; what is not given is 0, false, empty or absent. All messages have one shape, which keeps the hot path fast. */
+/**
+ * Builds a message; what is not given is 0, false, empty or absent. All messages have one shape, which keeps the hot
+ * path fast.
+ */
 export function makeMessage(
   fields: Partial<Message> & Pick<Message, "type">,
   from: PeerId = fields.from ?? NO_PEER,

@@ -25,8 +25,8 @@ export const TRANSFER_CONTEXT: Uint8Array = Buffer.from("CampaignTransfer");
 const NO_PRIORITIES: ReadonlyMap<PeerId, number> = new Map();
 
 /**
- * The state of one peer and its transitions between roles. The steps of each role (step-leader, step-candidate, step-follower) work on it,
- * and `Raft` adds what drives them.
+ * The state of one peer and its transitions between roles. The steps of each role (step-leader, step-candidate,
+ * step-follower) work on it, and `Raft` adds what drives them.
  */
 export class Peer {
   readonly config: ResolvedRaftConfig;
@@ -43,16 +43,21 @@ export class Peer {
   /** Messages that may be sent at once. Invariant: none is addressed to this peer. */
   msgs: Message[] = [];
   /**
-   * Messages that may be sent only once all state so far (term, vote, entries, snapshot, including writes in progress) is
-   * durable: append and vote responses, refusals too, and the acknowledgements of a leader or candidate to itself.
+   * Messages that may be sent only once all state so far (term, vote, entries, snapshot, including writes in progress)
+   * is durable: append and vote responses, refusals too, and the acknowledgements of a leader or candidate to itself.
    */
   msgsAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
   readonly reads = new ReadOnlyQueue();
-  /** Reads that arrived before this leader committed an entry of its own term; until then it cannot know the commit index. */
+  /**
+   * Reads that arrived before this leader committed an entry of its own term; until then it cannot know the commit
+   * index.
+   */
   postponedReads: Message[] = [];
   leadTransferee: PeerId = NO_PEER;
-  /** Whether this leader has told another peer to campaign at once, which makes leases unsafe for the rest of the term. */
+  /**
+   * Whether this leader has told another peer to campaign at once, which makes leases unsafe for the rest of the term.
+   */
   leaseForfeited = false;
   /** Present only if lease reads are configured. */
   readonly lease: Lease | undefined;
@@ -62,11 +67,20 @@ export class Peer {
   priorities: ReadonlyMap<PeerId, number> = NO_PRIORITIES;
   /** The number of election timeouts since this peer last knew a leader; counted only by peers with a priority. */
   timeoutsWithoutLeader = 0;
-  /** Whether this peer has run before, in which case it may have promised a leader not to vote within an election timeout of its last heartbeat. */
+  /**
+   * Whether this peer has run before, in which case it may have promised a leader not to vote within an election
+   * timeout of its last heartbeat.
+   */
   protected readonly hasRunBefore: boolean;
-  /** Invariant: at or beyond the index of the last membership change not applied; further changes wait until it is applied. */
+  /**
+   * Invariant: at or beyond the index of the last membership change not applied; further changes wait until it is
+   * applied.
+   */
   pendingConfIndex = 0;
-  /** Commits up to this index are announced to followers at once. Later ones are piggybacked on the next append or heartbeat. */
+  /**
+   * Commits up to this index are announced to followers at once. Later ones are piggybacked on the next append or
+   * heartbeat.
+   */
   eagerCommitIndex = 0;
   /** The leader's estimate, never too high, of the payload bytes in its uncommitted tail. */
   uncommittedBytes = 0;
@@ -224,13 +238,18 @@ export class Peer {
     return self !== undefined && !self.isLearner && this.log.unstable.snapshot === undefined;
   }
 
-  /** Whether this peer has yet to apply a forced reset of the group: it would campaign in an abandoned configuration. */
+  /**
+   * Whether this peer has yet to apply a forced reset of the group: it would campaign in an abandoned configuration.
+   */
   #lacksReset(): boolean {
     const { log, term } = this;
     return term >= FIRST_RESET_TERM && generationOf(log.term(log.applied)) !== generationOf(term);
   }
 
-  /** Moves the commit index as far as a quorum allows; only entries of the current term commit by counting (thesis 3.6.2). */
+  /**
+   * Moves the commit index as far as a quorum allows; only entries of the current term commit by counting (thesis
+   * 3.6.2).
+   */
   maybeCommit(): boolean {
     return this.log.maybeCommit(this.tracker.committedIndex(), this.term);
   }

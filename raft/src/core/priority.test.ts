@@ -14,7 +14,10 @@ function groupOf(...priorities: readonly number[]): Group {
   return group;
 }
 
-/** Advances the clock for all peers but those that are down, up to `rounds` longest election timeouts; returns who leads then. */
+/**
+ * Advances the clock for all peers but those that are down, up to `rounds` longest election timeouts; returns who leads
+ * then.
+ */
 function electedWithin(group: Group, rounds: number, ...down: readonly PeerId[]): PeerId | undefined {
   group.passes = (m) => !down.includes(m.from) && !down.includes(m.to);
   for (let tick = 0; tick < rounds * 20; tick++) {
@@ -53,7 +56,8 @@ describe("election priority", () => {
   it("asks for the highest again once there was a leader", () => {
     const group = groupOf(100, 60, 40);
     assert.equal(electedWithin(group, 8, 1), 2);
-    // The first choice is back, and follows; when the leader dies, it is the one to succeed although others wait no longer than it does.
+    // The first choice is back, and follows; when the leader dies, it is the one to succeed although others wait no
+    // longer than it does.
     electedWithin(group, 1);
     assert.equal(group.raw(1).basicStatus().lead, 2);
     assert.equal(electedWithin(group, 1, 2), 1);

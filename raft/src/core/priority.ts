@@ -10,8 +10,9 @@ const MIN_PRIORITY = 1;
 const MIN_DECAY = 10;
 
 /**
- * Returns the priority that a peer needs to campaign: the voters' highest, which decays by a fifth, but by 10 at least, with every second
- * election timeout that brought no leader, so that a group whose first choices are dead elects another (as JRaft does).
+ * Returns the priority that a peer needs to campaign: the voters' highest, which decays by a fifth, but by 10 at least,
+ * with every second election timeout that brought no leader, so that a group whose first choices are dead elects
+ * another (as JRaft does).
  */
 export function targetPriority(highest: number, timeouts: number): number {
   let target = highest;

@@ -3,8 +3,8 @@ import type { Inflights } from "./inflights.js";
 import type { PeerId, ProgressState, ProgressStatus } from "./types.js";
 
 /**
- * What a leader knows about one peer. The leader probes (one append per heartbeat interval) until it knows where the logs
- * match, then streams entries without waiting, and does neither while a snapshot is in flight.
+ * What a leader knows about one peer. The leader probes (one append per heartbeat interval) until it knows where the
+ * logs match, then streams entries without waiting, and does neither while a snapshot is in flight.
  */
 export class Progress {
   readonly id: PeerId;

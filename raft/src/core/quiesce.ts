@@ -3,7 +3,10 @@ import { isJoint } from "./tracker.js";
 import type { Peer } from "./peer.js";
 import type { PeerId } from "./types.js";
 
-/** Whether nothing is pending: all entries are stored, committed and applied, and no read, transfer or membership change is in progress. */
+/**
+ * Whether nothing is pending: all entries are stored, committed and applied, and no read, transfer or membership change
+ * is in progress.
+ */
 export function isSettled(r: Peer): boolean {
   const { log, tracker } = r;
   const last = log.lastIndex();
@@ -45,8 +48,9 @@ export function isElectionDue(r: Peer): boolean {
 }
 
 /**
- * Resumes a quiesced peer. A follower has not heard from its leader for `ticks`. A leader sent its last heartbeat `ticks` ago, and starts a new quorum
- * check with all followers inactive. The peer must have been settled and untouched since.
+ * Resumes a quiesced peer. A follower has not heard from its leader for `ticks`. A leader sent its last heartbeat
+ * `ticks` ago, and starts a new quorum check with all followers inactive. The peer must have been settled and untouched
+ * since.
  */
 export function resume(r: Peer, ticks: number): void {
   r.ticks += ticks;

@@ -2,7 +2,10 @@
 
 import type { PeerId } from "./types.js";
 
-/** The committed index of an empty set of voters. It never holds back a commit, so one half of a joint quorum may be empty. */
+/**
+ * The committed index of an empty set of voters. It never holds back a commit, so one half of a joint quorum may be
+ * empty.
+ */
 export const EMPTY_QUORUM_INDEX: number = Number.MAX_SAFE_INTEGER;
 
 /** The outcome of an election so far. */
@@ -13,7 +16,8 @@ export interface AckedIndexer {
   ackedIndex(id: PeerId): number;
 }
 
-// Holds the indexes of one computation while they are sorted: nothing here is re-entrant, and this runs once per acknowledgement.
+// Holds the indexes of one computation while they are sorted: nothing here is re-entrant, and this runs once per
+// acknowledgement.
 const scratch: number[] = [];
 
 /** Returns the highest index that a majority of `voters` has acknowledged. Allocates nothing. */

@@ -113,7 +113,10 @@ export class RaftLog {
     return own < 0 ? term > this.term(this.firstIndex() - 1) : own !== term;
   }
 
-  /** Appends a leader's entries after (previousIndex, previousTerm) and returns the last index covered, or -1 when the logs do not match there. */
+  /**
+   * Appends a leader's entries after (previousIndex, previousTerm) and returns the last index covered, or -1 when the
+   * logs do not match there.
+   */
   maybeAppend(previousIndex: number, previousTerm: number, commit: number, entries: readonly Entry[]): number {
     if (!this.matchesTerm(previousIndex, previousTerm)) return -1;
     const last = previousIndex + entries.length;
@@ -147,8 +150,8 @@ export class RaftLog {
   }
 
   /**
-   * Finds the highest position at or before `index` whose term is no higher than `term`, or is unknown (then term is 0): the best
-   * guess where another log, known to have `term` at `index`, matches this one.
+   * Finds the highest position at or before `index` whose term is no higher than `term`, or is unknown (then term is
+   * 0): the best guess where another log, known to have `term` at `index`, matches this one.
    */
   findConflictByTerm(index: number, term: number): LogPosition {
     for (let at = index; at > 0; at--) {

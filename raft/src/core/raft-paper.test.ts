@@ -1,4 +1,7 @@
-/** Goes through the raft paper ("In Search of an Understandable Consensus Algorithm", extended version) section by section. */
+/**
+ * Goes through the raft paper ("In Search of an Understandable Consensus Algorithm", extended version) section by
+ * section.
+ */
 import assert from "node:assert/strict";
 import { makeMessage } from "./message.js";
 import { Group, led, texts, type GroupOptions } from "./testing/group.js";
@@ -215,7 +218,10 @@ describe("raft paper 5.4.1: election restriction", () => {
 });
 
 describe("raft paper 5.4.2: committing entries from previous terms", () => {
-  /** Leads to figure 8 (c): peer 1 leads term 4 and knows its entry of term 2 on a majority; peer 5 has one of term 3 in its place. */
+  /**
+   * Leads to figure 8 (c): peer 1 leads term 4 and knows its entry of term 2 on a majority; peer 5 has one of term 3 in
+   * its place.
+   */
   function figure8(): Group {
     const group = new Group({ voters: [1, 2, 3, 4, 5], maxSizePerMsg: 0 });
     const among =
@@ -232,8 +238,8 @@ describe("raft paper 5.4.2: committing entries from previous terms", () => {
       [2, 3, 5].map((id) => termsOf(group, id)),
       [[1, 2], [1], [1, 3]],
     );
-    // (c) It crashes; peer 1 comes back, is elected for term 4 and continues replicating the entry of term 2, but none of term 4: that one
-    // is lost but for the first, whose refusal shows that the peer lacks the older one.
+    // (c) It crashes; peer 1 comes back, is elected for term 4 and continues replicating the entry of term 2, but none
+    // of term 4: that one is lost but for the first, whose refusal shows that the peer lacks the older one.
     group.restart(1);
     group.restart(5);
     group.passes = (m) => isVoting(m) && among(1, 2, 3, 4)(m);

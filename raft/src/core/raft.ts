@@ -18,11 +18,14 @@ const BEAT = makeMessage({ type: "beat" });
 const CHECK_QUORUM = makeMessage({ type: "checkQuorum" });
 
 /**
- * The consensus algorithm (Ongaro's thesis): what ticks, messages and membership changes do to a peer. Terms and votes are checked here, in
- * every role; the rest goes to the role's step. Hosts use it through `RawNode`.
+ * The consensus algorithm (Ongaro's thesis): what ticks, messages and membership changes do to a peer. Terms and votes
+ * are checked here, in every role; the rest goes to the role's step. Hosts use it through `RawNode`.
  */
 export class Raft extends Peer {
-  /** Advances the clock by one tick. `mayCampaign` false: an election timeout waits for a later tick, while this peer is free to vote for others. */
+  /**
+   * Advances the clock by one tick. `mayCampaign` false: an election timeout waits for a later tick, while this peer is
+   * free to vote for others.
+   */
   tick(mayCampaign = true): void {
     this.ticks++;
     this.electionElapsed++;
@@ -162,15 +165,15 @@ export class Raft extends Peer {
       // continue.
       this.emit?.({ kind: "lowerTermIgnored", term: this.term, type: m.type, from: m.from, messageTerm: m.term });
     } else if ((this.config.checkQuorum || this.config.preVote) && (m.type === "heartbeat" || m.type === "app")) {
-      // This peer may have raised its term while it was cut off, and now neither wins elections nor follows: let the leader know the
-      // term. (Without checkQuorum and preVote its vote requests would do that.)
+      // This peer may have raised its term while it was cut off, and now neither wins elections nor follows: let the
+      // leader know the term. (Without checkQuorum and preVote its vote requests would do that.)
       this.send({ type: "appResp", to: m.from });
     } else if (m.type === "preVote") {
       this.emit?.({ kind: "voteRejected", ...this.#voteDetails(m) });
       this.send({ type: "preVoteResp", to: m.from, term: this.term, reject: true });
     } else if (m.type === "storageAppendResp") {
-      // Entries written in an earlier term may have been replaced since, with their replacement still being written: they do not
-      // count as stable. A snapshot holds committed state and does.
+      // Entries written in an earlier term may have been replaced since, with their replacement still being written:
+      // they do not count as stable. A snapshot holds committed state and does.
       if (m.index !== 0)
         this.emit?.({ kind: "staleAppendRespIgnored", term: this.term, type: m.type, messageTerm: m.term });
       if (m.snapshot !== undefined) this.#appliedSnapshot(m.snapshot);
@@ -179,7 +182,10 @@ export class Raft extends Peer {
     }
   }
 
-  /** Casts or refuses a vote. Learners vote too: the candidate may know of a promotion that this peer has not learned of yet. */
+  /**
+   * Casts or refuses a vote. Learners vote too: the candidate may know of a promotion that this peer has not learned of
+   * yet.
+   */
   #handleVoteRequest(m: Message): void {
     const canVote =
       this.vote === m.from ||

@@ -28,8 +28,8 @@ import type {
 } from "./types.js";
 
 /**
- * The outcome of stepping a message: "localMessage" and "unknownPeer" were ignored (only the host may send it; it answers something but
- * its sender is no member), "proposalDropped" is a forwarded proposal that did not enter the log.
+ * The outcome of stepping a message: "localMessage" and "unknownPeer" were ignored (only the host may send it; it
+ * answers something but its sender is no member), "proposalDropped" is a forwarded proposal that did not enter the log.
  */
 export type StepResult = "ok" | "localMessage" | "unknownPeer" | "proposalDropped";
 
@@ -37,8 +37,8 @@ const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 const NO_READS: readonly ReadState[] = Object.freeze([]);
 
 /**
- * One peer of one group, driven by its host: inputs go in through the methods, what to do comes out of `ready()`. Nothing
- * happens by itself, nothing is awaited, and no method may be called from within another's callback.
+ * One peer of one group, driven by its host: inputs go in through the methods, what to do comes out of `ready()`.
+ * Nothing happens by itself, nothing is awaited, and no method may be called from within another's callback.
  */
 export class RawNode {
   readonly #raft: Raft;
@@ -51,7 +51,8 @@ export class RawNode {
 
   /**
    * Starts a peer from what its storage holds.
-   * @throws RheaError INVALID_CONFIG when an option is out of range; InvariantError when the stored state contradicts itself.
+   * @throws RheaError INVALID_CONFIG when an option is out of range; InvariantError when the stored state contradicts
+   *   itself.
    */
   constructor(config: RaftConfig) {
     this.#raft = new Raft(config);
@@ -73,8 +74,8 @@ export class RawNode {
   }
 
   /**
-   * Advances the clock by one tick; allocates nothing unless something is due. `mayCampaign` false: an election timeout that is due waits for a later tick,
-   * and this peer votes for others meanwhile.
+   * Advances the clock by one tick; allocates nothing unless something is due. `mayCampaign` false: an election timeout
+   * that is due waits for a later tick, and this peer votes for others meanwhile.
    */
   tick(mayCampaign = true): void {
     this.#raft.tick(mayCampaign);
@@ -120,8 +121,8 @@ export class RawNode {
   }
 
   /**
-   * Resumes a quiesced peer, in place of the skipped ticks: a follower last heard from its leader `ticks` ago; a leader sent its last heartbeat `ticks`
-   * ago and starts a new quorum check.
+   * Resumes a quiesced peer, in place of the skipped ticks: a follower last heard from its leader `ticks` ago; a leader
+   * sent its last heartbeat `ticks` ago and starts a new quorum check.
    */
   resume(ticks: number): void {
     resume(this.#raft, ticks);
@@ -144,8 +145,9 @@ export class RawNode {
   }
 
   /**
-   * Proposes entries that get consecutive indexes, all or none. Returns the first one's index, or 0 when they went to the leader.
-   * Unless they are urgent, followers learn that they are committed with the next append or heartbeat, or when one of them reads.
+   * Proposes entries that get consecutive indexes, all or none. Returns the first one's index, or 0 when they went to
+   * the leader. Unless they are urgent, followers learn that they are committed with the next append or heartbeat, or
+   * when one of them reads.
    * @throws ProposalDroppedError when they certainly did not enter the log here.
    */
   proposeMany(datas: readonly Uint8Array[], isUrgent = true): number {
@@ -166,8 +168,9 @@ export class RawNode {
 
   /**
    * Proposes a membership change. Returns its index, or 0 when it went to the leader.
-   * @throws ProposalDroppedError like `propose`; RheaError CONF_CHANGE_BUSY when another change may be in the log unapplied, or
-   * OPERATION_REFUSED when the change does not fit the membership: then an empty entry took its place in the log.
+   * @throws ProposalDroppedError like `propose`; RheaError CONF_CHANGE_BUSY when another change may be in the log
+   *   unapplied, or OPERATION_REFUSED when the change does not fit the membership: then an empty entry took its place
+   *   in the log.
    */
   proposeConfChange(change: ConfChange | ConfChangeV2): number {
     const type: EntryType = "changes" in change ? "confChangeV2" : "confChange";
@@ -192,8 +195,10 @@ export class RawNode {
   }
 
   /**
-   * Takes a committed membership change into effect. The host calls it when it applies such an entry, or not at all if it rejects it.
-   * @throws RheaError OPERATION_REFUSED when the change does not fit the membership, which validation at proposal time prevents.
+   * Takes a committed membership change into effect. The host calls it when it applies such an entry, or not at all if
+   * it rejects it.
+   * @throws RheaError OPERATION_REFUSED when the change does not fit the membership, which validation at proposal time
+   *   prevents.
    */
   applyConfChange(change: ConfChangeV2): ConfState {
     return this.#raft.applyConfChange(change);
@@ -267,8 +272,9 @@ export class RawNode {
   }
 
   /**
-   * Asks for an index that is safe to read at; the response comes as a read state with `requestCtx` once leadership is proven. It is lost
-   * without notice when the leader changes or is unknown, so the caller repeats after a while. Contexts need not be unique.
+   * Asks for an index that is safe to read at; the response comes as a read state with `requestCtx` once leadership is
+   * proven. It is lost without notice when the leader changes or is unknown, so the caller repeats after a while.
+   * Contexts need not be unique.
    */
   readIndex(requestCtx: Uint8Array): void {
     this.#raft.step(
@@ -277,8 +283,9 @@ export class RawNode {
   }
 
   /**
-   * Ends the lease of a leader with lease reads: for hosts that notice that time passed without ticks (a stalled loop, a machine that
-   * slept, a disk that did not answer). Reads go the safe way until a quorum answers a heartbeat sent after this call. Never harmful.
+   * Ends the lease of a leader with lease reads: for hosts that notice that time passed without ticks (a stalled loop,
+   * a machine that slept, a disk that did not answer). Reads go the safe way until a quorum answers a heartbeat sent
+   * after this call. Never harmful.
    */
   voidLease(): void {
     this.#raft.lease?.void();
@@ -301,12 +308,18 @@ export class RawNode {
     this.#raft.priorities = priorities;
   }
 
-  /** Asks the leader (this peer or another) to transfer leadership to `transferee`, a voter; it has one election timeout to succeed. */
+  /**
+   * Asks the leader (this peer or another) to transfer leadership to `transferee`, a voter; it has one election timeout
+   * to succeed.
+   */
   transferLeader(transferee: PeerId): void {
     this.#raft.step(makeMessage({ type: "transferLeader", from: transferee }));
   }
 
-  /** Makes a follower forget its leader, so that it votes at once: for hosts that know that the leader is dead. Not with lease reads. */
+  /**
+   * Makes a follower forget its leader, so that it votes at once: for hosts that know that the leader is dead. Not with
+   * lease reads.
+   */
   forgetLeader(): void {
     this.#raft.step(makeMessage({ type: "forgetLeader" }));
   }
@@ -316,22 +329,33 @@ export class RawNode {
     this.#raft.step(makeMessage({ type: "unreachable", from: id }));
   }
 
-  /** Reports how sending a snapshot to `id` ended; must be called after every `snap` message, else replication to it stays paused. */
+  /**
+   * Reports how sending a snapshot to `id` ended; must be called after every `snap` message, else replication to it
+   * stays paused.
+   */
   reportSnapshot(id: PeerId, status: "finish" | "failure"): void {
     this.#raft.step(makeMessage({ type: "snapStatus", from: id, reject: status === "failure" }));
   }
 
-  /** Steps down silently. For a peer that is shut down, so that its inflight bytes no longer count against other groups. */
+  /**
+   * Steps down silently. For a peer that is shut down, so that its inflight bytes no longer count against other groups.
+   */
   close(): void {
     this.#raft.becomeFollower(this.#raft.term, NO_PEER);
   }
 
-  /** Returns the first committed index that an append of a present leader contradicts; 0: none. Such a message must not be stepped. */
+  /**
+   * Returns the first committed index that an append of a present leader contradicts; 0: none. Such a message must not
+   * be stepped.
+   */
   findFork({ type, term, index, logTerm, entries }: Message): number {
     return type === "app" && term >= this.#raft.term ? this.#raft.log.findFork(index, logTerm, entries) : 0;
   }
 
-  /** Returns the index up to which entries may leave the cache: this peer has applied them, and if it leads, all peers have them. */
+  /**
+   * Returns the index up to which entries may leave the cache: this peer has applied them, and if it leads, all peers
+   * have them.
+   */
   spentIndex(): number {
     const r = this.#raft;
     let index = r.log.applied;
@@ -367,7 +391,9 @@ export class RawNode {
     };
   }
 
-  /** Overrides the election timeout, in ticks, until the role next changes: for tests that must not depend on chance. */
+  /**
+   * Overrides the election timeout, in ticks, until the role next changes: for tests that must not depend on chance.
+   */
   setRandomizedElectionTimeout(ticks: number): void {
     this.#raft.randomizedElectionTimeout = ticks;
   }
@@ -453,9 +479,10 @@ export class RawNode {
   }
 
   /**
-   * Builds the acknowledgement that everything up to the log's end is stored. It carries the term: a later term means that a newer
-   * write may replace these entries, so they must stay in the unstable log although (index, term) may match again by then. Such
-   * acknowledgements are dropped; so every later one, even of a write without entries, acknowledges the whole tail again.
+   * Builds the acknowledgement that everything up to the log's end is stored. It carries the term: a later term means
+   * that a newer write may replace these entries, so they must stay in the unstable log although (index, term) may
+   * match again by then. Such acknowledgements are dropped; so every later one, even of a write without entries,
+   * acknowledges the whole tail again.
    */
   #storageAppendResp(snapshot: Snapshot | undefined): Message {
     const r = this.#raft;

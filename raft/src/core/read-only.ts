@@ -28,9 +28,9 @@ export function decodeReadSequence(context: Uint8Array | undefined): number {
 }
 
 /**
- * Holds a leader's pending reads (thesis 6.4). Every read gets the next number of a sequence that never repeats within a term; peers
- * echo the highest they were asked. An echo confirms that read and all before it, so what a quorum has echoed may be answered.
- * Callers' own contexts play no part: two reads with one context stay two reads.
+ * Holds a leader's pending reads (thesis 6.4). Every read gets the next number of a sequence that never repeats within
+ * a term; peers echo the highest they were asked. An echo confirms that read and all before it, so what a quorum has
+ * echoed may be answered. Callers' own contexts play no part: two reads with one context stay two reads.
  */
 export class ReadOnlyQueue implements AckedIndexer {
   #pending: PendingRead[] = [];

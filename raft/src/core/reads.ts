@@ -6,7 +6,10 @@ import { announceCommitTo, broadcastHeartbeat } from "./replication.js";
 import { NO_PEER, type Message, type PeerId } from "./types.js";
 import type { Peer } from "./peer.js";
 
-/** Serves a read on the leader: at once if leadership is already confirmed, else after a round of heartbeats (thesis 6.4). */
+/**
+ * Serves a read on the leader: at once if leadership is already confirmed, else after a round of heartbeats (thesis
+ * 6.4).
+ */
 export function handleRead(r: Peer, m: Message): void {
   // Only an entry of its own term tells a new leader which entries of its predecessors are committed.
   if (!r.hasCommittedInTerm()) {
@@ -24,8 +27,9 @@ export function handleRead(r: Peer, m: Message): void {
 }
 
 /**
- * Whether the leader and the peer that asked are a quorum. The reader accepts the response only if its own term is no higher, which proves
- * what its response to a heartbeat would: it had not voted in a later term when the read began. A peer that forwards the request does not count.
+ * Whether the leader and the peer that asked are a quorum. The reader accepts the response only if its own term is no
+ * higher, which proves what its response to a heartbeat would: it had not voted in a later term when the read began. A
+ * peer that forwards the request does not count.
  */
 function isQuorumWithReader(r: Peer, reader: PeerId): boolean {
   if (!r.config.countReaderInQuorum || reader === NO_PEER) return false;

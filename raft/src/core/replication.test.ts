@@ -16,7 +16,10 @@ function behindSnapshot(): Group {
   return group;
 }
 
-/** Leads to the raft paper's figure 8 (d): peer 1 leads term 4 and has brought its entry of term 2 to a majority, but none of term 4. */
+/**
+ * Leads to the raft paper's figure 8 (d): peer 1 leads term 4 and has brought its entry of term 2 to a majority, but
+ * none of term 4.
+ */
 function figureEight(): Group {
   const group = led({ voters: [1, 2, 3], maxSizePerMsg: 0 });
   group.isolate(1);
@@ -27,7 +30,8 @@ function figureEight(): Group {
   group.elect(2);
   group.elect(1);
   assert.equal(group.raw(1).basicStatus().term, 4);
-  // Its first append tells peer 1 that peer 3 lacks the old entry; then that one gets through (one entry per message), the next not.
+  // Its first append tells peer 1 that peer 3 lacks the old entry; then that one gets through (one entry per message),
+  // the next not.
   let probes = 0;
   group.passes = (m) => m.to !== 2 && m.from !== 2 && (!m.entries.some((e) => e.term === 4) || probes++ === 0);
   group.beat(1);

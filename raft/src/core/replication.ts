@@ -15,7 +15,9 @@ export function sendAppend(r: Peer, pr: Progress): void {
   maybeSendAppend(r, pr, true);
 }
 
-/** The entries sent to the previous peer of a broadcast. Peers with the same next index and byte limit share the array. */
+/**
+ * The entries sent to the previous peer of a broadcast. Peers with the same next index and byte limit share the array.
+ */
 interface SharedBatch {
   next: number;
   maxBytes: number;
@@ -24,8 +26,8 @@ interface SharedBatch {
 }
 
 /**
- * Sends what a peer lacks, as entries or as a snapshot; returns whether anything was sent. `sendIfEmpty` allows an append without entries.
- * `sent` lets peers share: only between calls in which the log does not change.
+ * Sends what a peer lacks, as entries or as a snapshot; returns whether anything was sent. `sendIfEmpty` allows an
+ * append without entries. `sent` lets peers share: only between calls in which the log does not change.
  */
 export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sent?: SharedBatch): boolean {
   if (pr.isPaused) return false;
@@ -61,7 +63,10 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
   return true;
 }
 
-/** Sends appends to all other peers. After a commit, an empty one goes only to peers that do not know that an urgent entry is committed. */
+/**
+ * Sends appends to all other peers. After a commit, an empty one goes only to peers that do not know that an urgent
+ * entry is committed.
+ */
 export function broadcastAppend(r: Peer, isForCommit = false): void {
   const sent: SharedBatch = { next: 0, maxBytes: 0, entries: NO_ENTRIES, payload: 0 };
   for (const pr of r.tracker.members)
@@ -100,7 +105,10 @@ function sendCommit(r: Peer, pr: Progress): void {
   r.send({ type: "app", to: pr.id, index, logTerm: term, commit: pr.sentCommit, context: COMMIT_ANNOUNCEMENT });
 }
 
-/** Sends heartbeats to all other peers; they carry the newest pending read, so that each renews the proof for all of them. */
+/**
+ * Sends heartbeats to all other peers; they carry the newest pending read, so that each renews the proof for all of
+ * them.
+ */
 export function broadcastHeartbeat(r: Peer): void {
   const sequence = r.lease === undefined ? r.reads.lastPending : beginLeaseRound(r, r.lease);
   const context = sequence === 0 ? undefined : encodeReadSequence(sequence);

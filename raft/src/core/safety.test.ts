@@ -45,7 +45,8 @@ class Watch {
       const { id: peer, raw, applied, reads, storage } = member;
       const { term, state, commit } = raw.basicStatus();
       if (state === "leader" && this.#leaders.get(term) !== raw) {
-        // Not the same peer after a restart either: it would write other entries under the same indexes and the same term.
+        // Not the same peer after a restart either: it would write other entries under the same indexes and the same
+        // term.
         assert.ok(!this.#leaders.has(term), `term ${term} is led a second time, by peer ${peer}`);
         this.#leaders.set(term, raw);
         this.#checkCompleteness(member, term);
@@ -171,8 +172,9 @@ function run(group: Group, watch: Watch, s: Step, n: number): void {
 }
 
 /**
- * Says whether somebody needs the vote of a peer that was removed, which the protocol cannot help: a leader of two that removes itself and
- * is deposed before the other hears that this is committed refuses its vote forever if its log is longer. Hosts transfer leadership first.
+ * Says whether somebody needs the vote of a peer that was removed, which the protocol cannot help: a leader of two that
+ * removes itself and is deposed before the other hears that this is committed refuses its vote forever if its log is
+ * longer. Hosts transfer leadership first.
  */
 function isHeldUpByRemoved(group: Group): boolean {
   const confs = new Map([...group.members].map(([peer, { raw }]) => [peer, raw.status().confState]));

@@ -63,7 +63,8 @@ export function handleAppend(r: Peer, m: Message): void {
     leaderPrevious: { index: m.index, term: m.logTerm },
     from: m.from,
   });
-  // All terms in the leader's log up to m.index are at most m.logTerm, so positions with higher terms here cannot match: skip them.
+  // All terms in the leader's log up to m.index are at most m.logTerm, so positions with higher terms here cannot
+  // match: skip them.
   const hint = log.findConflictByTerm(Math.min(m.index, log.lastIndex()), m.logTerm);
   r.send({ type: "appResp", to: m.from, index: m.index, reject: true, rejectHint: hint.index, logTerm: hint.term });
 }

@@ -71,7 +71,10 @@ function checkQuorum(r: Peer): void {
   }
 }
 
-/** Inflight bytes to an inactive peer must not shrink other groups' windows forever. A heartbeat response resumes replication. */
+/**
+ * Inflight bytes to an inactive peer must not shrink other groups' windows forever. A heartbeat response resumes
+ * replication.
+ */
 function dropInflights(pr: Progress): void {
   if (pr.state === "replicate") pr.becomeProbe();
   else pr.inflights.reset();
@@ -111,14 +114,15 @@ function whyRefuseConfChange(r: Peer, change: ConfChangeV2): string | undefined 
   const leaves = change.changes.length === 0;
   if (isJoint(r.tracker.conf) && !leaves) return "must transition out of joint config first";
   if (!isJoint(r.tracker.conf) && leaves) return "not in joint state; refusing empty conf change";
-  // Nothing is pending, so this is the membership the change will meet; once in the log it would stop every peer that applies it.
+  // Nothing is pending, so this is the membership the change will meet; once in the log it would stop every peer that
+  // applies it.
   return r.whyConfChangeDoesNotFit(change);
 }
 
 function handleRejection(r: Peer, pr: Progress, m: Message): void {
   r.emit?.({ kind: "appendRejected", from: m.from, index: m.index, hint: { index: m.rejectHint, term: m.logTerm } });
-  // The follower has term m.logTerm at the hint, and terms only grow along a log: where this log has a higher term at or before the
-  // hint the two cannot match. Skipping those takes at most one probe per term instead of one per entry.
+  // The follower has term m.logTerm at the hint, and terms only grow along a log: where this log has a higher term at
+  // or before the hint the two cannot match. Skipping those takes at most one probe per term instead of one per entry.
   const probe = m.logTerm > 0 ? r.log.findConflictByTerm(m.rejectHint, m.logTerm).index : m.rejectHint;
   if (!pr.maybeDecreaseTo(m.index, probe)) return;
   r.emit?.({ kind: "progressDecreased", to: m.from, progress: pr.status() });

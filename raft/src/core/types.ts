@@ -28,7 +28,9 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** The state that a peer must have on disk before it sends any message that depends on it. Term and vote never regress. */
+/**
+ * The state that a peer must have on disk before it sends any message that depends on it. Term and vote never regress.
+ */
 export interface HardState {
   /** Newest term seen. */
   readonly term: number;
@@ -73,7 +75,10 @@ export interface SnapshotMetadata {
   readonly term: number;
 }
 
-/** The state of a state machine at one index; `data` is opaque to the core (usually a reference to files the host ships itself). */
+/**
+ * The state of a state machine at one index; `data` is opaque to the core (usually a reference to files the host ships
+ * itself).
+ */
 export interface Snapshot {
   /** Where in the log it is. */
   readonly metadata: SnapshotMetadata;
@@ -108,7 +113,10 @@ export type MessageType =
   | "storageApplyResp"
   | "forgetLeader";
 
-/** A message between peers, or between a peer and its local storage threads. Fields a type does not use are 0, false or empty. */
+/**
+ * A message between peers, or between a peer and its local storage threads. Fields a type does not use are 0, false or
+ * empty.
+ */
 export interface Message {
   /** The message type, which determines the other fields in use. */
   readonly type: MessageType;
@@ -132,11 +140,15 @@ export interface Message {
   readonly snapshot?: Snapshot | undefined;
   /** Whether a response refuses. */
   readonly reject: boolean;
-  /** On refusal: where the receiver thinks that the logs may agree. In a `preVote`: the term of the entry at `commit`. */
+  /**
+   * On refusal: where the receiver thinks that the logs may agree. In a `preVote`: the term of the entry at `commit`.
+   */
   readonly rejectHint: number;
   /** Round of a read, or `transfer` in a vote. */
   readonly context?: Uint8Array | undefined;
-  /** For `storageAppend` and `storageApply`: the messages to deliver once the write is durable (append) or done (apply). */
+  /**
+   * For `storageAppend` and `storageApply`: the messages to deliver once the write is durable (append) or done (apply).
+   */
   readonly responses?: readonly Message[] | undefined;
 }
 
@@ -175,8 +187,8 @@ export interface ConfChange {
 }
 
 /**
- * Gives the core read access to what the host has stored. All calls are synchronous: the host keeps the recent log in memory.
- * The core never writes; the host does, from a `Ready` or a `storageAppend` message.
+ * Gives the core read access to what the host has stored. All calls are synchronous: the host keeps the recent log in
+ * memory. The core never writes; the host does, from a `Ready` or a `storageAppend` message.
  */
 export interface Storage {
   /** Returns what was stored last, or a zero hard state and an empty membership for a new peer. */
@@ -187,8 +199,8 @@ export interface Storage {
    */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[];
   /**
-   * Whether any entry in [lo, hi), all of which are stored, is a membership change. Without this method, the core reads all committed
-   * but unapplied entries before each campaign, which delays elections when the state machine lags.
+   * Whether any entry in [lo, hi), all of which are stored, is a membership change. Without this method, the core reads
+   * all committed but unapplied entries before each campaign, which delays elections when the state machine lags.
    */
   hasConfChange?(lo: number, hi: number): boolean;
   /**
@@ -207,7 +219,9 @@ export interface Storage {
   snapshot(): Snapshot;
 }
 
-/** How a leader proves that it still leads before it answers a read. `leaseBased` trusts clocks and needs CheckQuorum. */
+/**
+ * How a leader proves that it still leads before it answers a read. `leaseBased` trusts clocks and needs CheckQuorum.
+ */
 export type ReadOnlyOption = "safe" | "leaseBased";
 
 /** What the leaders of several groups have in flight to one process. The leaders keep it up to date. */
@@ -225,9 +239,11 @@ export interface ReadState {
 }
 
 /**
- * Everything that a host must do before the core can continue. Order in the synchronous mode: store `entries`, `hardState` and
- * `snapshot` (durably when `mustSync`), then send `messages`, then apply `committedEntries`, then call `advance()`.
- * In the asynchronous mode only `messages` need handling: those to LOCAL_APPEND_THREAD and LOCAL_APPLY_THREAD say what to store and apply.
+ * Everything that a host must do before the core can continue. Order in the synchronous mode: store `entries`,
+ * `hardState` and `snapshot` (durably when `mustSync`), then send `messages`, then apply `committedEntries`, then call
+ * `advance()`.
+ * In the asynchronous mode only `messages` need handling: those to LOCAL_APPEND_THREAD and LOCAL_APPLY_THREAD say what
+ * to store and apply.
  */
 export interface Ready {
   /** Present only if the leader or this peer's role has changed. */
@@ -240,7 +256,10 @@ export interface Ready {
   readonly entries: readonly Entry[];
   /** A snapshot to install before the entries are stored. */
   readonly snapshot?: Snapshot | undefined;
-  /** The entries to apply to the state machine. In the synchronous mode some may also be in `entries`, so store those first. */
+  /**
+   * The entries to apply to the state machine. In the synchronous mode some may also be in `entries`, so store those
+   * first.
+   */
   readonly committedEntries: readonly Entry[];
   /** What may be sent. */
   readonly messages: readonly Message[];

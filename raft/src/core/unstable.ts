@@ -7,8 +7,9 @@ import type { Entry, Snapshot } from "./types.js";
 export type EmitEvent = ((event: RaftEventBody) => void) | undefined;
 
 /**
- * Holds the tail of the log, and a snapshot, that storage does not surely have yet: both what nobody has been told to write and what
- * is being written. `offset` may lie below storage's last index; the next write then replaces what storage has from there on.
+ * Holds the tail of the log, and a snapshot, that storage does not surely have yet: both what nobody has been told to
+ * write and what is being written. `offset` may lie below storage's last index; the next write then replaces what
+ * storage has from there on.
  */
 export class UnstableLog {
   snapshot: Snapshot | undefined = undefined;

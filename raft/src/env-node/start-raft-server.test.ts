@@ -189,7 +189,8 @@ describe("startRaftServer", function () {
     await stop(lost);
     rmSync(directoryOf(lost), { recursive: true });
 
-    // Empty, it knows nothing of its votes: the others refuse it, and what it hears from them tells it that its log is gone.
+    // Empty, it knows nothing of its votes: the others refuse it, and what it hears from them tells it that its log is
+    // gone.
     const fatal: string[] = [];
     const amnesiac = await start(lost, { onFatal: (error) => void fatal.push(error.message) });
     await add(1);

@@ -17,12 +17,13 @@ export interface NodeRaftServerOptions extends RaftServerOptions {
 }
 
 /**
- * Starts raft in this process: makes and locks the directory, opens the log, bootstraps its groups or continues from what the directory holds, and
- * serves them. A process that was killed calls it again with the same options, and no acknowledged entry is lost. Resolves once it serves; leaders
- * are elected afterwards.
+ * Starts raft in this process: makes and locks the directory, opens the log, bootstraps its groups or continues from
+ * what the directory holds, and serves them. A process that was killed calls it again with the same options, and no
+ * acknowledged entry is lost. Resolves once it serves; leaders are elected afterwards.
  *
- * @throws RheaError INVALID_CONFIG for options that make no sense or do not fit the directory; LOCKED if another process uses it; DISK_LOST if
- * a part of it is missing or older than the rest; CORRUPTION, DISK_FAILED; UNAVAILABLE if the address is taken.
+ * @throws RheaError INVALID_CONFIG for options that make no sense or do not fit the directory; LOCKED if another
+ *   process uses it; DISK_LOST if a part of it is missing or older than the rest; CORRUPTION, DISK_FAILED; UNAVAILABLE
+ *   if the address is taken.
  */
 export async function startRaftServer(options: NodeRaftServerOptions): Promise<RaftServer> {
   const { logger = silentLogger, tls } = options;

@@ -1,7 +1,8 @@
 /**
- * Boot nonces, by which other stores detect a rolled-back or copied disk. The incarnation counter rises only after a boot that participated in raft;
- * otherwise a stale disk could overtake the real one just by restarting often. Boots within one incarnation differ in their nonces, and each nonce lists
- * the marks (8-byte prefixes) of the earlier ones. A store that has seen a boot missing from that list has seen another disk.
+ * Boot nonces, by which other stores detect a rolled-back or copied disk. The incarnation counter rises only after a
+ * boot that participated in raft; otherwise a stale disk could overtake the real one just by restarting often. Boots
+ * within one incarnation differ in their nonces, and each nonce lists the marks (8-byte prefixes) of the earlier ones.
+ * A store that has seen a boot missing from that list has seen another disk.
  */
 
 /** Random bytes at the beginning of a boot nonce; the marks of earlier boots follow. */
@@ -27,15 +28,16 @@ export interface VainBoots {
 }
 
 /**
- * Incarnations that ran some groups before the stale-disk check had finished for all, or without PD's confirmation. A store that had not responded may
- * know that the disk is stale, so the higher incarnations that follow prove nothing. Later nonces therefore list these boots too.
+ * Incarnations that ran some groups before the stale-disk check had finished for all, or without PD's confirmation. A
+ * store that had not responded may know that the disk is stale, so the higher incarnations that follow prove nothing.
+ * Later nonces therefore list these boots too.
  */
 export interface UnprovenBoots {
   /** The last such incarnation. The record applies only to the one after it. */
   readonly to: number;
   /**
-   * Per incarnation, oldest first: a heading with its number, the log's end at its start (0 if unknown), and the marks of its boots, the active one
-   * first.
+   * Per incarnation, oldest first: a heading with its number, the log's end at its start (0 if unknown), and the marks
+   * of its boots, the active one first.
    */
   readonly marks: readonly string[];
 }
@@ -86,7 +88,10 @@ export interface Life {
   readonly logEnd?: number;
 }
 
-/** Whether the boot `met` ran on another disk than the boot `life`: the latter lists all boots of that incarnation, and `met` is not among them. */
+/**
+ * Whether the boot `met` ran on another disk than the boot `life`: the latter lists all boots of that incarnation, and
+ * `met` is not among them.
+ */
 export function isOfAnotherDisk(life: Life, met: Life): boolean {
   const listsAllBoots = [life, ...unprovenOf(life.bootNonce)].some(
     ({ incarnation }) => incarnation === met.incarnation,
@@ -96,7 +101,10 @@ export function isOfAnotherDisk(life: Life, met: Life): boolean {
   );
 }
 
-/** Returns where the log on the disk of `life` ended at its first start after the given boot, as far back as the nonce shows. 0 if unknown. */
+/**
+ * Returns where the log on the disk of `life` ended at its first start after the given boot, as far back as the nonce
+ * shows. 0 if unknown.
+ */
 export function logEndAfter(
   life: Life,
   { incarnation, boot }: { readonly incarnation: number; readonly boot: string | undefined },

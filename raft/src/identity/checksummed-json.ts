@@ -1,4 +1,7 @@
-/** The format of small metadata files such as `identity.json`: one line of JSON that holds the content as a string, and that string's CRC. */
+/**
+ * The format of small metadata files such as `identity.json`: one line of JSON that holds the content as a string, and
+ * that string's CRC.
+ */
 import { RheaError, crc32 } from "@rhea/common";
 
 export function encodeChecksummedJson(content: object): Buffer {

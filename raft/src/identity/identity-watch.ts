@@ -1,4 +1,7 @@
-/** Detects a lost or replaced volume under a running process, by verifying its identity files every second and after a disk error. */
+/**
+ * Detects a lost or replaced volume under a running process, by verifying its identity files every second and after a
+ * disk error.
+ */
 import type { RheaError, Scheduler, TimerHandle } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { identityVerifier, type Identity, type IdentityDirectories } from "./identity.js";
@@ -10,13 +13,19 @@ const UNREADABLE = "the identity file cannot be read";
 
 /** A running watch on the identity files, as returned by `watchIdentity`. */
 export interface IdentityWatch {
-  /** Reports a fatal error. A disk error becomes DISK_LOST if the identity files are gone, because that needs a different repair. */
+  /**
+   * Reports a fatal error. A disk error becomes DISK_LOST if the identity files are gone, because that needs a
+   * different repair.
+   */
   fail(error: RheaError): void;
   /** Stops polling. */
   close(): void;
 }
 
-/** Starts polling `verify`, which returns the problem if there is one. At the first problem the watch calls `onFatal` and stops. */
+/**
+ * Starts polling `verify`, which returns the problem if there is one. At the first problem the watch calls `onFatal`
+ * and stops.
+ */
 export function watchIdentity(
   verify: () => Promise<RheaError | undefined>,
   scheduler: Scheduler,

@@ -1,6 +1,7 @@
 /**
- * A process's on-disk identity: the same small file in the log directory and the data directory. A process that lost either directory has lost its votes
- * or its data, and must never run under its id again. Stores, PD members and standalone raft servers claim the identity at startup.
+ * A process's on-disk identity: the same small file in the log directory and the data directory. A process that lost
+ * either directory has lost its votes or its data, and must never run under its id again. Stores, PD members and
+ * standalone raft servers claim the identity at startup.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
@@ -47,8 +48,8 @@ export interface ClaimedIdentity extends Identity {
 }
 
 /**
- * Reads both files. Undefined where neither exists. Throws DISK_LOST where one is missing or they disagree, except for what an interrupted
- * creation or start leaves (log first, data second), and CORRUPTION for a damaged file.
+ * Reads both files. Undefined where neither exists. Throws DISK_LOST where one is missing or they disagree, except for
+ * what an interrupted creation or start leaves (log first, data second), and CORRUPTION for a damaged file.
  */
 export async function readIdentity(
   places: IdentityDirectories,
@@ -86,11 +87,12 @@ export async function createIdentity(
 }
 
 /**
- * Advances the incarnation for this start, durably in both directories, log first. Throws DISK_LOST if there is no identity. If the previous start was
- * interrupted between the two files, its incarnation is reused, so that repeated failures (a full volume) do not look like diverged directories.
+ * Advances the incarnation for this start, durably in both directories, log first. Throws DISK_LOST if there is no
+ * identity. If the previous start was interrupted between the two files, its incarnation is reused, so that repeated
+ * failures (a full volume) do not look like diverged directories.
  *
- * A caller that passes `bootNonce` must call {@link noteTakingPart} before it participates in raft; until then, the next start reuses the incarnation.
- * Without `bootNonce`, every start gets a new incarnation.
+ * A caller that passes `bootNonce` must call {@link noteTakingPart} before it participates in raft; until then, the
+ * next start reuses the incarnation. Without `bootNonce`, every start gets a new incarnation.
  */
 export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uint8Array): Promise<ClaimedIdentity> {
   const found = await readIdentity(places);
@@ -121,8 +123,9 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
 }
 
 /**
- * Returns the log's newest frame (write batch) at the start of this incarnation; the first boot durably records `frame` as that. Inactive boots write
- * frames too, and if those counted, restarts alone could make a stale log look current. Throws DISK_FULL, DISK_FAILED.
+ * Returns the log's newest frame (write batch) at the start of this incarnation; the first boot durably records `frame`
+ * as that. Inactive boots write frames too, and if those counted, restarts alone could make a stale log look current.
+ * Throws DISK_FULL, DISK_FAILED.
  */
 export async function noteFoundFrame(places: IdentityDirectories, identity: Identity, frame: number): Promise<number> {
   const { vainBoots: inactiveBoots, unproven } = identity;
@@ -133,8 +136,9 @@ export async function noteFoundFrame(places: IdentityDirectories, identity: Iden
 }
 
 /**
- * Durably records that this boot is about to participate in raft, so that the next one gets a new incarnation. Pass `isPartly` while some groups or PD's
- * confirmation are still awaited, and call again afterwards. Throws DISK_FULL, DISK_FAILED.
+ * Durably records that this boot is about to participate in raft, so that the next one gets a new incarnation. Pass
+ * `isPartly` while some groups or PD's confirmation are still awaited, and call again afterwards. Throws DISK_FULL,
+ * DISK_FAILED.
  */
 export async function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
   // The identity file has the log position that this incarnation started from.
@@ -200,8 +204,8 @@ export function identityVerifier(
 }
 
 /**
- * Moves the directories of a copied store to cluster `clusterId`, if they still belong to a cluster in `copyOf`. Other fields are unchanged. If it is
- * interrupted between the files, the next start completes it.
+ * Moves the directories of a copied store to cluster `clusterId`, if they still belong to a cluster in `copyOf`. Other
+ * fields are unchanged. If it is interrupted between the files, the next start completes it.
  */
 export async function moveIdentity(
   places: IdentityDirectories,

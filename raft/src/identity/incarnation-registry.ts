@@ -1,7 +1,7 @@
 /**
- * The incarnation registry (`LifeBook` in the public API): a durable record of the newest boot and log position seen of every other store. Handshakes
- * are checked against it, so a rolled-back disk is detected even after all processes have restarted. A `Life` is one boot: an incarnation and its nonce.
- * See docs/internals/store-identity.md.
+ * The incarnation registry (`LifeBook` in the public API): a durable record of the newest boot and log position seen of
+ * every other store. Handshakes are checked against it, so a rolled-back disk is detected even after all processes have
+ * restarted. A `Life` is one boot: an incarnation and its nonce. See docs/internals/store-identity.md.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
@@ -24,7 +24,10 @@ interface ReportedLog {
 export interface Doubt {
   /** Whether its files are copies. The originals may have kept running for any time. */
   readonly isCopy: boolean;
-  /** The only stores that know how far the log got, because PD was unreachable when it was last written. Empty if PD knows. */
+  /**
+   * The only stores that know how far the log got, because PD was unreachable when it was last written. Empty if PD
+   * knows.
+   */
   readonly witnesses: readonly number[];
   /** The witnesses of later starts that ran some groups while others still waited for the first witnesses. */
   readonly later?: readonly (readonly number[])[];
@@ -116,8 +119,9 @@ export class LifeBook {
   }
 
   /**
-   * Records a store's boot. Returns STALE_IDENTITY if a newer incarnation is known, or a boot from another disk, or a longer log from an earlier boot.
-   * The last catches a volume snapshot of a running store, which has the newest incarnation but not the newest log.
+   * Records a store's boot. Returns STALE_IDENTITY if a newer incarnation is known, or a boot from another disk, or a
+   * longer log from an earlier boot. The last catches a volume snapshot of a running store, which has the newest
+   * incarnation but not the newest log.
    */
   meet(storeId: number, life: Life): RheaError | undefined {
     if (this.#newest.get(storeId)?.incarnation === BANNED.incarnation) {
@@ -153,7 +157,10 @@ export class LifeBook {
     );
   }
 
-  /** Resolves when the record of a store's newest boot is durable; undefined if it already is. Never settles if the disk fails. */
+  /**
+   * Resolves when the record of a store's newest boot is durable; undefined if it already is. Never settles if the disk
+   * fails.
+   */
   whenDurable(storeId: number): Promise<void> | undefined {
     return this.#unsaved.has(storeId) ? this.#waitUntilSaved(storeId) : undefined;
   }
@@ -178,8 +185,8 @@ export class LifeBook {
   }
 
   /**
-   * After a forced recovery: accepts this disk and those of all other stores as they are, but rejects the `lost` stores permanently.
-   * Resolves when that is durable. No host may be using the directory's registry.
+   * After a forced recovery: accepts this disk and those of all other stores as they are, but rejects the `lost` stores
+   * permanently. Resolves when that is durable. No host may be using the directory's registry.
    */
   resetAfterRecovery(lost: readonly number[]): Promise<void> {
     for (const [id, { incarnation }] of this.#newest) if (incarnation !== BANNED.incarnation) this.#newest.delete(id);
@@ -236,7 +243,10 @@ function stale(storeId: number, why: string): RheaError {
   return new RheaError("STALE_IDENTITY", `store ${storeId} comes with ${why}; ${advice}`);
 }
 
-/** Store id, incarnation, boot nonce in hex; then, if a log position was reported: the incarnation, the frame, and the boot's mark. */
+/**
+ * Store id, incarnation, boot nonce in hex; then, if a log position was reported: the incarnation, the frame, and the
+ * boot's mark.
+ */
 type Row = [number, number, string, number?, number?, string?];
 
 interface Content {

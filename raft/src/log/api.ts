@@ -1,6 +1,6 @@
 /**
- * The interface of the write-ahead log that all raft groups of a process share. It consists of segment files, which hold frames: checksummed batches of
- * records, each written at once. `open-log.ts` and `memory-log.ts` implement it.
+ * The interface of the write-ahead log that all raft groups of a process share. It consists of segment files, which
+ * hold frames: checksummed batches of records, each written at once. `open-log.ts` and `memory-log.ts` implement it.
  */
 import type { Clock, Disk, Logger, RheaError } from "@rhea/common";
 import type { ConfState, Entry, HardState } from "../core/types.js";
@@ -26,18 +26,25 @@ export interface LogOptions {
   /** Called after each fdatasync how long it took, in ms. */
   readonly onSynced?: ((ms: number) => void) | undefined;
   /**
-   * Whether an append waits for fdatasync before it resolves; default true. False trades safety for speed: a process that dies loses nothing, but a
-   * machine that dies loses what its system had not written yet (votes too, so a peer may vote twice in a term): its peers are to
-   * be replaced. Reported by a warning at open and in {@link LogStats.isSync}. A segment is still synced when the next is begun, and everything at a close.
+   * Whether an append waits for fdatasync before it resolves; default true. False trades safety for speed: a process
+   * that dies loses nothing, but a machine that dies loses what its system had not written yet (votes too, so a peer
+   * may vote twice in a term): its peers are to be replaced. Reported by a warning at open and in
+   * {@link LogStats.isSync}. A segment is still synced when the next is begun, and everything at a close.
    */
   readonly sync?: boolean | undefined;
-  /** Called once, at the first failed write or fsync; the owner must stop the process. The log refuses everything after it. */
+  /**
+   * Called once, at the first failed write or fsync; the owner must stop the process. The log refuses everything after
+   * it.
+   */
   readonly onFailed: (error: RheaError) => void;
 }
 
 /** One change to one group's log or state. */
 export type LogRecord =
-  /** A group exists here from now on; its log starts after `index`, whose term is `term` (0, 0 for an empty first group). */
+  /**
+   * A group exists here from now on; its log starts after `index`, whose term is `term` (0, 0 for an empty first
+   * group).
+   */
   | {
       readonly kind: "created";
       readonly groupId: number;
@@ -50,7 +57,9 @@ export type LogRecord =
   | { readonly kind: "hardState"; readonly groupId: number; readonly hardState: HardState }
   /** Everything up to and including `index` is not needed any more. */
   | { readonly kind: "truncate"; readonly groupId: number; readonly index: number; readonly term: number }
-  /** The staged snapshot at `file` is this group's state from now on (the commit point): the log restarts after `index`. */
+  /**
+   * The staged snapshot at `file` is this group's state from now on (the commit point): the log restarts after `index`.
+   */
   | {
       readonly kind: "install";
       readonly groupId: number;
@@ -113,7 +122,10 @@ export interface GroupLog {
   term(index: number): number;
   /** Entries [lo, hi), at least one, else up to `maxBytes` of data; from the cache or, blocking, from the file. */
   entries(lo: number, hi: number, maxBytes: number): Entry[];
-  /** Whether one of the live entries [lo, hi) is a membership change; reads no file. If absent, the entries are read instead. */
+  /**
+   * Whether one of the live entries [lo, hi) is a membership change; reads no file. If absent, the entries are read
+   * instead.
+   */
   hasConfChange?(lo: number, hi: number): boolean;
   /** Says that entries up to `index` are unlikely to be read again: they may leave the cache. */
   release?(index: number): void;
@@ -149,23 +161,25 @@ export interface LogStats {
 export interface RaftLog {
   /** Whether the process that wrote it closed it cleanly; true for a new log. */
   readonly wasClosedCleanly: boolean;
-  /** Highest {@link LogOptions.incarnation} of an earlier process that wrote a frame; 0 if none did or is remembered. */
+  /**
+   * Highest {@link LogOptions.incarnation} of an earlier process that wrote a frame; 0 if none did or is remembered.
+   */
   readonly newestIncarnation: number;
   /** All groups ever recorded and still remembered: live, destroyed, marked corrupt. */
   groups(): Iterable<GroupLog>;
   /** Returns what is remembered of a group, undefined if nothing is. */
   group(groupId: number): GroupLog | undefined;
   /**
-   * Writes records of any groups as one frame (split where over 1 MiB) and resolves when they are durable (with `sync: false`: written). Visible to
-   * reads at once. Calls may overlap; at most two frames are in flight, later calls are gathered; promises resolve in call order.
-   * Rejects with DISK_FAILED once the log has failed.
+   * Writes records of any groups as one frame (split where over 1 MiB) and resolves when they are durable (with
+   * `sync: false`: written). Visible to reads at once. Calls may overlap; at most two frames are in flight, later calls
+   * are gathered; promises resolve in call order. Rejects with DISK_FAILED once the log has failed.
    */
   append(records: readonly LogRecord[]): Promise<void>;
   /** Settles as the newest append does. Absent where nothing outlives the process. */
   whenDurable?(): Promise<void>;
   /**
-   * Number of the newest durable frame; grows over all processes that write the log, so that a stale copy of it is known by a lower one. Absent
-   * where nothing outlives the process.
+   * Number of the newest durable frame; grows over all processes that write the log, so that a stale copy of it is
+   * known by a lower one. Absent where nothing outlives the process.
    */
   durableFrame?(): number;
   /** Returns the present statistics. */

@@ -11,8 +11,8 @@ const STEPS = 3_000;
 const bound = (liveBytes: number): number => 2 * liveBytes + 8 * SEGMENT_BYTES;
 
 /**
- * One turn of a store: groups that are written to and cut behind their followers, one that is never cut for a long time (a follower is down), some that wrote
- * once and rest (their few entries pin old segments).
+ * One turn of a store: groups that are written to and cut behind their followers, one that is never cut for a long time
+ * (a follower is down), some that wrote once and rest (their few entries pin old segments).
  */
 function turn(log: RaftLog, next: (limit: number) => number, lagging: number): LogRecord[] {
   const records: LogRecord[] = [];
@@ -50,7 +50,8 @@ describe("the space that a log takes", function () {
         removed += log.stats().removedSegments;
       };
       for (let step = 1; step <= STEPS; step++) {
-        // A follower of one of the busy groups is down for a while, then a snapshot or its return lets the group be cut.
+        // A follower of one of the busy groups is down for a while, then a snapshot or its return lets the group be
+        // cut.
         if (step % 400 === 0) lagging = lagging === 0 ? (GROUPS[next(4)] ?? 1) : 0;
         const records = turn(log, next, lagging);
         for (const record of records) if (record.kind === "entries") written += record.entries.length * 200;

@@ -1,6 +1,7 @@
 /**
- * Classifies an invalid frame (checksummed write batch) during log recovery. A torn tail can be truncated. Other damage is confined to the groups that
- * had records in the frame, using the two copies of the group list at its end. Called by `Replay`.
+ * Classifies an invalid frame (checksummed write batch) during log recovery. A torn tail can be truncated. Other damage
+ * is confined to the groups that had records in the frame, using the two copies of the group list at its end. Called by
+ * `Replay`.
  */
 import { RheaError } from "@rhea/common";
 import { viewOf } from "./byte-io.js";
@@ -33,8 +34,9 @@ export interface DamageSite {
 }
 
 /**
- * Whether a torn write explains invalid frame k of the newest segment, so that the log may be truncated there. At most two frames are in flight: k+1 may
- * exist, but it must be the last and must not record k as durable. In an unsynced segment any number of frames may be missing.
+ * Whether a torn write explains invalid frame k of the newest segment, so that the log may be truncated there. At most
+ * two frames are in flight: k+1 may exist, but it must be the last and must not record k as durable. In an unsynced
+ * segment any number of frames may be missing.
  */
 export function isTorn(site: DamageSite): boolean {
   const { segment, salt, offset, sequence } = site;
@@ -56,8 +58,8 @@ export interface Salvage {
 }
 
 /**
- * Accounts for every frame from a damaged position up to `end`, where the frame `endSequence` (undefined: not known) begins: headers are followed
- * forward, lists backward.
+ * Accounts for every frame from a damaged position up to `end`, where the frame `endSequence` (undefined: not known)
+ * begins: headers are followed forward, lists backward.
  * @throws RheaError CORRUPTION when a frame in between cannot be bounded: any group may have been in it.
  */
 export function boundDamage(site: DamageSite, end: number, endSequence: number | undefined): FrameBounds[] {
@@ -94,8 +96,9 @@ export function boundDamage(site: DamageSite, end: number, endSequence: number |
 }
 
 /**
- * Finds the intact records of a damaged frame, and the groups that lost one. A record that also appears elsewhere in the segment does not count, because
- * it may come from a misdirected write. `frames` are all frames of the segment whose bounds are known.
+ * Finds the intact records of a damaged frame, and the groups that lost one. A record that also appears elsewhere in
+ * the segment does not count, because it may come from a misdirected write. `frames` are all frames of the segment
+ * whose bounds are known.
  * @throws RheaError CORRUPTION when both group lists are damaged.
  */
 export function salvageFrame(site: DamageSite, frame: FrameBounds, frames: readonly FrameBounds[]): Salvage {

@@ -3,9 +3,10 @@ import { getU64, viewOf } from "./byte-io.js";
 import type { LogId } from "./segment-header.js";
 
 /**
- * A high-water mark for the write-ahead log, in a small file beside the segments: the newest frame (write batch) known to be durable. It lets recovery
- * distinguish a lost tail from one that was never written. It is written asynchronously, so it may lag but never leads. It is synced with each new
- * segment, on close and about once per second.
+ * A high-water mark for the write-ahead log, in a small file beside the segments: the newest frame (write batch) known
+ * to be durable. It lets recovery distinguish a lost tail from one that was never written. It is written
+ * asynchronously, so it may lag but never leads. It is synced with each new segment, on close and about once per
+ * second.
  */
 export interface Mark {
   readonly logId: LogId;
@@ -129,7 +130,10 @@ export class DurableMark {
     });
   }
 
-  /** Notes that the header of `segment` and everything up to `frame` are durable; resolves when the mark is too. Rejects with what the disk throws. */
+  /**
+   * Notes that the header of `segment` and everything up to `frame` are durable; resolves when the mark is too. Rejects
+   * with what the disk throws.
+   */
   async sync(segment: number, frame: number): Promise<void> {
     this.#segment = segment;
     this.#frame = frame;

@@ -1,14 +1,17 @@
 import type { SegmentSet } from "./segment-set.js";
 
-/** The segment number of an entry that recovery has not found yet. A group that still has one at the end is marked corrupt. */
+/**
+ * The segment number of an entry that recovery has not found yet. A group that still has one at the end is marked
+ * corrupt.
+ */
 export const MISSING = 0;
 
 const STRIDE = 3;
 const INITIAL_CAPACITY = 16;
 
 /**
- * Maps one group's log indexes to term, segment file, offset and length, in typed arrays of 20 bytes per entry. It also maintains the segments' live
- * counts. Invariant: holds exactly the indexes first..last.
+ * Maps one group's log indexes to term, segment file, offset and length, in typed arrays of 20 bytes per entry. It also
+ * maintains the segments' live counts. Invariant: holds exactly the indexes first..last.
  */
 export class EntryIndex {
   /** Bytes of the entries' records. */
@@ -171,7 +174,9 @@ export class EntryIndex {
     }
   }
 
-  /** Moves the window to the front, into larger arrays if it fills more than half: so copying stays constant per push. */
+  /**
+   * Moves the window to the front, into larger arrays if it fills more than half: so copying stays constant per push.
+   */
   #grow(): void {
     const capacity = this.#terms.length;
     this.#reallocate(this.#count * 2 > capacity ? capacity * 2 : Math.max(capacity, INITIAL_CAPACITY));

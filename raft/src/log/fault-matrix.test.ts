@@ -37,8 +37,8 @@ const LABELS: Record<Outcome, string> = {
 };
 
 /**
- * Opens a damaged log and checks that it is one of the outcomes that are allowed. `concerned`: groups that may be refused; `isFirst`: the first of
- * its cell, also watch over later processes.
+ * Opens a damaged log and checks that it is one of the outcomes that are allowed. `concerned`: groups that may be
+ * refused; `isFirst`: the first of its cell, also watch over later processes.
  */
 async function judge(
   fixture: Fixture,
@@ -77,7 +77,10 @@ async function judge(
   return possible.includes(fixture.states.length - 1) ? "right" : "cut";
 }
 
-/** A marked corrupt group is refused by every later process, also when all segments of the damage are purged or rewritten. */
+/**
+ * A marked corrupt group is refused by every later process, also when all segments of the damage are purged or
+ * rewritten.
+ */
 async function assertStaysCorrupt(
   disk: TestDisk,
   opened: RaftLog,

@@ -1,6 +1,7 @@
 /**
- * The on-disk format of a frame, the write-ahead log's unit of writing: a header, the records, and two copies of a list of the groups that have records
- * in it. The lists let recovery confine damage to those groups. See docs/internals/raft-log.md.
+ * The on-disk format of a frame, the write-ahead log's unit of writing: a header, the records, and two copies of a list
+ * of the groups that have records in it. The lists let recovery confine damage to those groups. See
+ * docs/internals/raft-log.md.
  */
 import { crc32 } from "@rhea/common";
 import { ByteReader, getU64, viewOf, type ByteWriter } from "./byte-io.js";
@@ -52,7 +53,9 @@ export function frameEnd(frame: FrameBounds): number {
   return frame.offset + FRAME_HEADER_BYTES + frame.recordBytes + 2 * frame.listBytes;
 }
 
-/** Appends both copies of the group list; everything of the frame but the header's contents must be in `out` already. */
+/**
+ * Appends both copies of the group list; everything of the frame but the header's contents must be in `out` already.
+ */
 export function encodeLists(out: ByteWriter, salt: number, sequence: number, groups: readonly FrameGroup[]): void {
   const bytes = listBytes(groups.length);
   const frameBytes = out.length + 2 * bytes;
@@ -144,7 +147,10 @@ export function readLists(segment: Buffer, frame: FrameBounds, salt: number): Fr
   return undefined;
 }
 
-/** Finds the frame that ends at `end` by its second list; undefined unless that list is good and the frame begins at or after `start`. */
+/**
+ * Finds the frame that ends at `end` by its second list; undefined unless that list is good and the frame begins at or
+ * after `start`.
+ */
 export function readFrameBackward(segment: Buffer, start: number, end: number, salt: number): FrameBounds | undefined {
   const tail = readListTail(segment, end, start + FRAME_HEADER_BYTES, salt);
   if (tail === undefined) return undefined;

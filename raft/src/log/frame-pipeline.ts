@@ -1,4 +1,7 @@
-/** The write path of the write-ahead log. Records are batched into frames, and each frame costs one write and one fdatasync. */
+/**
+ * The write path of the write-ahead log. Records are batched into frames, and each frame costs one write and one
+ * fdatasync.
+ */
 import { invariant, InvariantError, RheaError, type Clock, type Disk, type DiskFile } from "@rhea/common";
 import { ByteWriter } from "./byte-io.js";
 import type { DurableMark } from "./durable-mark.js";
@@ -7,7 +10,10 @@ import { Frame } from "./frame.js";
 import { createSegmentFile } from "./segment-files.js";
 import type { Segment, SegmentSet } from "./segment-set.js";
 
-/** Frames being written and synced, at most. Recovery relies on it: in a synced segment frame k+2 exists only if k was durable. */
+/**
+ * Frames being written and synced, at most. Recovery relies on it: in a synced segment frame k+2 exists only if k was
+ * durable.
+ */
 const MAX_IN_FLIGHT = 2;
 
 /** Under continuous writes, the durable mark is updated once per this many frames. */
@@ -25,7 +31,10 @@ export interface PipelineOptions {
   readonly clock: Clock;
   readonly segments: SegmentSet;
   readonly segmentBytes: number;
-  /** False: frames are acknowledged when they are written; only a segment that is full is synced, and everything at a close. */
+  /**
+   * False: frames are acknowledged when they are written; only a segment that is full is synced, and everything at a
+   * close.
+   */
   readonly isSynced: boolean;
   readonly mark: DurableMark;
   /** Sequence of the first frame. */
@@ -45,8 +54,8 @@ interface PlannedSegment {
 }
 
 /**
- * Group commit: one frame is open, sealed ones wait, at most two are being written and synced, one sync at a time; completions are delivered in order.
- * A planned segment is made when everything before it is durable, alone.
+ * Group commit: one frame is open, sealed ones wait, at most two are being written and synced, one sync at a time;
+ * completions are delivered in order. A planned segment is made when everything before it is durable, alone.
  */
 export class FramePipeline {
   /** Newest frame that is durable, with all before it. */
@@ -96,7 +105,10 @@ export class FramePipeline {
     return this.#pending().next().value?.openedAtMs;
   }
 
-  /** Reads bytes of a segment: from the frames that are still in memory, else from the file; a range may cross from one to the other. */
+  /**
+   * Reads bytes of a segment: from the frames that are still in memory, else from the file; a range may cross from one
+   * to the other.
+   */
   readSync(segment: number, offset: number, length: number): Buffer {
     const end = offset + length;
     const parts: Buffer[] = [];
@@ -250,8 +262,8 @@ export class FramePipeline {
   }
 
   /**
-   * Syncs a file after the previous sync, and fails if that one did. The kernel reports a write error only once per open file, so one of two concurrent
-   * syncs could succeed although its bytes were lost.
+   * Syncs a file after the previous sync, and fails if that one did. The kernel reports a write error only once per
+   * open file, so one of two concurrent syncs could succeed although its bytes were lost.
    */
   #syncSerially(file: DiskFile): Promise<void> {
     this.#newestSync = this.#newestSync.then(() => file.datasync());

@@ -10,7 +10,10 @@ export interface Waiter {
   reject(error: RheaError): void;
 }
 
-/** One write batch of the write-ahead log, in memory: open (accepting records), sealed (queued) or in flight. `FramePipeline` owns it. */
+/**
+ * One write batch of the write-ahead log, in memory: open (accepting records), sealed (queued) or in flight.
+ * `FramePipeline` owns it.
+ */
 export class Frame {
   readonly sequence: number;
   readonly segment: Segment;

@@ -1,4 +1,7 @@
-/** Validates write-ahead log records and applies them to the groups' in-memory state. The state `condemned` means "marked corrupt". */
+/**
+ * Validates write-ahead log records and applies them to the groups' in-memory state. The state `condemned` means
+ * "marked corrupt".
+ */
 import { invariant, InvariantError } from "@rhea/common";
 import type { GroupLog, LogRecord } from "./api.js";
 import { MISSING } from "./entry-index.js";
@@ -26,7 +29,9 @@ export class GroupTable {
     return this.#groups.values();
   }
 
-  /** Applies a record that is no entry. It must have passed {@link checkRecord} when it was written. Returns its group. */
+  /**
+   * Applies a record that is no entry. It must have passed {@link checkRecord} when it was written. Returns its group.
+   */
   apply(record: StateRecord, corruptPeer = 0): GroupState {
     const group = this.#obtain(record.groupId);
     switch (record.kind) {

@@ -30,7 +30,10 @@ const READ_GAP_BYTES = 4096;
 /** Most bytes read from a file at once. */
 const READ_RUN_BYTES = 1024 * 1024;
 
-/** One group's view of the shared write-ahead log: its hard state, entry index and cached tail. Reads fall back to the segment files. */
+/**
+ * One group's view of the shared write-ahead log: its hard state, entry index and cached tail. Reads fall back to the
+ * segment files.
+ */
 export class GroupState implements GroupLog {
   readonly groupId: number;
   readonly index: EntryIndex;
@@ -127,7 +130,9 @@ export class GroupState implements GroupLog {
     if (hi > this.lastIndex) throw new StorageUnavailableError(hi, this.lastIndex);
   }
 
-  /** End of the run from `lo` on that is worth one read: in one segment, near each other, not cached, within the budget. */
+  /**
+   * End of the run from `lo` on that is worth one read: in one segment, near each other, not cached, within the budget.
+   */
   #readRunEnd(lo: number, hi: number, budget: number): number {
     const segment = this.index.segment(lo);
     const start = this.index.offset(lo);

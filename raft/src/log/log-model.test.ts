@@ -1,6 +1,7 @@
 /**
- * Random histories against a model: any records, any timing of the disk, crashes that lose what was not synced, rot in old frames.
- * What was acknowledged must be there; what is there must be a state the log once had; damaged groups must not start.
+ * Random histories against a model: any records, any timing of the disk, crashes that lose what was not synced, rot in
+ * old frames. What was acknowledged must be there; what is there must be a state the log once had; damaged groups must
+ * not start.
  */
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";

@@ -7,15 +7,19 @@ import { ENTRY_SIZE_MARGIN_BYTES, ZERO_HARD_STATE } from "./group-state.js";
 
 /** How to open a log in memory. */
 export interface MemoryLogOptions {
-  /** A log that {@link openMemoryLog} made: this one continues with its contents, as after a restart. It takes no more appends. */
+  /**
+   * A log that {@link openMemoryLog} made: this one continues with its contents, as after a restart. It takes no more
+   * appends.
+   */
   readonly earlier?: RaftLog;
   /** As in `LogOptions`; default 0. */
   readonly incarnation?: number;
 }
 
 /**
- * Opens a log that lives in memory only, for tests, simulations and groups whose loss does not matter: a peer whose process ends must come back
- * under a new peer id, because it has forgotten its votes. Appends resolve in order after the running callback; nothing is ever durable (`stats().isSync` is false).
+ * Opens a log that lives in memory only, for tests, simulations and groups whose loss does not matter: a peer whose
+ * process ends must come back under a new peer id, because it has forgotten its votes. Appends resolve in order after
+ * the running callback; nothing is ever durable (`stats().isSync` is false).
  * @throws RheaError INVALID_ARGUMENT when `earlier` is no log in memory.
  */
 export function openMemoryLog(options: MemoryLogOptions = {}): RaftLog {

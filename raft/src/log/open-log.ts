@@ -19,8 +19,9 @@ const UNSYNCED_WARNING =
   "remove its peers from their groups then and add new ones on an empty directory. If only the process dies, nothing is lost";
 
 /**
- * Opens a process's log, recovering what earlier processes wrote, and begins a new segment. One process at a time: the caller holds the
- * directory's lock. Corrupt groups are among `groups()`; the caller must check each group's lifecycle before it starts it.
+ * Opens a process's log, recovering what earlier processes wrote, and begins a new segment. One process at a time: the
+ * caller holds the directory's lock. Corrupt groups are among `groups()`; the caller must check each group's lifecycle
+ * before it starts it.
  * @throws RheaError CORRUPTION naming file and offset when damage cannot be confined to groups (the store is refused);
  * VERSION_UNSUPPORTED for newer formats; DISK_FAILED when the disk refuses to read or write.
  */

@@ -27,8 +27,8 @@ export interface PurgerOptions {
 }
 
 /**
- * Removes segments in which nothing is live, oldest first, and rewrites the oldest's live entries when dead bytes pile up behind it.
- * Runs in the background, one thing at a time.
+ * Removes segments in which nothing is live, oldest first, and rewrites the oldest's live entries when dead bytes pile
+ * up behind it. Runs in the background, one thing at a time.
  */
 export class Purger {
   removedSegments = 0;
@@ -38,7 +38,9 @@ export class Purger {
   #isStopped = false;
   /** Newest segment when rewriting was last considered: once per new segment is enough. */
   #consideredAt = 0;
-  /** A segment that could not be rewritten because an entry in it is damaged. It stays until its groups are truncated. */
+  /**
+   * A segment that could not be rewritten because an entry in it is damaged. It stays until its groups are truncated.
+   */
   #unreadable = 0;
 
   constructor(options: PurgerOptions) {

@@ -34,7 +34,9 @@ export interface ReadRecord {
   readonly bytes: number;
   /** 0: the log itself. */
   readonly groupId: number;
-  /** `unknown`: of a kind that this version does not know; `damaged`: does not match its checksum, nothing in it counts. */
+  /**
+   * `unknown`: of a kind that this version does not know; `damaged`: does not match its checksum, nothing in it counts.
+   */
   readonly kind: keyof typeof KIND | "unknown" | "damaged";
   /** Set if the record is a log entry. */
   readonly entry?: {
@@ -77,7 +79,8 @@ export type ReadItem =
   | { readonly item: "gap"; readonly path: string; readonly offset: number; readonly bytes: number };
 
 /**
- * Reads what is in a log's files, damaged or not, without checking or writing anything. Holds one segment in memory at a time.
+ * Reads what is in a log's files, damaged or not, without checking or writing anything. Holds one segment in memory at
+ * a time.
  * @throws what the disk throws; RheaError VERSION_UNSUPPORTED for a segment of a newer version.
  */
 export async function* readLog(disk: Disk, directory: string): AsyncGenerator<ReadItem, void, undefined> {
@@ -153,7 +156,10 @@ function readRecord(
   }
 }
 
-/** Returns the segments' numbers and sizes, so that a tool can detect a process that still writes. Throws NOT_FOUND if there is no log. */
+/**
+ * Returns the segments' numbers and sizes, so that a tool can detect a process that still writes. Throws NOT_FOUND if
+ * there is no log.
+ */
 export async function logFingerprint(disk: Disk, directory: string): Promise<string> {
   const stat = await disk.stat(directory);
   const sequences = stat?.kind === "directory" ? await listSegments(disk, directory) : [];

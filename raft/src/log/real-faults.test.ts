@@ -1,6 +1,6 @@
 /**
- * Real disks that fail: a full file system, and one whose device refuses to write. Needs root to mount; skipped, and said so, elsewhere. The
- * disk is the machine's (`nodeDisk`); nothing is simulated but the size of the device.
+ * Real disks that fail: a full file system, and one whose device refuses to write. Needs root to mount; skipped, and
+ * said so, elsewhere. The disk is the machine's (`nodeDisk`); nothing is simulated but the size of the device.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -117,8 +117,9 @@ describe("the log on a real disk that fails", function () {
   });
 
   it("a failing device: stops at the first fsync that fails, and has never acknowledged what is not on it @slow", async function () {
-    // A file system on a device whose backing is smaller than it says: the kernel takes writes and fails to put them down. With a journal: ext4
-    // without one was seen to answer an fdatasync well although the file's new length was never put down (the durable mark then refuses the log).
+    // A file system on a device whose backing is smaller than it says: the kernel takes writes and fails to put them
+    // down. With a journal: ext4 without one was seen to answer an fdatasync well although the file's new length was
+    // never put down (the durable mark then refuses the log).
     const backing = pathOf("backing");
     mkdirSync(backing);
     let device = "";
@@ -139,7 +140,8 @@ describe("the log on a real disk that fails", function () {
     assert.ok(acknowledged > 20, `${acknowledged}`);
     await assertStopped(opened);
     assert.match(String(opened.failures[0]), /failed \((EIO|ENOSPC): .*sync\)/);
-    // With room behind the device, and mounted again so that nothing is read from memory: everything acknowledged is on it.
+    // With room behind the device, and mounted again so that nothing is read from memory: everything acknowledged is on
+    // it.
     run("mount", "-o", "remount,size=128m", backing);
     run("umount", at);
     run("mount", device, at);

@@ -29,7 +29,10 @@ const ENTRY_TYPES: readonly EntryType[] = ["normal", "confChange", "confChangeV2
 /** Any record but entries: those are written one by one with {@link encodeEntry}. */
 export type StateRecord = Exclude<LogRecord, { kind: "entries" }>;
 
-/** Writes one entry's record. A `rewritten` entry was moved from an old segment, and does not replace the entries after it. */
+/**
+ * Writes one entry's record. A `rewritten` entry was moved from an old segment, and does not replace the entries after
+ * it.
+ */
 export function encodeEntry(out: ByteWriter, salt: number, groupId: number, entry: Entry, rewritten: boolean): void {
   const start = out.skip(ENTRY_OVERHEAD_BYTES);
   out.setU64(start + 16, entry.index);
@@ -126,7 +129,10 @@ export function entryTypeAt(view: DataView, offset: number): EntryType {
   return ENTRY_TYPES[view.getUint16(offset + 30, true)] ?? "normal";
 }
 
-/** Reads an entry from its whole record; the data is a view of `record`. Undefined if it is not the intact record of that entry. */
+/**
+ * Reads an entry from its whole record; the data is a view of `record`. Undefined if it is not the intact record of
+ * that entry.
+ */
 export function decodeEntry(record: Buffer, salt: number, groupId: number, index: number): Entry | undefined {
   if (record.length < ENTRY_OVERHEAD_BYTES) return undefined;
   const view = viewOf(record);

@@ -46,8 +46,8 @@ function reasonOf(log: RaftLog, groupId: number): string {
 }
 
 /**
- * A crashed log of one segment with frames: 1 creates groups 1, 2, 3; 2 has entries of 1 and 2; 3 of group 3 only; then of each group once more
- * (4: group 1, 5: group 2, 6: group 3). Each frame was durable before the next was written.
+ * A crashed log of one segment with frames: 1 creates groups 1, 2, 3; 2 has entries of 1 and 2; 3 of group 3 only; then
+ * of each group once more (4: group 1, 5: group 2, 6: group 3). Each frame was durable before the next was written.
  */
 async function sixFrames(overrides: { segmentBytes?: number } = {}): Promise<TestDisk> {
   const { disk, log } = await newTestLog(overrides);

@@ -1,5 +1,6 @@
 /**
- * Recovers the write-ahead log at startup: checks the sequence of segment files and their headers, replays them, and repairs a torn tail.
+ * Recovers the write-ahead log at startup: checks the sequence of segment files and their headers, replays them, and
+ * repairs a torn tail.
  *
  * For example, the newest segment ends with frames (write batches) 7, 8 and 9, the durable mark names frame 6, and one
  * frame fails its checksum:
@@ -65,8 +66,10 @@ interface LoadedSegment {
 type ValidSegment = LoadedSegment & { readonly reading: { readonly head: SegmentHeader; readonly bytes: number } };
 
 /**
- * Reads all segments, in order, into `segments` and `table`; truncates a torn end and sets a torn newest segment aside, keeping copies.
- * @throws RheaError CORRUPTION (file and offset) when damage cannot be confined to groups; VERSION_UNSUPPORTED; DISK_FAILED when a file cannot be read.
+ * Reads all segments, in order, into `segments` and `table`; truncates a torn end and sets a torn newest segment aside,
+ * keeping copies.
+ * @throws RheaError CORRUPTION (file and offset) when damage cannot be confined to groups; VERSION_UNSUPPORTED;
+ *   DISK_FAILED when a file cannot be read.
  */
 export async function recover(options: RecoveryOptions): Promise<Recovered> {
   const sequences = await listSegments(options.disk, options.directory);
@@ -147,8 +150,8 @@ async function recoverSegments(
 }
 
 /**
- * Syncs the recovered tail, which raft now treats as durable. The bytes are rewritten first: after a failed fsync the kernel keeps them in the page
- * cache but marks them clean, so a sync alone would do nothing.
+ * Syncs the recovered tail, which raft now treats as durable. The bytes are rewritten first: after a failed fsync the
+ * kernel keeps them in the page cache but marks them clean, so a sync alone would do nothing.
  */
 async function makeDurable({ file, bytes: end }: Segment, bytes: Buffer, from: number): Promise<void> {
   if (from < end) await file?.write(from, [bytes.subarray(from, end)]);

@@ -41,15 +41,18 @@ export interface ReplaySegment {
 }
 
 /**
- * Rebuilds the groups' state from the write-ahead log's segments, given in order by `recovery.ts`. A group that lost a record is marked corrupt
- * (`condemned`), and the others stay usable. Does no I/O.
+ * Rebuilds the groups' state from the write-ahead log's segments, given in order by `recovery.ts`. A group that lost a
+ * record is marked corrupt (`condemned`), and the others stay usable. Does no I/O.
  */
 export class Replay {
   /** The sequence of the frame that is due. */
   nextFrame: number;
   /** Whether the newest frame so far is a clean close. */
   endsClean = false;
-  /** In the last replayed segment, the offset after the frames that the durable mark covers, or after the header if it covers none. */
+  /**
+   * In the last replayed segment, the offset after the frames that the durable mark covers, or after the header if it
+   * covers none.
+   */
   markedBytes = 0;
   readonly #table: GroupTable;
   readonly #logger: Logger;

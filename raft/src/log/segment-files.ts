@@ -1,4 +1,7 @@
-/** Names, lists and creates the write-ahead log's segment files, and the `.cut` files that preserve torn tails for inspection. */
+/**
+ * Names, lists and creates the write-ahead log's segment files, and the `.cut` files that preserve torn tails for
+ * inspection.
+ */
 import type { Disk, DiskFile } from "@rhea/common";
 
 const SEGMENT_NAME = /^(\d{16})\.wal$/;
@@ -32,7 +35,10 @@ export async function createSegmentFile(disk: Disk, directory: string, path: str
   }
 }
 
-/** Keeps a durable copy of what is about to be truncated from a segment at `offset`; drops the oldest copies. Returns its path. */
+/**
+ * Keeps a durable copy of what is about to be truncated from a segment at `offset`; drops the oldest copies. Returns
+ * its path.
+ */
 export async function saveTornTail(
   disk: Disk,
   directory: string,

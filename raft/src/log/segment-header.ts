@@ -1,6 +1,6 @@
 /**
- * The on-disk format of a log segment's header. It includes a checkpoint of every group's state, so older segments can be deleted. The state `condemned`
- * means "marked corrupt".
+ * The on-disk format of a log segment's header. It includes a checkpoint of every group's state, so older segments can
+ * be deleted. The state `condemned` means "marked corrupt".
  */
 import { crc32, RheaError } from "@rhea/common";
 import type { GroupLifecycle, GroupLog } from "./api.js";

@@ -1,4 +1,7 @@
-/** Tracks the write-ahead log's segment files and their live entries, so that the purger knows which to delete or rewrite. */
+/**
+ * Tracks the write-ahead log's segment files and their live entries, so that the purger knows which to delete or
+ * rewrite.
+ */
 import { invariant, InvariantError, type DiskFile } from "@rhea/common";
 
 /** One file of the log. */

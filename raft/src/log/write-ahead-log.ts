@@ -35,8 +35,8 @@ export interface LogDependencies {
 }
 
 /**
- * The write-ahead log that all raft groups of a process share. An append encodes records into frames (write batches) and updates the in-memory state at
- * once.
+ * The write-ahead log that all raft groups of a process share. An append encodes records into frames (write batches)
+ * and updates the in-memory state at once.
  */
 export class WriteAheadLog implements RaftLog {
   readonly wasClosedCleanly: boolean;

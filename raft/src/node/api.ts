@@ -1,6 +1,6 @@
 /**
- * The host's public API: JRaft's Node, Task and StateMachine, for many groups in one process. `state-machine.ts` is what the application implements,
- * `node-api.ts` one group's peer, and `host-api.ts` the host of all groups.
+ * The host's public API: JRaft's Node, Task and StateMachine, for many groups in one process. `state-machine.ts` is
+ * what the application implements, `node-api.ts` one group's peer, and `host-api.ts` the host of all groups.
  */
 export type {
   AdmissionSettings,

@@ -1,6 +1,6 @@
 /**
- * Pipelines the log appends of successive Ready cycles. Several may be in flight, and responses are released once the records they depend on are
- * durable.
+ * Pipelines the log appends of successive Ready cycles. Several may be in flight, and responses are released once the
+ * records they depend on are durable.
  */
 import type { LogRecord, RaftLog } from "../log/api.js";
 

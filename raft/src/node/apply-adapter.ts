@@ -28,7 +28,10 @@ export interface AppliedGroup {
   fail(error: RheaError): void;
 }
 
-/** Connects a group's `Applier` to the components that react to applied entries: the core, pending proposals, membership changes and the host. */
+/**
+ * Connects a group's `Applier` to the components that react to applied entries: the core, pending proposals, membership
+ * changes and the host.
+ */
 export class ApplyAdapter implements ApplyTarget {
   readonly groupId: number;
   readonly stateMachine: StateMachine;

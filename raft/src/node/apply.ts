@@ -1,6 +1,7 @@
 /**
- * Feeds one group's committed entries to its state machine in log order: batches of user entries, membership changes and installed snapshots. A state
- * machine that returns a promise blocks only its own group. `ReadyHandler` queues the work and runs it.
+ * Feeds one group's committed entries to its state machine in log order: batches of user entries, membership changes
+ * and installed snapshots. A state machine that returns a promise blocks only its own group. `ReadyHandler` queues the
+ * work and runs it.
  */
 import { EMPTY_BYTES, InvariantError, RheaError } from "@rhea/common";
 import { nextConfState } from "../core/index.js";
@@ -239,7 +240,8 @@ export class Applier {
       const change = changeOfEntry(entry);
       const { peers: named, isReset } = decodeChangeContext(change.context);
       if (!isReset && !this.#fits(change)) {
-        // Every replica rejects it, because all check it against the same membership. The state machine only advances its index.
+        // Every replica rejects it, because all check it against the same membership. The state machine only advances
+        // its index.
         this.#target.onChangeApplied(entry, false);
         this.#applyBatch([{ index: entry.index, term: entry.term, data: EMPTY_BYTES, context: undefined }]);
         return;

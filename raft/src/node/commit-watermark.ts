@@ -1,4 +1,7 @@
-/** A delayed commit index, by which a leader decides whether a follower keeps up. `StoreConditions` uses it before it withholds entries from a full disk. */
+/**
+ * A delayed commit index, by which a leader decides whether a follower keeps up. `StoreConditions` uses it before it
+ * withholds entries from a full disk.
+ */
 import type { RaftStatus } from "../core/types.js";
 
 /** The commit index as of at least `withinMs` ago. It is 0 at first, so all followers count as keeping up. */
@@ -16,8 +19,9 @@ export class CommitWatermark {
   }
 
   /**
-   * Returns the index that a follower must have to count as keeping up. Returns Infinity while commits are stalled; after a stall, followers must first
-   * store the whole log as of then. It samples only when called, so call it regularly.
+   * Returns the index that a follower must have to count as keeping up. Returns Infinity while commits are stalled;
+   * after a stall, followers must first store the whole log as of then. It samples only when called, so call it
+   * regularly.
    */
   requiredIndex({ commit, lastIndex }: RaftStatus, nowMs: number): number {
     if (nowMs - this.#sample.atMs >= this.#withinMs) {

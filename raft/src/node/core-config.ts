@@ -19,8 +19,8 @@ export interface CoreGroup {
 }
 
 /**
- * Builds the core's configuration: PreVote, CheckQuorum and asynchronous writes on, proposals never forwarded. `priority`: for elections;
- * -1 is none.
+ * Builds the core's configuration: PreVote, CheckQuorum and asynchronous writes on, proposals never forwarded.
+ * `priority`: for elections; -1 is none.
  */
 export function coreConfig(owner: CoreGroup, storage: Storage, priority: number): RaftConfig {
   const { groupId, peerId, applied } = owner;

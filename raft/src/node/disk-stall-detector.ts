@@ -1,4 +1,7 @@
-/** Detects a stalled log disk. It counts ticks as well as time, so that a paused process is not mistaken for a stalled disk. */
+/**
+ * Detects a stalled log disk. It counts ticks as well as time, so that a paused process is not mistaken for a stalled
+ * disk.
+ */
 import type { LogStats } from "../log/api.js";
 
 /** The host calls it once per tick. */

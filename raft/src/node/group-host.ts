@@ -1,4 +1,7 @@
-/** The interface through which a `Group` calls its host, which runs all groups of the process. A separate file avoids an import cycle. */
+/**
+ * The interface through which a `Group` calls its host, which runs all groups of the process. A separate file avoids an
+ * import cycle.
+ */
 import type { RheaError } from "@rhea/common";
 import type { HardState, Message, PeerId } from "../core/types.js";
 import type { LogRecord } from "../log/api.js";
@@ -44,7 +47,10 @@ export interface GroupLifecycleHost<Group> {
   readStaged(file: string): Promise<InstalledSnapshot>;
   /** Removes staged files that the core did not want. */
   discardStaged(snapshot: InstalledSnapshot): void;
-  /** Called when peers on these stores left a group. A store that shares no group with this one may then rejoin with an empty disk. */
+  /**
+   * Called when peers on these stores left a group. A store that shares no group with this one may then rejoin with an
+   * empty disk.
+   */
   forgetStores(storeIds: readonly number[]): void;
 }
 

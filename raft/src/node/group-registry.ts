@@ -1,6 +1,6 @@
 /**
- * Creates, looks up and destroys the groups of a raft host, and writes their lifecycle records to the log. `GroupLifecycleHost` documents
- * the methods that groups call.
+ * Creates, looks up and destroys the groups of a raft host, and writes their lifecycle records to the log.
+ * `GroupLifecycleHost` documents the methods that groups call.
  */
 import { InvariantError, RheaError } from "@rhea/common";
 import type { StaleDiskCheck } from "../stale-disk/stale-disk-check.js";
@@ -69,13 +69,15 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
     groups.set(groupId, group);
     this.#nodes.set(groupId, node);
     quiescer.add(group);
-    // With lease reads, a restarted peer waits for its election timeout, because a leader may still hold a lease that it granted.
+    // With lease reads, a restarted peer waits for its election timeout, because a leader may still hold a lease that
+    // it granted.
     const mayCampaignEarly = created === undefined && options.readOnly !== "leaseBased";
     const begin = (): void => {
       if (mayCampaignEarly) failover.add(group);
       group.start(campaignAtOnce);
     };
-    // The core assumes that the log it starts from is durable, but an earlier instance of the peer may still have appends in flight.
+    // The core assumes that the log it starts from is durable, but an earlier instance of the peer may still have
+    // appends in flight.
     if (!staleDisk.mayStart(groupId)) staleDisk.deferStart(groupId, deferredStart(group, begin));
     else if (created !== undefined || appends.isIdle) begin();
     else

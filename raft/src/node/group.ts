@@ -1,6 +1,7 @@
 /**
- * One replica of one raft group, like TiKV's `Peer`. It owns the core (`RawNode`) and its lifecycle, and feeds it messages, ticks and
- * proposals. `ReadyHandler` processes the core's output, and `NodeHandle` is the public API. The host runs all groups of the process.
+ * One replica of one raft group, like TiKV's `Peer`. It owns the core (`RawNode`) and its lifecycle, and feeds it
+ * messages, ticks and proposals. `ReadyHandler` processes the core's output, and `NodeHandle` is the public API. The
+ * host runs all groups of the process.
  */
 import { deferred, RheaError, type Logger } from "@rhea/common";
 import { isVoter, RawNode } from "../core/index.js";
@@ -313,7 +314,10 @@ export class Group {
     this.host.markDirty(this);
   }
 
-  /** Forgets the leader if it is on this store, whose process is known to be dead. Returns whether this peer should campaign. */
+  /**
+   * Forgets the leader if it is on this store, whose process is known to be dead. Returns whether this peer should
+   * campaign.
+   */
   forgetLeader(storeId: number): boolean {
     const leader = this.leaderId;
     if (leader === 0 || leader === this.peerId || this.storeOf(leader) !== storeId) return false;

@@ -1,6 +1,6 @@
 /**
- * The public API of the host, which runs all raft groups of a process. A Ready cycle ("turn" in API names) processes all groups that have work, at most
- * once per event-loop iteration.
+ * The public API of the host, which runs all raft groups of a process. A Ready cycle ("turn" in API names) processes
+ * all groups that have work, at most once per event-loop iteration.
  */
 import type { Authority } from "../stale-disk/start-decision.js";
 import type { ListedStore, WaitingGroup } from "../stale-disk/stale-disk-check.js";
@@ -25,8 +25,9 @@ export interface HostLimits {
   /** Default 256. */
   readonly maxInflightMessages: number;
   /**
-   * Inflight entry bytes per follower, which holds them in memory until they are on disk; default 8 MiB, at least one message. The window shrinks by a
-   * quarter of what other groups have in flight to the same process, so the total is at most 4 times this.
+   * Inflight entry bytes per follower, which holds them in memory until they are on disk; default 8 MiB, at least one
+   * message. The window shrinks by a quarter of what other groups have in flight to the same process, so the total is
+   * at most 4 times this.
    */
   readonly maxInflightBytes: number;
   /** Uncommitted bytes per group; default 64 MiB. */
@@ -61,9 +62,10 @@ export interface ReplicatorChange {
   /** The peer that is replicated to. */
   readonly peer: PeerInfo;
   /**
-   * `created`: this peer began to lead, or that one became a member. `online`: it was heard from, within an election timeout. `offline`: it was
-   * not. `error`: a message or snapshot to it was lost; `online` follows when it is heard from again. `destroyed`: it is no member any more, or
-   * this peer leads no more. `online` and `offline` are noticed within a second.
+   * `created`: this peer began to lead, or that one became a member. `online`: it was heard from, within an election
+   * timeout. `offline`: it was not. `error`: a message or snapshot to it was lost; `online` follows when it is heard
+   * from again. `destroyed`: it is no member any more, or this peer leads no more. `online` and `offline` are noticed
+   * within a second.
    */
   readonly state: ReplicatorState;
 }
@@ -73,9 +75,9 @@ export interface RaftObserver {
   /** A peer began to lead `term`; its log reaches to `lastIndex`. */
   onLeader?(groupId: number, peerId: PeerId, term: number, lastIndex: number): void;
   /**
-   * Committed entries, including membership changes, are about to be applied. A function that declares exactly three parameters
-   * receives `(groupId, peerId, entries)`; any other receives `(groupId, peerId, term, entries)`, with the peer's current term.
-   * The third parameter has both types so that either form compiles without annotations.
+   * Committed entries, including membership changes, are about to be applied. A function that declares exactly three
+   * parameters receives `(groupId, peerId, entries)`; any other receives `(groupId, peerId, term, entries)`, with the
+   * peer's current term. The third parameter has both types so that either form compiles without annotations.
    */
   onCommitted?(
     groupId: number,
@@ -87,18 +89,21 @@ export interface RaftObserver {
   onHardState?(groupId: number, peerId: PeerId, state: HardState): void;
 }
 
-/** Settings of the stale-disk check: a restarted process proves that its disk was not rolled back before its peers vote, acknowledge or lead. */
+/**
+ * Settings of the stale-disk check: a restarted process proves that its disk was not rolled back before its peers vote,
+ * acknowledge or lead.
+ */
 export interface AdmissionSettings {
   /**
-   * Who confirms the disk if the stores of a group's other voters do not all respond. "pd": the placement driver, through {@link RaftHost.admit}.
-   * "members": a majority of the voters, after 3 s.
+   * Who confirms the disk if the stores of a group's other voters do not all respond. "pd": the placement driver,
+   * through {@link RaftHost.admit}. "members": a majority of the voters, after 3 s.
    */
   readonly authority: Authority;
   /** The registry of other processes' incarnations. */
   readonly lives: LifeBook;
   /**
-   * Durably records that this boot participates in raft. Called before the first group starts, with `isPartly` if the check has not finished for all
-   * groups, and in that case again when it has. A rejection stops the process.
+   * Durably records that this boot participates in raft. Called before the first group starts, with `isPartly` if the
+   * check has not finished for all groups, and in that case again when it has. A rejection stops the process.
    */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
   /** Whether the placement driver is currently not receiving this store's log position. Default: false. */
@@ -116,13 +121,22 @@ export interface RaftHostOptions {
   readonly clusterId: number;
   /** This process's id, as {@link PeerInfo.storeId} names it. */
   readonly storeId: number;
-  /** How often this process has started; must rise at every start after one that participated in raft, and be durable before. */
+  /**
+   * How often this process has started; must rise at every start after one that participated in raft, and be durable
+   * before.
+   */
   readonly incarnation: number;
-  /** 16 random bytes that distinguish the boots of one incarnation, followed by the marks of earlier boots. See `bootNonceAfter`. */
+  /**
+   * 16 random bytes that distinguish the boots of one incarnation, followed by the marks of earlier boots. See
+   * `bootNonceAfter`.
+   */
   readonly bootNonce: Uint8Array;
   /** The feature level that this build supports, sent in handshakes. */
   readonly featureLevel: number;
-  /** Enables the stale-disk check. Default: groups start at once, and the incarnations of other processes are remembered only in memory. */
+  /**
+   * Enables the stale-disk check. Default: groups start at once, and the incarnations of other processes are remembered
+   * only in memory.
+   */
   readonly staleDiskCheck?: StaleDiskCheckSettings | undefined;
   /** The former name of `staleDiskCheck`, which takes precedence. */
   readonly admission?: AdmissionSettings | undefined;
@@ -145,13 +159,19 @@ export interface RaftHostOptions {
   /** Times and bounds. */
   readonly limits?: Partial<HostLimits> | undefined;
   /**
-   * Present address (`host:port`) of a store's raft port, undefined if unknown. Asked at every (re)connect. Where it is absent or does not know,
-   * the address comes from a group's membership, or else from the store's handshake.
+   * Present address (`host:port`) of a store's raft port, undefined if unknown. Asked at every (re)connect. Where it is
+   * absent or does not know, the address comes from a group's membership, or else from the store's handshake.
    */
   resolveStore?(storeId: number): string | undefined;
-  /** The name in a store's certificate: a certificate that names another cannot call as that store. Undefined, the default: not known, not checked. */
+  /**
+   * The name in a store's certificate: a certificate that names another cannot call as that store. Undefined, the
+   * default: not known, not checked.
+   */
   readonly storeName?: (storeId: number) => string | undefined;
-  /** The `host:port` that this process advertises in handshakes, for stores that cannot resolve it otherwise. Default: none. */
+  /**
+   * The `host:port` that this process advertises in handshakes, for stores that cannot resolve it otherwise. Default:
+   * none.
+   */
   readonly address?: string;
   /**
    * How a leader confirms reads. "safe", the default, uses a round of heartbeats. "leaseBased" skips the round if a
@@ -159,7 +179,10 @@ export interface RaftHostOptions {
    * back to a round after a pause, late ticks or a disk stall. All processes of a cluster must use the same setting.
    */
   readonly readOnly?: "safe" | "leaseBased" | undefined;
-  /** Called once per Ready cycle after all groups have applied: the place to send replies, and to see whether an engine batch is due. */
+  /**
+   * Called once per Ready cycle after all groups have applied: the place to send replies, and to see whether an engine
+   * batch is due.
+   */
   onTurnApplied?(): void;
   /** May create the group (synchronously; the message is then delivered). */
   onUnknownPeer?(message: UnknownPeerMessage): void;
@@ -168,13 +191,19 @@ export interface RaftHostOptions {
    * Destroy the older peer once it is known to be removed; the next message then creates the newer one.
    */
   onNewerPeer?(message: UnknownPeerMessage): void;
-  /** Called when a group's configuration in effect no longer has this process's peer: it serves nobody any more, and may be destroyed. */
+  /**
+   * Called when a group's configuration in effect no longer has this process's peer: it serves nobody any more, and may
+   * be destroyed.
+   */
   onRemoved?(groupId: number): void;
   /** Epoch and range of a group for its initial messages; default: none. */
   describeGroup?(groupId: number): GroupDescription | undefined;
   /** A failure that must stop the process (the log failed, an invariant broke). */
   onFatal(error: RheaError): void;
-  /** Notified of replication from leaders here to their peers, after the Ready cycle's records were collected. Must not throw. */
+  /**
+   * Notified of replication from leaders here to their peers, after the Ready cycle's records were collected. Must not
+   * throw.
+   */
   onReplicatorStateChange?(change: ReplicatorChange): void;
   /** For the simulator. Any exception that it throws is fatal. */
   readonly observer?: RaftObserver | undefined;
@@ -213,7 +242,10 @@ export interface HostStats {
   readonly waitingGroups: number;
   /** Quiesced groups: idle, and without ticks or heartbeats of their own. */
   readonly quietGroups: number;
-  /** Whether a log write has been pending for an election timeout. Leaders then stop sending heartbeats and transfer leadership. */
+  /**
+   * Whether a log write has been pending for an election timeout. Leaders then stop sending heartbeats and transfer
+   * leadership.
+   */
   readonly isDiskStalled: boolean;
   /** One for each store that was dialled. */
   readonly links: readonly LinkStats[];
@@ -222,19 +254,22 @@ export interface HostStats {
 /** Many groups, one log, one transport. */
 export interface RaftHost {
   /**
-   * Registers raft's methods and, unless `cli` is false, CliService's on the application's server. If `membersBy` is set, it names the only component
-   * that may change membership, and CliService rejects membership changes with that text. ResetPeers, the last resort, stays allowed.
+   * Registers raft's methods and, unless `cli` is false, CliService's on the application's server. If `membersBy` is
+   * set, it names the only component that may change membership, and CliService rejects membership changes with that
+   * text. ResetPeers, the last resort, stays allowed.
    */
   addServices(server: RpcServer, options?: { readonly cli?: boolean; readonly membersBy?: string }): void;
   /** Starts ticks, Ready cycles and connections. */
   start(): void;
   /**
-   * Creates and starts a group; writes its `created` record if the log has none. Usable at once; its first messages leave after the
-   * record is durable; an interrupted snapshot install is finished first. `start`: the position after which the log begins. Default: (1, 1)
-   * for a group's first peers (voters are given and the state machine saves snapshots), so that later peers, which begin at (0, 0), get a
-   * snapshot with data and members. Applied index 0 stands for 1 then.
-   * @throws RheaError CORRUPTION for a peer marked corrupt or an applied index that the log does not reach; ALREADY_EXISTS when the group runs
-   * or has another peer here; OPERATION_REFUSED for a peer id at or below a destroyed one.
+   * Creates and starts a group; writes its `created` record if the log has none. Usable at once; its first messages
+   * leave after the record is durable; an interrupted snapshot install is finished first. `start`: the position after
+   * which the log begins. Default: (1, 1) for a group's first peers (voters are given and the state machine saves
+   * snapshots), so that later peers, which begin at (0, 0), get a snapshot with data and members. Applied index 0
+   * stands for 1 then.
+   * @throws RheaError CORRUPTION for a peer marked corrupt or an applied index that the log does not reach;
+   *   ALREADY_EXISTS when the group runs or has another peer here; OPERATION_REFUSED for a peer id at or below a
+   *   destroyed one.
    */
   createGroup(options: GroupOptions, start?: { readonly index: number; readonly term: number }): RaftNode;
   /** Returns a group's peer in this process, undefined if there is none. */
@@ -243,15 +278,21 @@ export interface RaftHost {
   groups(): Iterable<RaftNode>;
   /** Stops a group and writes its tombstone; resolves when that is durable. The application then clears its data. */
   destroyGroup(groupId: number, proof: { readonly confVer: number; readonly version: number }): Promise<void>;
-  /** For the stale-disk check: reports that the placement driver knows no newer incarnation of this process and has durably recorded this one. */
+  /**
+   * For the stale-disk check: reports that the placement driver knows no newer incarnation of this process and has
+   * durably recorded this one.
+   */
   admit(): void;
   /** Records the stores that the placement driver lists: all at first, then those that change. */
   meet(stores: readonly ListedStore[]): void;
-  /** Returns the groups that wait for the stale-disk check ({@link StaleDiskCheckSettings}), and the stores that they wait for. */
+  /**
+   * Returns the groups that wait for the stale-disk check ({@link StaleDiskCheckSettings}), and the stores that they
+   * wait for.
+   */
   waitingGroups(): readonly WaitingGroup[];
   /**
-   * Before this process stops: transfers all leaderships to other voters. Resolves when none is left that somebody could take, or after
-   * `timeoutMs`. From the call on this process takes no leadership, and the others are told.
+   * Before this process stops: transfers all leaderships to other voters. Resolves when none is left that somebody
+   * could take, or after `timeoutMs`. From the call on this process takes no leadership, and the others are told.
    */
   transferAllLeaders(timeoutMs: number): Promise<void>;
   /**
@@ -259,11 +300,17 @@ export interface RaftHost {
    * has enough. With "none", it also gets no entries for groups that have a majority without it.
    */
   setDiskSpace(space: DiskSpace): void;
-  /** Whether a majority of a group's voters is short of disk space, so that its leader should take no writes that need any. */
+  /**
+   * Whether a majority of a group's voters is short of disk space, so that its leader should take no writes that need
+   * any.
+   */
   isShortOfSpace(groupId: number): boolean;
   /** Returns the present statistics. */
   stats(): HostStats;
-  /** Returns a dump to read: identity, statistics, links, log, a line for each group (500 at most, those with a problem first). */
+  /**
+   * Returns a dump to read: identity, statistics, links, log, a line for each group (500 at most, those with a problem
+   * first).
+   */
   describe(): string;
   /** Stops timers, streams and groups. The log is closed by its owner. */
   close(): Promise<void>;

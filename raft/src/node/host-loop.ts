@@ -1,4 +1,7 @@
-/** Runs the raft host's work on the event loop: schedules ticks and Ready cycles, caches the time, and turns any exception into a fatal error. */
+/**
+ * Runs the raft host's work on the event loop: schedules ticks and Ready cycles, caches the time, and turns any
+ * exception into a fatal error.
+ */
 import { RheaError } from "@rhea/common";
 import type { RaftHostOptions } from "./api.js";
 import { Ticks, type TickTiming } from "./ticks.js";

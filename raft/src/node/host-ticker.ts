@@ -1,4 +1,7 @@
-/** What the raft host does on each tick: detects a stalled disk, ticks the groups that are not quiesced, and triggers heartbeats and maintenance. */
+/**
+ * What the raft host does on each tick: detects a stalled disk, ticks the groups that are not quiesced, and triggers
+ * heartbeats and maintenance.
+ */
 import type { StaleDiskCheck } from "../stale-disk/stale-disk-check.js";
 import type { HostLimits, RaftHostOptions } from "./api.js";
 import { DiskStallDetector } from "./disk-stall-detector.js";
@@ -70,7 +73,10 @@ export class HostTicker {
     gossip.onTick(this.tick, staleDisk);
   }
 
-  /** Invalidates leader leases. They are measured in ticks, so they are unsafe once time has passed without ticks. Quiesced groups hold none. */
+  /**
+   * Invalidates leader leases. They are measured in ticks, so they are unsafe once time has passed without ticks.
+   * Quiesced groups hold none.
+   */
   voidLeases(): void {
     const { options, quiescer } = this.#deps;
     if (options.readOnly !== "leaseBased") return;
@@ -82,7 +88,10 @@ export class HostTicker {
     return this.#deps.conditions.takesLeadership && this.#campaigns.tryStart(group, this.tick);
   }
 
-  /** Queues the digests that replace the heartbeats of quiesced groups, if a tick has made them due. Called before the transport flushes. */
+  /**
+   * Queues the digests that replace the heartbeats of quiesced groups, if a tick has made them due. Called before the
+   * transport flushes.
+   */
   sendDueDigests(): void {
     if (this.#areDigestsDue) this.#deps.quiescer.sendDigests();
     this.#areDigestsDue = false;

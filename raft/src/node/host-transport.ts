@@ -1,4 +1,7 @@
-/** Connects the raft host's groups to other stores: sends their messages and snapshots, and routes incoming ones to them. */
+/**
+ * Connects the raft host's groups to other stores: sends their messages and snapshots, and routes incoming ones to
+ * them.
+ */
 import type { Logger, RpcServer } from "@rhea/common";
 import { isCommitAnnouncement } from "../core/message.js";
 import type { Message } from "../core/types.js";

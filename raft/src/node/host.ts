@@ -1,6 +1,6 @@
 /**
- * The multi-raft host, like TiKV's raftstore: all groups of a process share one log, one ticker and one transport. This file wires the
- * components together and exposes them to the application (`RaftHost`) and to the groups (`GroupHost`).
+ * The multi-raft host, like TiKV's raftstore: all groups of a process share one log, one ticker and one transport. This
+ * file wires the components together and exposes them to the application (`RaftHost`) and to the groups (`GroupHost`).
  */
 import { rateLimitedLogger, type Logger, type RpcServer } from "@rhea/common";
 import { StaleDiskCheck, type ListedStore, type WaitingGroup } from "../stale-disk/stale-disk-check.js";

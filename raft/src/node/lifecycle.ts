@@ -1,4 +1,7 @@
-/** The rules for creating and restarting a peer, given its lifecycle in the log: live, destroyed (a tombstone) or `condemned` (marked corrupt). */
+/**
+ * The rules for creating and restarting a peer, given its lifecycle in the log: live, destroyed (a tombstone) or
+ * `condemned` (marked corrupt).
+ */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../core/types.js";
 import type { GroupLifecycle, GroupLog, LogRecord } from "../log/api.js";
@@ -30,8 +33,8 @@ export function appliedAtStart({ truncatedIndex }: GroupLog, { applied = 0, snap
 
 /**
  * Returns the records that create a peer, or undefined if it already exists.
- * @throws RheaError CORRUPTION for a peer marked corrupt, ALREADY_EXISTS when another peer lives here, OPERATION_REFUSED for a peer id at or
- * below a destroyed one.
+ * @throws RheaError CORRUPTION for a peer marked corrupt, ALREADY_EXISTS when another peer lives here,
+ *   OPERATION_REFUSED for a peer id at or below a destroyed one.
  */
 export function createdRecords(
   lifecycle: GroupLifecycle | undefined,
@@ -58,8 +61,9 @@ export function createdRecords(
 }
 
 /**
- * Whether an incoming message may create a peer: not if the group is marked corrupt here, or that peer was destroyed. After log damage the tombstone may
- * lack the peer id. Then the message must have a newer `confVer`, or the old peer could return without its vote.
+ * Whether an incoming message may create a peer: not if the group is marked corrupt here, or that peer was destroyed.
+ * After log damage the tombstone may lack the peer id. Then the message must have a newer `confVer`, or the old peer
+ * could return without its vote.
  */
 export function mayBeCreated(lifecycle: GroupLifecycle | undefined, peerId: PeerId, confVer: number): boolean {
   if (lifecycle?.state === "condemned") return false;
@@ -68,8 +72,8 @@ export function mayBeCreated(lifecycle: GroupLifecycle | undefined, peerId: Peer
 }
 
 /**
- * Says why a peer with this applied index must not participate: a state machine beyond its log, or a log that misses entries, could forget
- * what it acknowledged. Undefined if it may.
+ * Says why a peer with this applied index must not participate: a state machine beyond its log, or a log that misses
+ * entries, could forget what it acknowledged. Undefined if it may.
  */
 export function whyAppliedDoesNotFit(log: GroupLog, applied: number): string | undefined {
   if (log.pendingInstall !== undefined) return undefined;
@@ -78,7 +82,9 @@ export function whyAppliedDoesNotFit(log: GroupLog, applied: number): string | u
   return `applied index ${applied} is not within its log (${truncatedIndex} to ${lastIndex})`;
 }
 
-/** Wraps a delayed start so that an exception fails the peer, since the caller of `createGroup` can no longer catch it. */
+/**
+ * Wraps a delayed start so that an exception fails the peer, since the caller of `createGroup` can no longer catch it.
+ */
 export function deferredStart(peer: { fail(error: RheaError): void }, begin: () => void): () => void {
   return () => {
     try {

@@ -25,7 +25,8 @@ const DEFAULTS: HostLimits = {
 
 /**
  * Fills in the defaults.
- * @throws RheaError INVALID_CONFIG for a value that is no whole number above 0, or an election timeout that heartbeats cannot keep.
+ * @throws RheaError INVALID_CONFIG for a value that is no whole number above 0, or an election timeout that heartbeats
+ *   cannot keep.
  */
 export function resolveLimits(given: Partial<HostLimits> = {}): HostLimits {
   const limits: HostLimits = { ...DEFAULTS, ...given };

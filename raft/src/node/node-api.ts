@@ -6,8 +6,8 @@ import type { PeerInfo } from "./peer-info.js";
 import type { StateMachine, Task } from "./state-machine.js";
 
 /**
- * How snapshots are kept for a state machine that keeps its state in memory: saved from time to time, loaded at the start, the log replayed
- * above. Such a state machine has `onSnapshotSave` and `onSnapshotLoad`, and no `durableIndex`.
+ * How snapshots are kept for a state machine that keeps its state in memory: saved from time to time, loaded at the
+ * start, the log replayed above. Such a state machine has `onSnapshotSave` and `onSnapshotLoad`, and no `durableIndex`.
  */
 export interface SnapshotOptions {
   /** Where they are kept; of this group only. */
@@ -21,7 +21,10 @@ export interface SnapshotOptions {
   readonly logEntries?: number;
   /** Saves a snapshot after this many applied bytes, plus up to 25% of jitter. Default 64 MiB; 0 disables it. */
   readonly logBytes?: number;
-  /** Snapshots kept; at least 1, the default. The log is kept above the oldest of them, so that it can stand in for a damaged newer one. */
+  /**
+   * Snapshots kept; at least 1, the default. The log is kept above the oldest of them, so that it can stand in for a
+   * damaged newer one.
+   */
   readonly keep?: number;
 }
 
@@ -49,8 +52,9 @@ export interface GroupOptions {
   /** Campaign at once instead of waiting for a timeout (a split's child at the leader). */
   readonly campaignAtOnce?: boolean;
   /**
-   * This peer's election priority, where `peers` does not say it: -1 (default) none, 0 never elected unless leadership is transferred to it, above
-   * that it campaigns only if no voter has a higher one, or none of those got elected for some election timeouts.
+   * This peer's election priority, where `peers` does not say it: -1 (default) none, 0 never elected unless leadership
+   * is transferred to it, above that it campaigns only if no voter has a higher one, or none of those got elected for
+   * some election timeouts.
    */
   readonly priority?: number;
 }
@@ -67,7 +71,10 @@ export interface PeerStatus extends PeerInfo {
   readonly lastActiveMs: number;
   /** Whether it replicates and is at most a few entries behind the commit index. */
   readonly isCaughtUp: boolean;
-  /** Whether leadership may be transferred to it: not while it is loading, or its process stops, cannot be reached, or is shorter of disk space than this one. */
+  /**
+   * Whether leadership may be transferred to it: not while it is loading, or its process stops, cannot be reached, or
+   * is shorter of disk space than this one.
+   */
   readonly takesLeadership: boolean;
   /** See {@link RaftNode.setLoading}. */
   readonly isLoading: boolean;
@@ -76,8 +83,8 @@ export interface PeerStatus extends PeerInfo {
 }
 
 /**
- * What a peer is doing. `shutting`: it has stopped, but a call of its state machine or the save of a snapshot is not over yet. A peer that has
- * not started yet (see {@link RaftNode.started}) is a follower.
+ * What a peer is doing. `shutting`: it has stopped, but a call of its state machine or the save of a snapshot is not
+ * over yet. A peer that has not started yet (see {@link RaftNode.started}) is a follower.
  */
 export type NodeState = RaftStateType | "transferring" | "error" | "shutting" | "shutdown";
 
@@ -199,7 +206,10 @@ export interface ChangeOptions {
   readonly withoutCatchUp?: boolean;
   /** Entries that a learner may lack when it is promoted (JRaft's catchupMargin). Default 1,000. */
   readonly catchUpMargin?: number;
-  /** Ms without progress after which a learner is abandoned; ten times as long while it waits for a snapshot, whose bytes count as progress. Default 10 election timeouts. */
+  /**
+   * Ms without progress after which a learner is abandoned; ten times as long while it waits for a snapshot, whose
+   * bytes count as progress. Default 10 election timeouts.
+   */
   readonly catchUpTimeoutMs?: number;
 }
 
@@ -211,7 +221,10 @@ export interface RaftNode {
   readonly peerId: PeerId;
   /** Whether this peer leads, as far as it knows. */
   readonly isLeader: boolean;
-  /** Whether this peer leads and is quiesced with all members, which have the whole log and are responsive. Its status is constant until it wakes. */
+  /**
+   * Whether this peer leads and is quiesced with all members, which have the whole log and are responsive. Its status
+   * is constant until it wakes.
+   */
   readonly isAllQuiet: boolean;
   /** The leader as far as known; 0: none. */
   readonly leaderId: PeerId;
@@ -220,8 +233,8 @@ export interface RaftNode {
   /** Highest index that the state machine has. */
   readonly applied: number;
   /**
-   * Proposes; at most 15 MiB of data. Throws NOT_LEADER, SERVER_BUSY, PROPOSAL_DROPPED, BATCH_TOO_LARGE, SHUTTING_DOWN at once; later outcomes
-   * reach the state machine.
+   * Proposes; at most 15 MiB of data. Throws NOT_LEADER, SERVER_BUSY, PROPOSAL_DROPPED, BATCH_TOO_LARGE, SHUTTING_DOWN
+   * at once; later outcomes reach the state machine.
    */
   apply(task: Task): void;
   /**
@@ -230,29 +243,37 @@ export interface RaftNode {
    * for two election timeouts, or if the read index is not applied here within ten.
    */
   readIndex(): Promise<void>;
-  /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. The message waits up to 4 ms to share a batch, and followers that already know get none. Does nothing on a follower. */
+  /**
+   * Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. The message waits up to 4 ms to
+   * share a batch, and followers that already know get none. Does nothing on a follower.
+   */
   announceCommit(index: number): void;
   /**
-   * Says that the state machine cannot serve for a while, as when it builds an index. Meanwhile this peer votes and stores entries, but is handed no
-   * leadership, and gives away one that it wins as soon as another voter can serve.
+   * Says that the state machine cannot serve for a while, as when it builds an index. Meanwhile this peer votes and
+   * stores entries, but is handed no leadership, and gives away one that it wins as soon as another voter can serve.
    */
   setLoading(isLoading: boolean): void;
   /**
-   * Adds a peer, or promotes a learner (role voter). A new voter is first a learner and is promoted when it has caught up; if it does not
-   * (see {@link ChangeOptions}), it is taken out again. A peer id of 0 lets the leader give one; the peer is then known by its store.
+   * Adds a peer, or promotes a learner (role voter). A new voter is first a learner and is promoted when it has caught
+   * up; if it does not (see {@link ChangeOptions}), it is taken out again. A peer id of 0 lets the leader give one; the
+   * peer is then known by its store.
    *
-   * This and all calls below that change members: at the leader only; resolve when the whole change is applied here; a configuration that is
-   * as asked for already is success. Reject with NOT_LEADER (with the leader where known; `maybeApplied` where it may still happen),
-   * CONF_CHANGE_BUSY while another change runs, OPERATION_REFUSED where it makes no sense or a learner does not catch up, STALE_COMMAND
-   * where another leader's entry took its place, SHUTTING_DOWN.
+   * This and all calls below that change members: at the leader only; resolve when the whole change is applied here; a
+   * configuration that is as asked for already is success. Reject with NOT_LEADER (with the leader where known;
+   * `maybeApplied` where it may still happen), CONF_CHANGE_BUSY while another change runs, OPERATION_REFUSED where it
+   * makes no sense or a learner does not catch up, STALE_COMMAND where another leader's entry took its place,
+   * SHUTTING_DOWN.
    */
   addPeer(peer: PeerInfo, options?: ChangeOptions): Promise<void>;
-  /** Removes a peer. Refused for the only voter, and for a leader with one other voter. A leader that removes itself steps down. */
+  /**
+   * Removes a peer. Refused for the only voter, and for a leader with one other voter. A leader that removes itself
+   * steps down.
+   */
   removePeer(peerId: PeerId): Promise<void>;
   /**
-   * Makes `peers` the voters in one joint change, after the new ones among them have caught up as learners. Peers named with role learner
-   * become learners (voters are demoted), voters that are not named are removed, learners that are not named stay. A leader that does not
-   * stay a voter transfers leadership within the change.
+   * Makes `peers` the voters in one joint change, after the new ones among them have caught up as learners. Peers named
+   * with role learner become learners (voters are demoted), voters that are not named are removed, learners that are
+   * not named stay. A leader that does not stay a voter transfers leadership within the change.
    */
   changePeers(peers: readonly PeerInfo[], options?: ChangeOptions): Promise<void>;
   /**
@@ -273,29 +294,34 @@ export interface RaftNode {
   resetLearners(peers: readonly PeerInfo[]): Promise<void>;
   /** Promotes a learner once it has caught up. NOT_FOUND where it is no member. */
   learnerToFollower(peerId: PeerId, options?: ChangeOptions): Promise<void>;
-  /** The voters that this leader heard from within an election timeout, itself among them. Throws NOT_LEADER elsewhere. */
+  /**
+   * The voters that this leader heard from within an election timeout, itself among them. Throws NOT_LEADER elsewhere.
+   */
   listAlivePeers(): readonly PeerInfo[];
   /** The learners that this leader heard from within an election timeout. Throws NOT_LEADER elsewhere. */
   listAliveLearners(): readonly PeerInfo[];
-  /** Resolves when the target leads; `any`: the voter that follows closest. TRANSFER_FAILED after an election timeout. */
+  /**
+   * Resolves when the target leads; `any`: the voter that follows closest. TRANSFER_FAILED after an election timeout.
+   */
   transferLeadershipTo(peerId: PeerId | "any"): Promise<void>;
   /**
-   * Resolves when this peer participates: its snapshot is loaded, an interrupted install finished. Rejects with its error, or SHUTTING_DOWN.
-   * Before, it leads nothing and answers nobody.
+   * Resolves when this peer participates: its snapshot is loaded, an interrupted install finished. Rejects with its
+   * error, or SHUTTING_DOWN. Before, it leads nothing and answers nobody.
    */
   started(): Promise<void>;
   /**
-   * Saves a snapshot of at least what is applied now, on any peer, and resolves with its index once it is durable; the log is truncated behind it.
-   * Without the `snapshots` option the log is truncated as far as the state machine's `durableIndex` allows, which is the index answered.
-   * Rejects with OPERATION_REFUSED where there is neither, with what `onSnapshotSave` rejected with, DISK_FULL, DISK_FAILED or SHUTTING_DOWN.
+   * Saves a snapshot of at least what is applied now, on any peer, and resolves with its index once it is durable; the
+   * log is truncated behind it. Without the `snapshots` option the log is truncated as far as the state machine's
+   * `durableIndex` allows, which is the index answered. Rejects with OPERATION_REFUSED where there is neither, with
+   * what `onSnapshotSave` rejected with, DISK_FULL, DISK_FAILED or SHUTTING_DOWN.
    */
   snapshot(): Promise<{ readonly index: number }>;
   /** Returns the members of the configuration in effect, learners too. */
   listPeers(): readonly PeerInfo[];
   /**
-   * Returns the committed user entry at `index` or, where that is none (a membership change, the begin of a term), the next one.
-   * Throws INVALID_ARGUMENT for an index that this peer does not know to be committed, NOT_FOUND where the log was truncated or holds no user entry
-   * from there on.
+   * Returns the committed user entry at `index` or, where that is none (a membership change, the begin of a term), the
+   * next one. Throws INVALID_ARGUMENT for an index that this peer does not know to be committed, NOT_FOUND where the
+   * log was truncated or holds no user entry from there on.
    */
   readCommittedUserLog(index: number): UserLog;
   /** Returns the state at a glance. */
@@ -305,11 +331,13 @@ export interface RaftNode {
   /** Returns some lines for a person to read. */
   describe(): string;
   /**
-   * Stops the peer for this process and takes it out of its host: those who wait are answered with SHUTTING_DOWN. The log stays; the group
-   * may be created again after {@link RaftNode.join}.
+   * Stops the peer for this process and takes it out of its host: those who wait are answered with SHUTTING_DOWN. The
+   * log stays; the group may be created again after {@link RaftNode.join}.
    */
   shutdown(): void;
-  /** Resolves after {@link RaftNode.shutdown} once its state machine is called no more and no snapshot is being saved. */
+  /**
+   * Resolves after {@link RaftNode.shutdown} once its state machine is called no more and no snapshot is being saved.
+   */
   join(): Promise<void>;
   /** Campaigns at once instead of waiting for a timeout. Nothing happens on a leader or learner. */
   campaign(): void;

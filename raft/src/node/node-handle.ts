@@ -1,4 +1,7 @@
-/** The public `RaftNode` that the application gets from its host. It has no state: it translates each call into one on the internal `Group`. */
+/**
+ * The public `RaftNode` that the application gets from its host. It has no state: it translates each call into one on
+ * the internal `Group`.
+ */
 import type { PeerId } from "../core/types.js";
 import type { NodeStatus, RaftNode, Task, ChangeOptions, NodeMetrics, PeerInfo, UserLog } from "./api.js";
 import { readUserLog } from "./clients/user-log.js";

@@ -11,7 +11,9 @@ describe("raft node: what its user sees", () => {
   const events = (changes: readonly ReplicatorChange[]): string[] =>
     changes.map(({ peer, state }) => `${peer.peerId} ${state}`);
 
-  /** Starts a group, kills a follower, and writes 30 texts until the leader's log is cut: the follower needs a snapshot. */
+  /**
+   * Starts a group, kills a follower, and writes 30 texts until the leader's log is cut: the follower needs a snapshot.
+   */
   async function leaveBehind(limits = SHORT_LOG, padding = ""): Promise<{ leader: TestStore; behind: TestStore }> {
     await cluster.start(3, [7], limits);
     const [leader, behind] = await cluster.leaderFirst();

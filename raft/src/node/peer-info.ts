@@ -9,9 +9,15 @@ export interface PeerInfo {
   readonly storeId: number;
   /** Whether it has a vote. */
   readonly role: "voter" | "learner";
-  /** Election priority, as in JRaft: -1 for none, 0 never campaigns, and higher values campaign sooner. Absent if it was added without one. */
+  /**
+   * Election priority, as in JRaft: -1 for none, 0 never campaigns, and higher values campaign sooner. Absent if it was
+   * added without one.
+   */
   readonly priority?: number;
-  /** `host:port` of its raft server as others reach it, where members know each other by it instead of by a directory of stores. */
+  /**
+   * `host:port` of its raft server as others reach it, where members know each other by it instead of by a directory of
+   * stores.
+   */
   readonly address?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The Ready cycle, which is etcd's Ready loop for many groups: at most once per event-loop iteration, the host processes all groups that have work. They
- * share one log append, and one message batch per store.
+ * The Ready cycle, which is etcd's Ready loop for many groups: at most once per event-loop iteration, the host
+ * processes all groups that have work. They share one log append, and one message batch per store.
  */
 import type { Group } from "./group.js";
 import type { ReadyBatch } from "./group-host.js";
@@ -62,8 +62,8 @@ export class ReadyCycle {
     // No application code has run since the records were collected.
     this.#options.write(output);
     this.#options.flush();
-    // The disk write starts only when this cycle ends. A lone follower therefore defers applying by one cycle, so that it overlaps with the write and
-    // does not delay the ack to the leader. It never defers twice in a row.
+    // The disk write starts only when this cycle ends. A lone follower therefore defers applying by one cycle, so that
+    // it overlaps with the write and does not delay the ack to the leader. It never defers twice in a row.
     this.#hasDeferredApply = !this.#hasDeferredApply && groups.length === 1 && output.records.length > 0;
     for (const group of groups) group.ready.applyCommitted(this.#hasDeferredApply && !group.knownIsLeader);
     this.#options.onApplied();

@@ -1,6 +1,7 @@
 /**
- * Handles one group's `Ready`s in the mode that etcd calls AsyncStorageWrites: appends go to the shared log, committed entries to the
- * applier, and messages to the transport. The host calls it once per Ready cycle (`ready-cycle.ts`) and when an append becomes durable.
+ * Handles one group's `Ready`s in the mode that etcd calls AsyncStorageWrites: appends go to the shared log, committed
+ * entries to the applier, and messages to the transport. The host calls it once per Ready cycle (`ready-cycle.ts`) and
+ * when an append becomes durable.
  */
 import type { RheaError } from "@rhea/common";
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, type RawNode } from "../core/index.js";
@@ -184,7 +185,8 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
 
   #send(message: Message): void {
     const { group } = this.#deps;
-    // A leader whose disk is stalled goes silent, so that its followers elect another. Raft resends dropped appends after a rejection.
+    // A leader whose disk is stalled goes silent, so that its followers elect another. Raft resends dropped appends
+    // after a rejection.
     if (group.host.isDiskStalled && (message.type === "heartbeat" || message.type === "app")) return;
     if (this.#buffered !== undefined) this.#buffered.push(message);
     else if (message.type === "snap") group.host.transport.sendSnapshot(group, message);

@@ -11,14 +11,14 @@ export interface Task {
   /** Passed in memory to `onApply` on the proposer, and to `onDropped` if the entry is lost. */
   readonly context?: unknown;
   /**
-   * Called on the proposer when the entry is committed, before `onApply` gets it. Must not throw or wait: what it throws is logged and
-   * changes nothing.
+   * Called on the proposer when the entry is committed, before `onApply` gets it. Must not throw or wait: what it
+   * throws is logged and changes nothing.
    */
   readonly onCommitted?: (index: number, term: number) => void;
   /**
-   * What to do when the proposals of the group or of the process are at their bounds. `reject`, the default: SERVER_BUSY at once. `wait`:
-   * behind those that wait already, until there is capacity; SERVER_BUSY reaches `onDropped` at the deadline, and `apply` throws it where too
-   * many wait.
+   * What to do when the proposals of the group or of the process are at their bounds. `reject`, the default:
+   * SERVER_BUSY at once. `wait`: behind those that wait already, until there is capacity; SERVER_BUSY reaches
+   * `onDropped` at the deadline, and `apply` throws it where too many wait.
    */
   readonly onBusy?: "reject" | "wait";
   /** How long `wait` waits; ms, default one election timeout (limits.electionTicks x tickMs). */
@@ -26,8 +26,9 @@ export interface Task {
   /** Refuse if the group's term is another one by now. */
   readonly expectedTerm?: number;
   /**
-   * Followers learn that the entry is committed with the next one or with the next heartbeat, which saves two messages for each of them. They apply
-   * it up to a heartbeat later; linearizable reads on them do not wait for that. Default false.
+   * Followers learn that the entry is committed with the next one or with the next heartbeat, which saves two messages
+   * for each of them. They apply it up to a heartbeat later; linearizable reads on them do not wait for that. Default
+   * false.
    */
   readonly lazyCommit?: boolean;
 }
@@ -60,7 +61,10 @@ export interface CommittedConfChange {
   readonly isForced: boolean;
 }
 
-/** The replicated state of one group. All but `onApply` are optional, as in JRaft. Called on the event loop, never re-entrantly. */
+/**
+ * The replicated state of one group. All but `onApply` are optional, as in JRaft. Called on the event loop, never
+ * re-entrantly.
+ */
 export interface StateMachine {
   /**
    * Whether entries may be applied once a majority has synced them, although this peer has not, so that its slow disk
@@ -73,19 +77,29 @@ export interface StateMachine {
    * resolves. Throwing puts the group in `error` permanently.
    */
   onApply(entries: readonly CommittedEntry[]): void | Promise<void>;
-  /** Validates a committed change at its log position. False rejects it. The result must be the same on every replica. */
+  /**
+   * Validates a committed change at its log position. False rejects it. The result must be the same on every replica.
+   */
   onConfChange?(change: CommittedConfChange): boolean;
   /** Called after the change took effect. */
   onConfigurationCommitted?(confState: ConfState, peers: readonly PeerInfo[], index: number): void;
-  /** A proposal made here that will not be applied with its context: overwritten, or leadership was lost (`maybeApplied`). */
+  /**
+   * A proposal made here that will not be applied with its context: overwritten, or leadership was lost
+   * (`maybeApplied`).
+   */
   onDropped?(context: unknown, error: RheaError): void;
-  /** Notified that this peer was elected. What earlier terms committed may not be applied yet: call `readIndex` first. */
+  /**
+   * Notified that this peer was elected. What earlier terms committed may not be applied yet: call `readIndex` first.
+   */
   onLeaderStart?(term: number): void;
   /** Notified that this peer leads no more, and why. */
   onLeaderStop?(reason: string): void;
   /** This peer, no leader itself, follows this leader from now on, in this term. */
   onStartFollowing?(leader: PeerId, term: number): void;
-  /** It stopped following; the term is the one it followed in. Comes before the next `onStartFollowing` or `onLeaderStart`. */
+  /**
+   * It stopped following; the term is the one it followed in. Comes before the next `onStartFollowing` or
+   * `onLeaderStart`.
+   */
   onStopFollowing?(leader: PeerId, term: number, reason: string): void;
   /** The leader, as far as known, changed (0: none). */
   onLeaderChange?(leader: PeerId, term: number): void;
@@ -97,8 +111,9 @@ export interface StateMachine {
    */
   onSnapshotSave?(directory: string, writer: SnapshotWriter): Promise<SavedSnapshot>;
   /**
-   * Replaces the whole state. Resolves when it is done, where the state machine has durable storage of its own also durably; called again
-   * after a crash in between. With the `snapshots` option also called at every start. A rejection puts the group in `error`.
+   * Replaces the whole state. Resolves when it is done, where the state machine has durable storage of its own also
+   * durably; called again after a crash in between. With the `snapshots` option also called at every start. A rejection
+   * puts the group in `error`.
    */
   onSnapshotLoad?(files: SnapshotFiles, snapshot: SavedSnapshot): Promise<void>;
   /** The applied index up to which the state machine's own storage is durable: the log is needed only above it. */

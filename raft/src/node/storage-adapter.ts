@@ -14,8 +14,8 @@ export interface AppliedState {
 }
 
 /**
- * The core's `Storage` over a group's log. It raises the commit index to the applied index, and returns placeholder snapshots whose files are created
- * only when they are sent.
+ * The core's `Storage` over a group's log. It raises the commit index to the applied index, and returns placeholder
+ * snapshots whose files are created only when they are sent.
  */
 export class LogStorage implements Storage {
   readonly #log: GroupLog;

@@ -1,4 +1,7 @@
-/** Converts one group's `storageAppend` messages (etcd's MsgStorageAppend) into log records, and counts its inflight appends. Used by `ReadyHandler`. */
+/**
+ * Converts one group's `storageAppend` messages (etcd's MsgStorageAppend) into log records, and counts its inflight
+ * appends. Used by `ReadyHandler`.
+ */
 import type { GroupLog, LogRecord } from "../log/api.js";
 import type { Entry, HardState, Message, PeerId } from "../core/types.js";
 import type { InstalledSnapshot } from "./apply.js";
@@ -27,9 +30,9 @@ export class StorageAppends {
   }
 
   /**
-   * Adds a message's records to the batch, and returns the responses that wait for them. A change of only the commit index is not written, since it can
-   * be relearned. It is written with a membership change, though: after a restart the peer must know that the previous change is committed, or an
-   * outdated quorum could elect it.
+   * Adds a message's records to the batch, and returns the responses that wait for them. A change of only the commit
+   * index is not written, since it can be relearned. It is written with a membership change, though: after a restart
+   * the peer must know that the previous change is committed, or an outdated quorum could elect it.
    */
   take<Group>(group: Group, message: Message, { records }: ReadyBatch<Group>): AwaitedAppend<Group> {
     const { entries, snapshot, term, vote, commit, responses = [] } = message;
@@ -74,8 +77,9 @@ function isChange({ type }: Entry): boolean {
 }
 
 /**
- * Writes the commit index before each membership change, because a power failure may keep any prefix of the records. The index never exceeds the
- * preceding entries, since the log beyond them may still be another leader's. Returns the last commit index written and the remaining entries.
+ * Writes the commit index before each membership change, because a power failure may keep any prefix of the records.
+ * The index never exceeds the preceding entries, since the log beyond them may still be another leader's. Returns the
+ * last commit index written and the remaining entries.
  */
 function putChanges(
   records: LogRecord[],

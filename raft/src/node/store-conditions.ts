@@ -1,7 +1,8 @@
 /**
- * The conditions that stores report with their heartbeats (stopping, low on disk space, loading), and their effect on leadership and replication. A
- * stopping store accepts no leadership. A store that is low on space leads only if no other voter has enough, because a group can proceed without a
- * follower but not without its leader. A peer that is still loading its state is no transfer target. A report is valid for one incarnation of its store.
+ * The conditions that stores report with their heartbeats (stopping, low on disk space, loading), and their effect on
+ * leadership and replication. A stopping store accepts no leadership. A store that is low on space leads only if no
+ * other voter has enough, because a group can proceed without a follower but not without its leader. A peer that is
+ * still loading its state is no transfer target. A report is valid for one incarnation of its store.
  */
 import type { ProcessCondition } from "@rhea/proto";
 import type { Message, PeerId } from "../core/types.js";
@@ -126,7 +127,10 @@ export class StoreConditions {
     return members.all.some(({ role, storeId }) => role === "voter" && isEligible(storeId));
   }
 
-  /** Whether a store may be a transfer target. It must be reachable and not stopping, and have space unless this store lacks it too or is stopping. */
+  /**
+   * Whether a store may be a transfer target. It must be reachable and not stopping, and have space unless this store
+   * lacks it too or is stopping.
+   */
   mayTransferTo(storeId: number): boolean {
     const { isLeaving, space } = this.#own;
     if (this.#of(storeId).isLeaving || this.#options.links.isDown(storeId)) return false;
@@ -149,9 +153,10 @@ export class StoreConditions {
   }
 
   /**
-   * Whether to withhold entries or a snapshot from a peer whose disk is almost full, because the group has a healthy majority without it. Health is
-   * measured by stored entries, since a store with a hung disk still acks heartbeats. That majority may be slower than the full store, which would
-   * otherwise get every entry. A leader whose own disk hangs transfers leadership instead.
+   * Whether to withhold entries or a snapshot from a peer whose disk is almost full, because the group has a healthy
+   * majority without it. Health is measured by stored entries, since a store with a hung disk still acks heartbeats.
+   * That majority may be slower than the full store, which would otherwise get every entry. A leader whose own disk
+   * hangs transfers leadership instead.
    */
   withholds(group: Group, { type, entries, to }: Message): boolean {
     if (type !== "snap" && (type !== "app" || entries.length === 0)) return false;

@@ -19,9 +19,10 @@ export interface TicksOptions {
 }
 
 /**
- * Calls `onTick` every `tickMs`. Ticks missed during a process pause are skipped, because replaying them would trigger needless elections.
- * While ticks keep coming late, the interval and with it all timeouts double, like the local health multiplier of Lifeguard (Dadgar et al., 2018):
- * the peers of an overloaded process are probably slow too, and elections would only add load.
+ * Calls `onTick` every `tickMs`. Ticks missed during a process pause are skipped, because replaying them would trigger
+ * needless elections. While ticks keep coming late, the interval and with it all timeouts double, like the local health
+ * multiplier of Lifeguard (Dadgar et al., 2018): the peers of an overloaded process are probably slow too, and
+ * elections would only add load.
  */
 export class Ticks {
   readonly #options: TicksOptions;
@@ -39,7 +40,10 @@ export class Ticks {
     this.#schedule();
   }
 
-  /** Whether the next tick should have come long ago: the process was paused, or does not keep up. Leases depend on it, so it makes no allowance for a doubled interval. */
+  /**
+   * Whether the next tick should have come long ago: the process was paused, or does not keep up. Leases depend on it,
+   * so it makes no allowance for a doubled interval.
+   */
   isOverdue(nowMs: number): boolean {
     return nowMs > this.#nextMs + this.#options.tickMs / 2;
   }

@@ -40,7 +40,10 @@ export interface SnapshotWriter extends SnapshotPosition {
    * @throws RheaError INVALID_ARGUMENT for a name that {@link SavedSnapshot.names} does not allow.
    */
   write(name: string, content: Uint8Array): Promise<void>;
-  /** Returns what `onSnapshotSave` answers: this position, with the names given, by default those written by {@link SnapshotWriter.write}. */
+  /**
+   * Returns what `onSnapshotSave` answers: this position, with the names given, by default those written by
+   * {@link SnapshotWriter.write}.
+   */
   saved(names?: readonly string[]): SavedSnapshot;
 }
 
@@ -71,9 +74,9 @@ export interface StorageContents {
 }
 
 /**
- * Keeps the snapshots of one group: JRaft's SnapshotStorage. A snapshot is begun, written by the state machine, and committed: from then on
- * it is there, whole and durable; what a crash interrupts is not there at all. Calls for different directories may overlap.
- * `describeSnapshotStorage` is the suite that every implementation passes.
+ * Keeps the snapshots of one group: JRaft's SnapshotStorage. A snapshot is begun, written by the state machine, and
+ * committed: from then on it is there, whole and durable; what a crash interrupts is not there at all. Calls for
+ * different directories may overlap. `describeSnapshotStorage` is the suite that every implementation passes.
  */
 export interface SnapshotStorage {
   /** The disk that its directories are on. */
@@ -81,7 +84,8 @@ export interface SnapshotStorage {
   /** Where it is, for messages. */
   readonly name: string;
   /**
-   * Finds what is stored, and removes what was never finished or belongs to an earlier peer of the group. Called before everything else.
+   * Finds what is stored, and removes what was never finished or belongs to an earlier peer of the group. Called before
+   * everything else.
    * @throws RheaError INVALID_ARGUMENT when it keeps the snapshots of another group.
    */
   open(owner: SnapshotOwner): Promise<StorageContents>;
@@ -89,7 +93,8 @@ export interface SnapshotStorage {
   begin(): Promise<string>;
   /**
    * Makes a snapshot durable whose files are all written, and then visible to {@link SnapshotStorage.open}.
-   * @throws RheaError DISK_FULL, DISK_FAILED or NOT_FOUND (a file that was named is not there); the directory is still to be removed then.
+   * @throws RheaError DISK_FULL, DISK_FAILED or NOT_FOUND (a file that was named is not there); the directory is still
+   *   to be removed then.
    */
   commit(directory: string, saved: SavedSnapshot): Promise<StoredSnapshot>;
   /**

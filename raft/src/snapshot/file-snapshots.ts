@@ -1,6 +1,6 @@
 /**
- * Snapshots in files: one directory per snapshot, the state machine's files in it and `.manifest` beside them. The manifest comes last, by a
- * rename: a directory without one was never finished, and goes.
+ * Snapshots in files: one directory per snapshot, the state machine's files in it and `.manifest` beside them. The
+ * manifest comes last, by a rename: a directory without one was never finished, and goes.
  */
 import { createHash } from "node:crypto";
 import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";

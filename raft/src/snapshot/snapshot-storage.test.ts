@@ -29,7 +29,10 @@ describe("snapshot storage: crashes", () => {
     },
   });
 
-  /** Runs `act` with a crash after its k-th call to the disk, for all k, and looks with several draws of luck at what is left. */
+  /**
+   * Runs `act` with a crash after its k-th call to the disk, for all k, and looks with several draws of luck at what is
+   * left.
+   */
   async function everyCrash(
     act: (disk: Disk) => Promise<void>,
     check: (disk: Disk, hasCrashed: boolean, label: string) => Promise<void>,

@@ -1,8 +1,9 @@
 /**
- * The stale-disk check ("admission" on the wire). Raft is unsafe if a disk was rolled back, for example to a volume snapshot,
- * because the replica has forgotten votes and entries. So after a restart the host delays each group until PD (the placement driver) or the stores of
- * the group's other voters confirm that they have seen no newer incarnation (start) of this process. This file sends and serves those probes;
- * `start-decision.ts` has the rule, and docs/internals/store-identity.md the argument.
+ * The stale-disk check ("admission" on the wire). Raft is unsafe if a disk was rolled back, for example to a volume
+ * snapshot, because the replica has forgotten votes and entries. So after a restart the host delays each group until PD
+ * (the placement driver) or the stores of the group's other voters confirm that they have seen no newer incarnation
+ * (start) of this process. This file sends and serves those probes; `start-decision.ts` has the rule, and
+ * docs/internals/store-identity.md the argument.
  *
  * For example, a group has voters on stores 1, 2 and 3:
  *
@@ -42,7 +43,10 @@ const MAJORITY_AFTER_MS = 3_000;
 const WARN_AFTER_MS = 2_000;
 
 export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "scheduler" | "logger"> {
-  /** Undefined disables the check. `lives` is the incarnation registry. `noteTakingPart` durably records that this incarnation participates in raft. */
+  /**
+   * Undefined disables the check. `lives` is the incarnation registry. `noteTakingPart` durably records that this
+   * incarnation participates in raft.
+   */
   readonly settings:
     | {
         readonly authority: Authority;
@@ -52,7 +56,9 @@ export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "schedu
     | undefined;
   readonly handshaker: Handshaker;
   readonly resolve: (storeId: number) => string | undefined;
-  /** A group's membership as known locally, and whether `storeId` has a replica in it. Undefined for an unknown group. */
+  /**
+   * A group's membership as known locally, and whether `storeId` has a replica in it. Undefined for an unknown group.
+   */
   readonly membersOf: (groupId: number, storeId: number) => KnownMembers | undefined;
   readonly groups: ReadonlyMap<number, { readonly log: GroupLog }>;
   /** Called when this disk turns out to be stale, or fails. The process must stop. */
@@ -82,7 +88,10 @@ interface Probe {
 }
 
 export class StaleDiskCheck {
-  /** For each group, the log position that this store votes with until it has caught up. Empty unless this disk is a copy. */
+  /**
+   * For each group, the log position that this store votes with until it has caught up. Empty unless this disk is a
+   * copy.
+   */
   readonly floors = new VoteFloors((groupId) => {
     const group = this.#options.groups.get(groupId);
     return group && endOf(group.log);
@@ -179,7 +188,10 @@ export class StaleDiskCheck {
     return this.#state === "open" || !this.#requirements.isCopy || this.#isConfirmedByPd;
   }
 
-  /** A copied disk does not know groups and members that were added after the copy, so PD's confirmation counts only once all stores have responded. */
+  /**
+   * A copied disk does not know groups and members that were added after the copy, so PD's confirmation counts only
+   * once all stores have responded.
+   */
   get #isConfirmedByPd(): boolean {
     return (
       this.#isAccepted && (!this.#requirements.isCopy || (this.#listed.size > 0 && this.#pendingStores().length === 0))
@@ -304,7 +316,10 @@ export class StaleDiskCheck {
     return this.#isRecorded;
   }
 
-  /** Whether all required confirmations are in. PD's is required, because a stale disk does not know the groups that it was given later. */
+  /**
+   * Whether all required confirmations are in. PD's is required, because a stale disk does not know the groups that it
+   * was given later.
+   */
   #isFullyConfirmed(): boolean {
     if (this.#options.settings?.authority === "pd" && !this.#isConfirmedByPd) return false;
     return [...this.#waiting.keys()].every((groupId) => this.#decide(groupId).kind === "admitted");
@@ -442,7 +457,10 @@ export class StaleDiskCheck {
     return { handshake: handshaker.handshake(storeId), later, logEnds: wantsLogEnds ? this.#logEndsFor(storeId) : [] };
   }
 
-  /** Covers all groups that the two stores share, not only the requested ones: a stale disk does not know the children of later splits. */
+  /**
+   * Covers all groups that the two stores share, not only the requested ones: a stale disk does not know the children
+   * of later splits.
+   */
   #logEndsFor(storeId: number): (LogEnd & { readonly groupId: number; readonly currentTerm: number })[] {
     const { groups, membersOf } = this.#options;
     return [...groups].flatMap(([groupId, { log }]) => {

@@ -1,6 +1,7 @@
 /**
- * The rule of the stale-disk check: whether a replica may rejoin its group after a restart, given who has confirmed that the disk was not rolled back. A
- * pure function, called by `StaleDiskCheck`. PD is the placement driver; an incarnation is one start of a process.
+ * The rule of the stale-disk check: whether a replica may rejoin its group after a restart, given who has confirmed
+ * that the disk was not rolled back. A pure function, called by `StaleDiskCheck`. PD is the placement driver; an
+ * incarnation is one start of a process.
  */
 import { requiredStoreSets, type Doubt as ConfirmationRequirements } from "../identity/incarnation-registry.js";
 
@@ -15,8 +16,8 @@ export interface KnownMembers {
 }
 
 /**
- * A store's response to a probe. `confirmed`: it has seen no newer incarnation of this process, and has durably recorded the current one. `unsupported`:
- * its version does not record incarnations.
+ * A store's response to a probe. `confirmed`: it has seen no newer incarnation of this process, and has durably
+ * recorded the current one. `unsupported`: its version does not record incarnations.
  */
 export type StoreResponse = "confirmed" | "unsupported";
 
@@ -81,7 +82,8 @@ function decideWithPd(
   const present = others.filter((id) => latest.voterStores.includes(id));
   const unresponsive = others.filter((id) => !responses.has(id));
   if (requirements.isCopy && present.some((id) => !responses.has(id))) return decision(false, unresponsive);
-  // Every other voter knows an incarnation that ran without PD, but only its witnesses (the stores connected then) know how far its log got.
+  // Every other voter knows an incarnation that ran without PD, but only its witnesses (the stores connected then) know
+  // how far its log got.
   const sets = requiredStoreSets(requirements).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
   const hasResponded = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => responses.has(id));
   return decision([others, ...sets].every(hasResponded), unresponsive);

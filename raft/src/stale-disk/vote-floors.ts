@@ -1,7 +1,8 @@
 /**
- * Voting restrictions for a store that starts from a copied disk. The copy may lack entries that the original acknowledged, but any peer that relied on
- * those entries has them. So until its log catches up, the copy votes as if it had the longest log of the other voters: the group's floor. It also does
- * not vote in a term that they have reached, because the original may have. See docs/internals/store-identity.md.
+ * Voting restrictions for a store that starts from a copied disk. The copy may lack entries that the original
+ * acknowledged, but any peer that relied on those entries has them. So until its log catches up, the copy votes as if
+ * it had the longest log of the other voters: the group's floor. It also does not vote in a term that they have
+ * reached, because the original may have. See docs/internals/store-identity.md.
  */
 import type { Message } from "../core/types.js";
 
@@ -53,8 +54,8 @@ export class VoteFloors {
   }
 
   /**
-   * Whether all floors can be dropped, including those of groups not created yet. A term in which the original may have voted is safe once the log has
-   * an entry of that term, because no rival candidate has one.
+   * Whether all floors can be dropped, including those of groups not created yet. A term in which the original may have
+   * voted is safe once the log has an entry of that term, because no rival candidate has one.
    */
   areReached(): boolean {
     for (const [groupId, term] of this.#maybeVotedTerms) if ((this.#ownEnd(groupId)?.term ?? term) < term) return false;

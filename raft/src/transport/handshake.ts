@@ -25,7 +25,10 @@ export interface LocalIdentity {
   readonly durableFrame: () => number | undefined;
 }
 
-/** Builds and checks handshakes. Rejects the wrong cluster, store or protocol, and a store whose disk was rolled back to an older incarnation. */
+/**
+ * Builds and checks handshakes. Rejects the wrong cluster, store or protocol, and a store whose disk was rolled back to
+ * an older incarnation.
+ */
 export class Handshaker {
   readonly local: LocalIdentity;
   readonly #incarnations: LifeBook;
@@ -34,7 +37,10 @@ export class Handshaker {
   /** Number of the first frame that this process writes; 0: unspecified. */
   readonly #logEnd: number;
 
-  /** `incarnations` is the registry of other stores' boots. `nameOf` returns the name that a store's certificate must have. */
+  /**
+   * `incarnations` is the registry of other stores' boots. `nameOf` returns the name that a store's certificate must
+   * have.
+   */
   constructor(
     local: LocalIdentity,
     incarnations: LifeBook = LifeBook.inMemory(),
@@ -58,8 +64,8 @@ export class Handshaker {
   }
 
   /**
-   * Resolves when the boot in a checked handshake is durably recorded; undefined if it already is. Its messages must wait for that, or a rollback of the
-   * sender's disk could go undetected after both stores restart.
+   * Resolves when the boot in a checked handshake is durably recorded; undefined if it already is. Its messages must
+   * wait for that, or a rollback of the sender's disk could go undetected after both stores restart.
    */
   whenRecorded(storeId: number): Promise<void> | undefined {
     return this.#incarnations.whenDurable(storeId);
@@ -92,7 +98,10 @@ export class Handshaker {
     };
   }
 
-  /** Returns the reason to reject a handshake, or records it and returns undefined. `caller` is the sender's authenticated identity. */
+  /**
+   * Returns the reason to reject a handshake, or records it and returns undefined. `caller` is the sender's
+   * authenticated identity.
+   */
   check(handshake: Handshake, caller?: Caller): RheaError | undefined {
     const { clusterId, storeId } = this.local;
     const from = `store ${handshake.storeId}`;

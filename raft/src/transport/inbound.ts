@@ -1,4 +1,7 @@
-/** The receiving side of the message streams: handshake first, then batches until the stream breaks or a newer one replaces it. */
+/**
+ * The receiving side of the message streams: handshake first, then batches until the stream breaks or a newer one
+ * replaces it.
+ */
 import { RheaError, type Logger, type RpcServer, type RpcStream, errorToWire } from "@rhea/common";
 import { RaftMethods, type Handshake, type RaftBatch, type RaftBatchReplyInit } from "@rhea/proto";
 import type { Handshaker } from "./handshake.js";
@@ -44,7 +47,8 @@ export class Inbound {
       // Raft tolerates late messages from a replaced stream, but nothing may be delivered after close().
       if (caller === undefined || this.#isClosed) return;
       if (!this.#options.handshaker.isNewest(caller)) {
-        // A disk and its copy may both be running, and the newer boot would not know what the older one promises. Its next handshake is rejected.
+        // A disk and its copy may both be running, and the newer boot would not know what the older one promises. Its
+        // next handshake is rejected.
         stream.close();
         return;
       }

@@ -1,4 +1,7 @@
-/** The send queue to one store: coalesced heartbeats and their acks first, then messages in order, bounded in bytes and count. `PeerLink` drains it. */
+/**
+ * The send queue to one store: coalesced heartbeats and their acks first, then messages in order, bounded in bytes and
+ * count. `PeerLink` drains it.
+ */
 import type {
   HeartbeatAckItemInit,
   HeartbeatItemInit,
@@ -96,7 +99,10 @@ export class Outbox {
           };
   }
 
-  /** Sends this store's condition (stopping, low on space, loading) now and with every later heartbeat and ack, since any of them may be lost. */
+  /**
+   * Sends this store's condition (stopping, low on space, loading) now and with every later heartbeat and ack, since
+   * any of them may be lost.
+   */
   setCondition(condition: ProcessConditionInit): void {
     this.#condition = condition;
     this.#isConditionDue = true;
@@ -115,7 +121,10 @@ export class Outbox {
     return true;
   }
 
-  /** Takes the next batch out: all heartbeats and acks, and (unless `heartbeatsOnly`) as many messages as fit. `nowMs`: monotonic. */
+  /**
+   * Takes the next batch out: all heartbeats and acks, and (unless `heartbeatsOnly`) as many messages as fit. `nowMs`:
+   * monotonic.
+   */
   takeBatch(heartbeatsOnly: boolean, nowMs: number): RaftBatchInit {
     const isHeartbeat = this.#heartbeats.length > 0 || this.#digest !== undefined;
     const batch = {

@@ -1,6 +1,6 @@
 /**
- * The outgoing connection to one store: a stream that this side dials, a bounded queue, and reconnection with backoff. It never resends lost messages;
- * raft does, once the peer is reported unreachable.
+ * The outgoing connection to one store: a stream that this side dials, a bounded queue, and reconnection with backoff.
+ * It never resends lost messages; raft does, once the peer is reported unreachable.
  */
 import {
   LONG_STEP_BYTES,
@@ -40,7 +40,9 @@ export interface LinkOptions extends Pick<Environment, "net" | "clock" | "schedu
   onDropped(message: RaftMessageInit): void;
   /** The stream broke, so that anything sent recently may be lost. */
   onBroken(storeId: number): void;
-  /** The process at the other end is certainly gone: a connection that worked was reset, and the next one was refused. */
+  /**
+   * The process at the other end is certainly gone: a connection that worked was reset, and the next one was refused.
+   */
   onGone(storeId: number): void;
   /** The process at the other end answered the handshake. */
   onUp(storeId: number): void;

@@ -1,4 +1,7 @@
-/** Finds and validates the RheaData objects of manifest files, with the ConfigMaps and Secrets that they name. No message quotes a source. */
+/**
+ * Finds and validates the RheaData objects of manifest files, with the ConfigMaps and Secrets that they name. No
+ * message quotes a source.
+ */
 import type { YamlIssue } from "@rhea/common";
 import { DATA_CEL_RULES, DATA_KIND, type DataSource, type RheaData, type RheaDataSpec } from "./gen/rhea-data.js";
 import { keyspaceNameOf } from "./keyspace-name.js";
@@ -88,7 +91,10 @@ function findSource(
   return object;
 }
 
-/** An unknown field is refused, because a misspelt `data` would prune every key. Keys are not named: bad quoting can turn part of a value into one. */
+/**
+ * An unknown field is refused, because a misspelt `data` would prune every key. Keys are not named: bad quoting can
+ * turn part of a value into one.
+ */
 function fieldIssues(kind: SourceRef["kind"], field: string, entries: unknown): YamlIssue[] {
   const at = (message: string, ...path: string[]) => [{ path: [field, ...path], atKey: true, message }];
   if (OTHER_FIELDS.includes(field)) return [];

@@ -1,4 +1,7 @@
-/** Which cluster and which keyspace a RheaKeyspace refers to. Both follow from immutable fields only, never from the status or annotations. */
+/**
+ * Which cluster and which keyspace a RheaKeyspace refers to. Both follow from immutable fields only, never from the
+ * status or annotations.
+ */
 import { createHash } from "node:crypto";
 import type { RheaKeyspaceSpec } from "./gen/rhea-keyspace.js";
 
@@ -25,8 +28,9 @@ export function isCrossNamespace(keyspace: Keyspace): boolean {
 }
 
 /**
- * Returns the name of its keyspace: the object's name in the cluster's namespace, and `NAMESPACE-NAME--ns-HASH` elsewhere. Keyspace names
- * have no spare character for a separator, so only the hash distinguishes `a-b/c` from `a/b-c`. Stored data is found by this name: never change it.
+ * Returns the name of its keyspace: the object's name in the cluster's namespace, and `NAMESPACE-NAME--ns-HASH`
+ * elsewhere. Keyspace names have no spare character for a separator, so only the hash distinguishes `a-b/c` from
+ * `a/b-c`. Stored data is found by this name: never change it.
  */
 export function keyspaceNameOf(keyspace: Keyspace): string {
   const { namespace = "", name = "" } = keyspace.metadata ?? {};

@@ -1,4 +1,7 @@
-/** Reads Kubernetes manifests as `kubectl apply` takes them and `kubectl get -o yaml` prints them, for cluster files and `rheactl apply`. */
+/**
+ * Reads Kubernetes manifests as `kubectl apply` takes them and `kubectl get -o yaml` prints them, for cluster files and
+ * `rheactl apply`.
+ */
 import { RheaError, fileError, parseYaml, type YamlDocument, type YamlIssue } from "@rhea/common";
 import { BACKUP_KIND } from "./gen/rhea-backup.js";
 import { KIND, type CelRule } from "./gen/rhea-cluster.js";
@@ -33,7 +36,10 @@ const SERVER_METADATA = new Set([
   "uid",
 ]);
 
-/** Reads a file's objects, and checks Rhea's own against their schemas. Throws INVALID_CONFIG with file, line and column. */
+/**
+ * Reads a file's objects, and checks Rhea's own against their schemas. Throws INVALID_CONFIG with file, line and
+ * column.
+ */
 export function readManifests(file: string, content: string | Uint8Array): Manifest[] {
   const documents = hasSecret(content) ? parseWithoutQuoting(file, content) : parseYaml(file, content);
   if (documents.length === 0) throw fileError(file, [{ line: 1, column: 1, message: "the file has no YAML document" }]);

@@ -14,7 +14,10 @@ class Quantity {
 
 let environment: Cel.Environment | undefined;
 
-/** CEL with the part of Kubernetes' quantity library that the rules use. Loaded on first use: most programs check no file. */
+/**
+ * CEL with the part of Kubernetes' quantity library that the rules use. Loaded on first use: most programs check no
+ * file.
+ */
 function createEnvironment(): Cel.Environment {
   const { Environment } = createRequire(import.meta.url)("@marcbachmann/cel-js") as typeof Cel;
   return new Environment({ unlistedVariablesAreDyn: true })

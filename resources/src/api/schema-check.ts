@@ -1,4 +1,6 @@
-/** Validates manifests against the CRDs' OpenAPI schemas with Ajv, for local clusters, and words the errors for users. */
+/**
+ * Validates manifests against the CRDs' OpenAPI schemas with Ajv, for local clusters, and words the errors for users.
+ */
 import type { YamlIssue } from "@rhea/common";
 import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";
 import { BACKUP_KIND, RHEA_BACKUP_SCHEMA } from "./gen/rhea-backup.js";
@@ -43,8 +45,8 @@ const metadata = (name: Schema): Schema => ({
 });
 
 /**
- * A CRD's schema as an API server would apply it to a user's file with strict field validation: unknown keys are errors, and the
- * parts that the server owns are closed.
+ * A CRD's schema as an API server would apply it to a user's file with strict field validation: unknown keys are
+ * errors, and the parts that the server owns are closed.
  */
 function strictSchema(schema: Schema, kind: string, name: Schema): Schema {
   const closed = close(schema);

@@ -16,7 +16,9 @@ export function unitProblem(field: string, text: string): string | undefined {
   return parseSize(text).problem ?? (unit === undefined ? wanted : `Kubernetes has no unit "${unit}": ${wanted}`);
 }
 
-/** For an integer field whose name ends in its unit, the number that `text` stands for: 300 for `deadAfterSeconds: 5m`. */
+/**
+ * For an integer field whose name ends in its unit, the number that `text` stands for: 300 for `deadAfterSeconds: 5m`.
+ */
 export function inUnitOfField(field: string, text: string): number | undefined {
   if (field.endsWith("Bytes")) return parseSize(text).value;
   const [, unitMs] = Object.entries(SUFFIX_MS).find(([suffix]) => field.endsWith(suffix)) ?? [];

@@ -26,7 +26,10 @@ interface Connection extends Pick<StoreAddress, "id" | "objectUid"> {
   readonly watch: DriftWatch;
 }
 
-/** A controller's connections, by the queue key of each RheaData. Every object has its own watch, and a store is closed with its last user. */
+/**
+ * A controller's connections, by the queue key of each RheaData. Every object has its own watch, and a store is closed
+ * with its last user.
+ */
 export class DataConnections {
   readonly #queue: Queue;
   readonly #logger: Logger;

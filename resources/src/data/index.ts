@@ -1,6 +1,7 @@
 /**
- * data: applies RheaData objects, for the Kubernetes controller, local clusters and `rheactl apply`. `plan.ts` decides without I/O, and `sync.ts`
- * runs it against a `DataStore`. Callers decide whether an object may reach its store, and when to sync.
+ * data: applies RheaData objects, for the Kubernetes controller, local clusters and `rheactl apply`. `plan.ts` decides
+ * without I/O, and `sync.ts` runs it against a `DataStore`. Callers decide whether an object may reach its store, and
+ * when to sync.
  */
 export { declarationOf } from "./declaration.js";
 export { DataConnections, type StoreAddress } from "./connections.js";

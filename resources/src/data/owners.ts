@@ -5,7 +5,9 @@ import { RECORD_PREFIX, claimPath, decodeClaims, decodeInventory, type Claim } f
 /** The caller has no grant for the record, its key would be too long, or something else was written there. */
 const NO_RECORD: readonly string[] = ["PERMISSION_DENIED", "KEY_TOO_LARGE", "OPERATION_REFUSED"];
 
-/** For the dashboard: the name of the RheaData that owns each key, as far as the client may read the ownership records. */
+/**
+ * For the dashboard: the name of the RheaData that owns each key, as far as the client may read the ownership records.
+ */
 export async function dataOwners(
   client: Pick<RheaClient, "get">,
   keys: readonly string[],

@@ -1,4 +1,7 @@
-/** Decides the one transaction that brings a store to what a RheaData declares. Pure. `records.ts` describes the ownership records. */
+/**
+ * Decides the one transaction that brings a store to what a RheaData declares. Pure. `records.ts` describes the
+ * ownership records.
+ */
 import { createHmac } from "node:crypto";
 import type { Declaration } from "./declaration.js";
 import {

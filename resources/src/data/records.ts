@@ -4,8 +4,8 @@
  *     .rheadata/PREFIX@NAME   an object's inventory: what it applied last
  *     .rheadata/DIRECTORY/    the owner of each key directly in that directory
  *
- * Two objects that declare one key meet in its directory's record, whatever their prefixes. The records mirror the data's paths, so they can be
- * granted by prefix, yet applications that scan their own prefix never see them.
+ * Two objects that declare one key meet in its directory's record, whatever their prefixes. The records mirror the
+ * data's paths, so they can be granted by prefix, yet applications that scan their own prefix never see them.
  */
 import { RheaError } from "@rhea/common";
 
@@ -20,7 +20,9 @@ export interface DataRef {
 }
 
 export interface Inventory {
-  /** Rises with every transaction. The inventory outlives its object, so a check against an old one never passes again. */
+  /**
+   * Rises with every transaction. The inventory outlives its object, so a check against an old one never passes again.
+   */
   readonly sequence: number;
   /** Who applies the object, worded to follow "managed by". Empty once it is deleted. */
   readonly manager: string;

@@ -12,8 +12,9 @@ interface SyncOptions {
   readonly applier: Applier;
   readonly rng: Rng;
   /**
-   * Must return the newest desired state, not a cached one. It is called after the inventory is read, and the transaction checks that inventory. So
-   * each commit carries a state that was read after the previous commit, and a paused or deposed operator cannot bring back an older one.
+   * Must return the newest desired state, not a cached one. It is called after the inventory is read, and the
+   * transaction checks that inventory. So each commit carries a state that was read after the previous commit, and a
+   * paused or deposed operator cannot bring back an older one.
    */
   readonly loadDesired: () => DesiredData | Refusal | Promise<DesiredData | Refusal>;
 }
@@ -32,7 +33,10 @@ export async function previewData({ store, applier, rng, loadDesired }: SyncOpti
   }
 }
 
-/** Plans and commits, again if a check fails. Returns the plan that took effect. After an error it is safe to call again. */
+/**
+ * Plans and commits, again if a check fails. Returns the plan that took effect. After an error it is safe to call
+ * again.
+ */
 export async function syncData(options: SyncOptions): Promise<DataPlan | Refusal> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const plan = await previewData(options);

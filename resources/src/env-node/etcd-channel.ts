@@ -1,6 +1,6 @@
 /**
- * gRPC calls to one keyspace, over Node's HTTP/2. Without TLS a connection selects its keyspace with a line before the HTTP/2 preface, which
- * grpc-js cannot send.
+ * gRPC calls to one keyspace, over Node's HTTP/2. Without TLS a connection selects its keyspace with a line before the
+ * HTTP/2 preface, which grpc-js cannot send.
  */
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
@@ -31,7 +31,9 @@ export class EtcdChannel {
     this.#target = target;
   }
 
-  /** Sends one request and yields the responses. With a signal, the call is a stream that stays open until it aborts. */
+  /**
+   * Sends one request and yields the responses. With a signal, the call is a stream that stays open until it aborts.
+   */
   async *call(method: string, request: Uint8Array, signal?: AbortSignal): AsyncGenerator<Buffer, void> {
     const { name, timeoutMs = TIMEOUT_MS } = this.#target;
     const session = this.#connect();

@@ -67,7 +67,10 @@ async function unary(channel: EtcdChannel, method: string, request: Uint8Array):
   return response;
 }
 
-/** Tries each address, and logs in on demand. Repeating a commit is safe: once applied, it fails its own check of the inventory. */
+/**
+ * Tries each address, and logs in on demand. Repeating a commit is safe: once applied, it fails its own check of the
+ * inventory.
+ */
 async function withRetries<T>(channel: EtcdChannel, target: KeyspaceTarget, call: () => Promise<T>): Promise<T> {
   for (let attempt = 0; ; attempt++) {
     try {

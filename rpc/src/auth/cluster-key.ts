@@ -1,6 +1,6 @@
 /**
- * Shared-secret authentication for clusters without TLS. Stores and PD members send an HMAC of their identity, keyed by a file that other local users
- * cannot read.
+ * Shared-secret authentication for clusters without TLS. Stores and PD members send an HMAC of their identity, keyed by
+ * a file that other local users cannot read.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -10,7 +10,10 @@ import { nodeClock } from "@rhea/common/env-node";
 /** Carries the proof with each call: `<role>/<name>/<signature>`. */
 export const PROOF_HEADER = "rhea-proof";
 const MIN_BYTES = 16;
-/** How long the key is cached. Shorter than a process takes to start, so that peers already accept a new process's new key. */
+/**
+ * How long the key is cached. Shorter than a process takes to start, so that peers already accept a new process's new
+ * key.
+ */
 const FRESH_MS = 100;
 
 export class ClusterKey {

@@ -1,6 +1,6 @@
 /**
- * Validates the CAs of a guest (another cluster that shares this PD) before PD accepts them. All CAs share one TLS context, so a bad one could break
- * every handshake.
+ * Validates the CAs of a guest (another cluster that shares this PD) before PD accepts them. All CAs share one TLS
+ * context, so a bad one could break every handshake.
  */
 import { X509Certificate } from "node:crypto";
 import { RheaError } from "@rhea/common";
@@ -8,8 +8,8 @@ import { lookupKeysOf } from "../tls/handshake-filter.js";
 import { readAuthorities } from "./guest-trust.js";
 
 /**
- * A server lists all its CAs in each handshake, and OpenSSL fails at 64 KiB. The remainder is reserved for rotating the CAs of PD's own cluster, the
- * host.
+ * A server lists all its CAs in each handshake, and OpenSSL fails at 64 KiB. The remainder is reserved for rotating the
+ * CAs of PD's own cluster, the host.
  */
 const MAX_NAME_BYTES = { guest: 4 << 10, all: 32 << 10 } as const;
 /** Encoding overhead per name. */

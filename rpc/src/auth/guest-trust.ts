@@ -1,4 +1,7 @@
-/** The CAs of guests, which are other clusters that share this PD. TLS accepts any trusted CA; this lets the server restrict each CA to its own cluster. */
+/**
+ * The CAs of guests, which are other clusters that share this PD. TLS accepts any trusted CA; this lets the server
+ * restrict each CA to its own cluster.
+ */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
 import { RheaError, type Logger } from "@rhea/common";
@@ -70,7 +73,10 @@ export class GuestTrust {
   }
 }
 
-/** Whether signatures lead from a peer's certificate to one of these CAs. Node links a chain by names alone, which anybody can copy. */
+/**
+ * Whether signatures lead from a peer's certificate to one of these CAs. Node links a chain by names alone, which
+ * anybody can copy.
+ */
 export function chainsTo(peer: DetailedPeerCertificate, authorities: readonly X509Certificate[]): boolean {
   const signs = (issuer: X509Certificate, signed: X509Certificate) =>
     issuer.ca && signed.checkIssued(issuer) && signed.verify(issuer.publicKey);

@@ -1,4 +1,7 @@
-/** Authorizes callers whose credentials name no role. They have full access until the cluster requires roles, plus a grace period after an upgrade. */
+/**
+ * Authorizes callers whose credentials name no role. They have full access until the cluster requires roles, plus a
+ * grace period after an upgrade.
+ */
 import { RheaError, whyRefused, type Caller, type Clock, type ServerRules } from "@rhea/common";
 
 /** Time for a new certificate to reach every pod that mounts it. */

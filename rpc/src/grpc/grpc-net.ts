@@ -23,8 +23,8 @@ import { writesOf } from "../internals/node-streams.js";
 import { TlsSource } from "../tls/tls-source.js";
 
 /**
- * After this long without a response, a connection attempt restarts from name resolution. When packets to a deleted pod are dropped, grpc-js would wait
- * for the kernel's timeout of 127 s.
+ * After this long without a response, a connection attempt restarts from name resolution. When packets to a deleted pod
+ * are dropped, grpc-js would wait for the kernel's timeout of 127 s.
  */
 const CONNECT_TIMEOUT_MS = 2_000;
 /** The timeout once TCP has connected. It is longer, because the peer exists and may be busy. */
@@ -243,7 +243,8 @@ export interface GrpcNetOptions {
   /** Receives those refusals, and refused TLS handshakes. */
   readonly audit?: AuditLog | undefined;
   /**
-   * Maps a logical address to the one to connect to, for tunnels. Called before each connection. Certificates are checked against the logical address.
+   * Maps a logical address to the one to connect to, for tunnels. Called before each connection. Certificates are
+   * checked against the logical address.
    */
   readonly dial?: ((address: string) => string) | undefined;
   /** Receives certificate reloads, invalid files and refused calls. */
@@ -269,7 +270,10 @@ export function grpcNet(options: GrpcNetOptions = {}): Net {
   };
 }
 
-/** grpc-js retains an Error for each open call. Its stack trace would retain every object on the calling stack, such as a closed replica and its index. */
+/**
+ * grpc-js retains an Error for each open call. Its stack trace would retain every object on the calling stack, such as
+ * a closed replica and its index.
+ */
 function withoutStacks<T>(run: () => T): T {
   const { stackTraceLimit } = Error;
   // It does not throw where an application has frozen `Error`.

@@ -1,6 +1,6 @@
 /**
- * The gRPC server of stores and PD members. It authenticates and authorizes each call before reading any message, and applies per-caller limits. A guest
- * is another cluster that shares this PD and has its own CAs.
+ * The gRPC server of stores and PD members. It authenticates and authorizes each call before reading any message, and
+ * applies per-caller limits. A guest is another cluster that shares this PD and has its own CAs.
  */
 import type { Http2Session } from "node:http2";
 import type { Socket } from "node:net";
@@ -54,8 +54,8 @@ const UNAUTHENTICATED_CONNECTIONS = 384;
 /** If a call ends with more unsent bytes than this, its connection is closed. */
 const LEFT_OVER_BYTES = 4_096;
 /**
- * The flow-control window for peers. With the default 64 KiB, heartbeats would wait seconds behind a large entry. Clients keep the default, which bounds
- * their memory.
+ * The flow-control window for peers. With the default 64 KiB, heartbeats would wait seconds behind a large entry.
+ * Clients keep the default, which bounds their memory.
  */
 const MEMBER_WINDOW_BYTES = 8 << 20;
 const LINGER_MS = 500;
@@ -75,7 +75,10 @@ function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
   return { ...named, servesAt: (host) => checkServerIdentity(host, certificate) === undefined };
 }
 
-/** The account for TLS read throttling. Undefined for this cluster's stores and PD members, because raft is never throttled. */
+/**
+ * The account for TLS read throttling. Undefined for this cluster's stores and PD members, because raft is never
+ * throttled.
+ */
 function readAccountOf(caller: Caller | RheaError | undefined, self: Caller | undefined): string | undefined {
   if (caller === undefined || caller instanceof RheaError) return "";
   const isMember = caller.clusterId === self?.clusterId && (caller.role === "store" || caller.role === "pd");
@@ -140,7 +143,8 @@ export class GrpcServer implements RpcServer {
       try {
         flow.requireResponseCapacity();
         const result = await handler(decode(bytes), context);
-        // Other responses may have filled the budget meanwhile. Only lookups are rechecked: a mutation must not be refused after it took effect.
+        // Other responses may have filled the budget meanwhile. Only lookups are rechecked: a mutation must not be
+        // refused after it took effect.
         if (isLookup) flow.requireResponseCapacity();
         const response = asBuffer(method.encodeResponse(result));
         flow.countResponse(response.length);
@@ -157,7 +161,8 @@ export class GrpcServer implements RpcServer {
         const work = (): void => {
           if (call.writable) void respond(call, bytes, context, flow);
         };
-        // A tiny request can fetch megabytes of routes. Run concurrently, all responses would be built before the first is counted.
+        // A tiny request can fetch megabytes of routes. Run concurrently, all responses would be built before the first
+        // is counted.
         if (isLookup) flow.runThrottled(work);
         else work();
       });
@@ -183,7 +188,10 @@ export class GrpcServer implements RpcServer {
     });
   }
 
-  /** Registers every method as a stream, which is identical on the wire. grpc-js would report a unary call only after reading its request. */
+  /**
+   * Registers every method as a stream, which is identical on the wire. grpc-js would report a unary call only after
+   * reading its request.
+   */
   #register(method: MethodRules, serve: (call: Call, context: RpcContext, flow: CallFlow) => void): void {
     const { path, kind, maxRequestBytes = MAX_MESSAGE_BYTES } = method;
     const enter = (call: Call): void => {
@@ -238,7 +246,10 @@ export class GrpcServer implements RpcServer {
     session.setLocalWindowSize(MEMBER_WINDOW_BYTES);
   }
 
-  /** Closes the connection if a call ends with much unsent data, which the socket would otherwise retain outside any budget. */
+  /**
+   * Closes the connection if a call ends with much unsent data, which the socket would otherwise retain outside any
+   * budget.
+   */
   #watchConnection(call: Call, { remoteAddress, remotePort }: Socket): void {
     const from = { remoteAddress, remotePort };
     const stream = streamOf(call);
@@ -367,7 +378,8 @@ export class GrpcServer implements RpcServer {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, graceMs);
         this.#onIdle = () => {
-          // A client discards a response if a reset follows it immediately. Ending the streams first lets the connection close gracefully.
+          // A client discards a response if a reset follows it immediately. Ending the streams first lets the
+          // connection close gracefully.
           this.#flows.abort(new RheaError("UNAVAILABLE", "the server is shutting down"));
           void Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]).then(() => {
             clearTimeout(timer);

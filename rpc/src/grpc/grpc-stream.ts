@@ -1,6 +1,6 @@
 /**
- * Adapts a grpc-js call to `RpcStream` for clients and servers, and maps errors to and from gRPC statuses. `send` encodes eagerly, so backpressure
- * counts bytes.
+ * Adapts a grpc-js call to `RpcStream` for clients and servers, and maps errors to and from gRPC statuses. `send`
+ * encodes eagerly, so backpressure counts bytes.
  */
 import * as grpc from "@grpc/grpc-js";
 import {

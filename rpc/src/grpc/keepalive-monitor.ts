@@ -1,7 +1,7 @@
 /**
- * Resets connections on which nothing arrives. After a partition heals, TCP's exponential backoff can stall a connection for as long again, while a new
- * one works immediately. This stands in for TCP_USER_TIMEOUT, which Node cannot set. It resets rather than closes, because the kernel would otherwise
- * retransmit stale data for minutes.
+ * Resets connections on which nothing arrives. After a partition heals, TCP's exponential backoff can stall a
+ * connection for as long again, while a new one works immediately. This stands in for TCP_USER_TIMEOUT, which Node
+ * cannot set. It resets rather than closes, because the kernel would otherwise retransmit stale data for minutes.
  */
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
@@ -31,7 +31,9 @@ interface Activity {
   ticksSinceWrite: number;
 }
 
-/** Monitors the connections of one `Net`. Its timer runs only while there are any, and does not keep the process alive. */
+/**
+ * Monitors the connections of one `Net`. Its timer runs only while there are any, and does not keep the process alive.
+ */
 export class KeepaliveMonitor {
   readonly #watched = new Map<Watched, Activity>();
   #timer: NodeJS.Timeout | undefined;
@@ -64,7 +66,8 @@ export class KeepaliveMonitor {
 
 function sample(socket: Socket, seen: Activity): void {
   const { sent, unsent } = writesOf(socket);
-  // Reading stops while input is throttled or a write is pending. A full send buffer that drains also proves that the peer is alive.
+  // Reading stops while input is throttled or a write is pending. A full send buffer that drains also proves that the
+  // peer is alive.
   const isThrottled = socket.readableLength > 0 && unsent === 0;
   const isAlive = socket.bytesRead !== seen.read || isThrottled || (seen.wasFull && sent > seen.sent);
   seen.ticksSinceRead = isAlive ? 0 : seen.ticksSinceRead + 1;

@@ -1,6 +1,7 @@
 /**
- * Keeps the memory retained by an HTTP/2 stream's chunks proportional to their length. Each chunk is a view of an entire socket read, so one buffered
- * byte could retain 16 KiB. Node has no option for this. Relies on Node delivering DATA frames through the stream's `push`.
+ * Keeps the memory retained by an HTTP/2 stream's chunks proportional to their length. Each chunk is a view of an
+ * entire socket read, so one buffered byte could retain 16 KiB. Node has no option for this. Relies on Node delivering
+ * DATA frames through the stream's `push`.
  */
 import type { Readable } from "node:stream";
 
@@ -8,7 +9,10 @@ const LARGE_BYTES = 8 << 10;
 /** A chunk is copied if its backing buffer exceeds twice its length by more than this. */
 const SPARE_BYTES = 128;
 
-/** Replaces `push`. Call the returned function after consuming each chunk, to flush the small chunks that were coalesced meanwhile. */
+/**
+ * Replaces `push`. Call the returned function after consuming each chunk, to flush the small chunks that were coalesced
+ * meanwhile.
+ */
 export function compactChunks(stream: Readable): () => void {
   // Data that arrived together with the headers is already buffered.
   const early = stream.readableLength > 0 ? (stream.read(stream.readableLength) as Buffer) : undefined;

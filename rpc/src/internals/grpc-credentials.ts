@@ -1,7 +1,8 @@
 /**
- * grpc-js credentials backed by a {@link TlsSource}, with readable handshake errors. They subclass the credentials classes through underscored and
- * experimental methods, because the public ones expose no socket, and grpc-js's own file watcher drops new connections while a file is unreadable or
- * mismatched, starts without a certificate, and allows TLS 1.2.
+ * grpc-js credentials backed by a {@link TlsSource}, with readable handshake errors. They subclass the credentials
+ * classes through underscored and experimental methods, because the public ones expose no socket, and grpc-js's own
+ * file watcher drops new connections while a file is unreadable or mismatched, starts without a certificate, and allows
+ * TLS 1.2.
  */
 import type { Socket } from "node:net";
 import { isIP } from "node:net";
@@ -46,10 +47,16 @@ export class ServerSecurity extends grpc.ServerCredentials {
   }
 }
 
-/** The phase of the latest connection attempt. `waiting`: no TCP connection. `preface`: awaiting the server's HTTP/2 preface. */
+/**
+ * The phase of the latest connection attempt. `waiting`: no TCP connection. `preface`: awaiting the server's HTTP/2
+ * preface.
+ */
 type Progress = "waiting" | "handshake" | "preface" | "established";
 
-/** Client credentials: TLS, or plain text if there is no source. They track the latest attempt's phase and why it failed. */
+/**
+ * Client credentials: TLS, or plain text if there is no source. They track the latest attempt's phase and why it
+ * failed.
+ */
 export class ChannelSecurity extends grpc.ChannelCredentials {
   readonly #address: string;
   readonly #host: string;
@@ -64,7 +71,10 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
   #isReleased = false;
   #isCertificateRefused = false;
 
-  /** `address`: host:port as the caller named it; the server's certificate must be for this host, wherever the channel dials. */
+  /**
+   * `address`: host:port as the caller named it; the server's certificate must be for this host, wherever the channel
+   * dials.
+   */
   constructor(address: string, source: TlsSource | undefined, keepalive: KeepaliveMonitor) {
     super();
     this.#keepalive = keepalive;
@@ -179,7 +189,9 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     });
   }
 
-  /** A server that closes before sending its HTTP/2 preface has probably rejected this client. Records that explanation. */
+  /**
+   * A server that closes before sending its HTTP/2 preface has probably rejected this client. Records that explanation.
+   */
   #expectPreface(socket: Socket, secured: Socket): void {
     if (this.#newest === socket) this.#progress = "preface";
     const noteEnd = (): void => {

@@ -3,21 +3,27 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 
-/** Bytes passed to the kernel, and bytes still queued. HTTP/2 writes to the native handle, so the public `writableLength` misses its queue. */
+/**
+ * Bytes passed to the kernel, and bytes still queued. HTTP/2 writes to the native handle, so the public
+ * `writableLength` misses its queue.
+ */
 export function writesOf(socket: Socket): { readonly sent: number; readonly unsent: number } {
   const { _handle: handle } = socket as { _handle?: { bytesWritten: number; writeQueueSize: number } | null };
   const unsent = handle?.writeQueueSize ?? 0;
   return { sent: (handle?.bytesWritten ?? 0) - unsent, unsent };
 }
 
-/** The JavaScript stream that a TLS socket wraps. A server's events name only the TLS socket, which then has no address to match it by. */
+/**
+ * The JavaScript stream that a TLS socket wraps. A server's events name only the TLS socket, which then has no address
+ * to match it by.
+ */
 export function transportOf(socket: TLSSocket): Duplex {
   return (socket as unknown as { _handle: { _parentWrap: { stream: Duplex } } })._handle._parentWrap.stream;
 }
 
 /**
- * Prevents a remote crash. A certificate with a malformed extension makes Node destroy the socket while OpenSSL continues the handshake, and the
- * next data would raise an uncaught exception.
+ * Prevents a remote crash. A certificate with a malformed extension makes Node destroy the socket while OpenSSL
+ * continues the handshake, and the next data would raise an uncaught exception.
  */
 export function dropDataOnceDestroyed(socket: TLSSocket): void {
   const handle = (socket as unknown as { _handle: { onread: (bytes: unknown) => unknown } | null })._handle;

@@ -1,7 +1,7 @@
 /**
- * Defers closing a server's HTTP/2 session until Node is outside a read. Resetting a stream or destroying the session while nghttp2 is inside a frame
- * is a use-after-free (nodejs/node#64113, #64850), and Node does both after a GOAWAY, which any client can send. Relies on Node calling the session's
- * own `close` and `destroy`, which are replaced here.
+ * Defers closing a server's HTTP/2 session until Node is outside a read. Resetting a stream or destroying the session
+ * while nghttp2 is inside a frame is a use-after-free (nodejs/node#64113, #64850), and Node does both after a GOAWAY,
+ * which any client can send. Relies on Node calling the session's own `close` and `destroy`, which are replaced here.
  */
 import { constants, type Http2Session, type Http2Stream } from "node:http2";
 import type { Socket } from "node:net";

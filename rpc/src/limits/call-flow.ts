@@ -1,7 +1,8 @@
 /**
- * Per-call flow control for the gRPC server, which bounds the memory that open calls hold. A large message is read only once its declared length fits
- * the budget; until then HTTP/2 backpressure keeps it at the sender. Calls that stall in either direction are aborted. Messages are assembled here
- * incrementally, because grpc-js would block the event loop copying a large one. An "owner" is the caller's identity, or its IP address if it has none.
+ * Per-call flow control for the gRPC server, which bounds the memory that open calls hold. A large message is read only
+ * once its declared length fits the budget; until then HTTP/2 backpressure keeps it at the sender. Calls that stall in
+ * either direction are aborted. Messages are assembled here incrementally, because grpc-js would block the event loop
+ * copying a large one. An "owner" is the caller's identity, or its IP address if it has none.
  */
 import type { Duplex } from "node:stream";
 import { RheaError } from "@rhea/common";
@@ -137,7 +138,9 @@ export class CallFlow {
   #onMessage: ((bytes: Buffer) => void) | undefined;
   /** Size of the last whole message; undefined before the first. */
   #lastSize: number | undefined;
-  /** Bytes reserved in the method's budget: for the incoming message, and for the one that the service is processing. */
+  /**
+   * Bytes reserved in the method's budget: for the incoming message, and for the one that the service is processing.
+   */
   #incomingBytes = 0;
   #heldBytes: number | undefined;
   #missingAtProgress = 0;
@@ -181,7 +184,9 @@ export class CallFlow {
     else this.#stream.resume();
   }
 
-  /** Runs `work`, at most one per event-loop iteration for this owner and method. It is dropped if the call ends first. */
+  /**
+   * Runs `work`, at most one per event-loop iteration for this owner and method. It is dropped if the call ends first.
+   */
   runThrottled(work: () => void): void {
     const { queue } = this.#account;
     this.#stream.once("close", () => queue.leave(work));
@@ -262,7 +267,8 @@ export class CallFlow {
 
   #takeHeader(byte: number): void {
     const { maxRequestBytes, isUnary } = this.#options;
-    // The first byte is the compression flag, which makes the size at least 2^32. Compression is refused because it hides the real size.
+    // The first byte is the compression flag, which makes the size at least 2^32. Compression is refused because it
+    // hides the real size.
     this.#size = this.#size * 256 + byte;
     if (++this.#headerBytes < HEADER_BYTES) return;
     this.#missing = this.#size;
@@ -339,7 +345,10 @@ export class CallFlow {
   }
 }
 
-/** Grows a buffer to at most eight times the bytes received, so that declaring a size costs no memory and the final copy is short. */
+/**
+ * Grows a buffer to at most eight times the bytes received, so that declaring a size costs no memory and the final copy
+ * is short.
+ */
 function withCapacity(body: Buffer | undefined, needed: number, size: number): Buffer {
   if (body !== undefined && body.length >= needed) return body;
   let length = size;

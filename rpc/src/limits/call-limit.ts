@@ -1,6 +1,6 @@
 /**
- * Limits new HTTP/2 streams per caller ("owner") before grpc-js sees them, since even a refused call is costly there. Exceeding a limit closes the
- * connection.
+ * Limits new HTTP/2 streams per caller ("owner") before grpc-js sees them, since even a refused call is costly there.
+ * Exceeding a limit closes the connection.
  */
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Server, Socket } from "node:net";
@@ -9,9 +9,15 @@ import { PROOF_HEADER } from "../auth/cluster-key.js";
 import { SessionEnd } from "../internals/session-end.js";
 import { ThrottledQueue } from "./throttled-queue.js";
 
-/** Per owner, including refused and unknown calls: open calls, and per event-loop iteration, new calls and calls passed to grpc-js. */
+/**
+ * Per owner, including refused and unknown calls: open calls, and per event-loop iteration, new calls and calls passed
+ * to grpc-js.
+ */
 const OWNER = { open: 3_072, perIteration: 512, servedPerIteration: 16 } as const;
-/** Each connection may always start this many calls per iteration, so that many clients reconnecting together are not taken for a flood. */
+/**
+ * Each connection may always start this many calls per iteration, so that many clients reconnecting together are not
+ * taken for a flood.
+ */
 const CONNECTION_BURST = 2;
 /** The only headers that the server reads. */
 const HEADERS: ReadonlySet<string> = new Set([
@@ -89,7 +95,10 @@ function count<Key>(counts: Map<Key, number>, key: Key): number {
   return sum;
 }
 
-/** grpc-js allocates a Buffer per comma in a binary header. A long value is emptied, because a slice would retain the whole string. */
+/**
+ * grpc-js allocates a Buffer per comma in a binary header. A long value is emptied, because a slice would retain the
+ * whole string.
+ */
 function dropOtherHeaders(headers: IncomingHttpHeaders): void {
   for (const [name, value = ""] of Object.entries(headers)) {
     if (!HEADERS.has(name)) Reflect.deleteProperty(headers, name);

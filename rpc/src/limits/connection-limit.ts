@@ -1,4 +1,7 @@
-/** Limits a port's connections, so that a flood cannot exhaust the file descriptors needed for disk I/O. The heaviest user is evicted first. */
+/**
+ * Limits a port's connections, so that a flood cannot exhaust the file descriptors needed for disk I/O. The heaviest
+ * user is evicted first.
+ */
 import type { Server, Socket } from "node:net";
 
 type Remote = Pick<Socket, "remoteAddress" | "remotePort">;
@@ -38,7 +41,10 @@ class Pool {
   }
 }
 
-/** Connections count against their IP address until their first authorized call, and then against their caller. The two pools are separate. */
+/**
+ * Connections count against their IP address until their first authorized call, and then against their caller. The two
+ * pools are separate.
+ */
 export class ConnectionLimit {
   readonly #sockets = new Map<string, Socket>();
   readonly #unauthenticated: Pool;

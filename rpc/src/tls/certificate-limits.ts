@@ -1,12 +1,15 @@
 /**
- * Size and key-type limits for untrusted certificates, which bound the time that OpenSSL spends on them. The etcd port uses them, since it may not know
- * a client's CA during the handshake. No signature is checked here.
+ * Size and key-type limits for untrusted certificates, which bound the time that OpenSSL spends on them. The etcd port
+ * uses them, since it may not know a client's CA during the handshake. No signature is checked here.
  */
 import type { X509Certificate } from "node:crypto";
 import { DER, Reader, certificateOf, partsOf } from "./handshake-filter.js";
 
 const CHAIN_CERTIFICATES = 3;
-/** OpenSSL copies the issuer's name for each distribution point, and compares each alternative name with each constraint. */
+/**
+ * OpenSSL copies the issuer's name for each distribution point, and compares each alternative name with each
+ * constraint.
+ */
 const MAX_BYTES = {
   certificate: 4_096,
   name: 512,

@@ -1,8 +1,8 @@
 /**
- * Filters a client's TLS handshake before OpenSSL parses it, against denial of service. OpenSSL processes certificates synchronously and before
- * checking trust: a custom curve blocks it for 250 ms, and a thousand CRL distribution points for 2 s. Node has no hook there, so this decrypts the
- * client's Certificate message itself, with the secret from the "keylog" event (RFC 8446, sections 5.2 and 7.3). It can only reject: OpenSSL still
- * verifies whatever passes.
+ * Filters a client's TLS handshake before OpenSSL parses it, against denial of service. OpenSSL processes certificates
+ * synchronously and before checking trust: a custom curve blocks it for 250 ms, and a thousand CRL distribution points
+ * for 2 s. Node has no hook there, so this decrypts the client's Certificate message itself, with the secret from the
+ * "keylog" event (RFC 8446, sections 5.2 and 7.3). It can only reject: OpenSSL still verifies whatever passes.
  */
 import { X509Certificate, constants, createDecipheriv, createHmac, verify } from "node:crypto";
 
@@ -10,7 +10,10 @@ import { X509Certificate, constants, createDecipheriv, createHmac, verify } from
 const HELLO = { name: "a hello", type: 1, maxBytes: 8 << 10 } as const;
 const CERTIFICATE = { name: "certificates", type: 11, maxBytes: 16 << 10 } as const;
 const CHAIN_CERTIFICATES = 6;
-/** Records allowed up to the Certificate message: enough for two hellos and a chain at 512 bytes each. A hello in one-byte records costs 30 ms. */
+/**
+ * Records allowed up to the Certificate message: enough for two hellos and a chain at 512 bytes each. A hello in
+ * one-byte records costs 30 ms.
+ */
 const RECORDS = 80;
 const DIGESTS = ["sha256", "sha384", "sha512"];
 const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE-----" } as const;
@@ -18,9 +21,14 @@ const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE--
 const RECORD = { headerBytes: 5, tagBytes: 16, alert: 21, handshake: 22, encrypted: 23, ssl2: 0x80 } as const;
 const MESSAGE_HEADER_BYTES = 4;
 const EARLY_DATA = 42;
-/** OpenSSL compares the lists of a hello with each other: two of 4 KiB take it 100 ms. Real ones have under 200 bytes. */
+/**
+ * OpenSSL compares the lists of a hello with each other: two of 4 KiB take it 100 ms. Real ones have under 200 bytes.
+ */
 const LIST_BYTES = 400;
-/** Extensions that may be longer, since they hold keys, names or padding: padding, ticket, pre-shared key, cookie, CAs, key share, encrypted hello. */
+/**
+ * Extensions that may be longer, since they hold keys, names or padding: padding, ticket, pre-shared key, cookie, CAs,
+ * key share, encrypted hello.
+ */
 const LONG_EXTENSIONS = [21, 35, 41, 44, 47, 51, 0xfe0d];
 export const DER = {
   boolean: 0x01,
@@ -44,13 +52,16 @@ export const FILTERED_TLS = {
   minVersion: "TLSv1.3",
   // One suite for each hash.
   ciphers: "TLS_AES_256_GCM_SHA384:TLS_AES_128_GCM_SHA256",
-  // No session tickets, which would outlive the certificate. 2^34 is SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, which Node does not export.
+  // No session tickets, which would outlive the certificate. 2^34 is SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, which Node
+  // does not export.
   secureOptions: constants.SSL_OP_NO_TICKET + 2 ** 34,
   // Otherwise Node truncates secureOptions to 32 bits.
   honorCipherOrder: false,
 } as const;
 
-/** Also allows TLS 1.2, where certificates are sent unencrypted. Renegotiation is off, since it would bypass the filter. */
+/**
+ * Also allows TLS 1.2, where certificates are sent unencrypted. Renegotiation is off, since it would bypass the filter.
+ */
 export const FILTERED_TLS_1_2 = {
   ...FILTERED_TLS,
   minVersion: "TLSv1.2",
@@ -83,7 +94,10 @@ export class HandshakeFilter {
     if (label === "CLIENT_HANDSHAKE_TRAFFIC_SECRET") this.#secret = Buffer.from(secret, "hex");
   }
 
-  /** Inspects bytes before TLS receives them. Returns true once the certificates have passed, and throws to reject the connection. */
+  /**
+   * Inspects bytes before TLS receives them. Returns true once the certificates have passed, and throws to reject the
+   * connection.
+   */
   inspect(bytes: Buffer): boolean {
     this.#record = Buffer.concat([this.#record, bytes]);
     while (this.#record.length >= RECORD.headerBytes) {
@@ -212,7 +226,9 @@ export function isSignedBy(der: Buffer, signer: X509Certificate): boolean {
   return forms.some((form) => DIGESTS.some((digest) => verify(digest, signed, form, signature)));
 }
 
-/** What OpenSSL looks a CA up by: its subject as DER, and its key identifier if it has one. Throws for what is not DER. */
+/**
+ * What OpenSSL looks a CA up by: its subject as DER, and its key identifier if it has one. Throws for what is not DER.
+ */
 export function lookupKeysOf({ raw }: X509Certificate): { readonly subject: Buffer; readonly keyId?: Buffer } {
   const { subject, afterSubject } = partsOf(raw);
   const fields = new Reader(afterSubject);
@@ -242,7 +258,10 @@ export function partsOf(
   return { signed, issuer, subject, afterSubject: fields.rest, signature: certificate.der(DER.bits).rest.subarray(1) };
 }
 
-/** A strict reader of TLS and DER fields. It rejects encodings that OpenSSL might interpret differently, such as indefinite lengths. */
+/**
+ * A strict reader of TLS and DER fields. It rejects encodings that OpenSSL might interpret differently, such as
+ * indefinite lengths.
+ */
 export class Reader {
   rest: Buffer;
 

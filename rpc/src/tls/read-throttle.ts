@@ -1,7 +1,8 @@
 /**
- * Throttles the CPU time that each caller ("owner") spends in TLS and HTTP/2 parsing. Node reads up to 2 MiB per connection and event-loop iteration,
- * which takes seconds for handshakes, one-byte records or tiny frames. This layer sits between TCP and TLS, forwards bytes in timed slices, and defers
- * an owner that has spent its budget to a later iteration.
+ * Throttles the CPU time that each caller ("owner") spends in TLS and HTTP/2 parsing. Node reads up to 2 MiB per
+ * connection and event-loop iteration, which takes seconds for handshakes, one-byte records or tiny frames. This layer
+ * sits between TCP and TLS, forwards bytes in timed slices, and defers an owner that has spent its budget to a later
+ * iteration.
  */
 import type { Server, Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -16,7 +17,10 @@ import { dropDataOnceDestroyed, transportOf, writesOf } from "../internals/node-
 const BUDGET_MS = 4;
 const DEBT_MS = 32;
 const HANDSHAKE_BYTES = 64 << 10;
-/** Limit on the replies that TLS generates itself, such as key updates, for a peer that is not reading. HTTP/2 flow control does not cover them. */
+/**
+ * Limit on the replies that TLS generates itself, such as key updates, for a peer that is not reading. HTTP/2 flow
+ * control does not cover them.
+ */
 const UNREAD_REPLY_BYTES = 64 << 10;
 
 /** One owner's time budget and output buffers. */

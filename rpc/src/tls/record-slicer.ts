@@ -1,4 +1,7 @@
-/** Splits incoming bytes into slices of a few TLS records, for the read throttle. Node decrypts all that it is given, and allocates a buffer per record. */
+/**
+ * Splits incoming bytes into slices of a few TLS records, for the read throttle. Node decrypts all that it is given,
+ * and allocates a buffer per record.
+ */
 
 const SLICE = { bytes: 16 << 10, records: 16 } as const;
 /** A record header ends with a two-byte length. */

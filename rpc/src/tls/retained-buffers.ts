@@ -1,7 +1,7 @@
 /**
- * Bounds the TLS output buffers retained for one caller ("owner"). Node keeps two per connection until it closes, sized by its largest writes, so idle
- * connections that each received one large response could hold gigabytes. Over the limit, the least recently used connections are closed, and clients
- * reconnect.
+ * Bounds the TLS output buffers retained for one caller ("owner"). Node keeps two per connection until it closes, sized
+ * by its largest writes, so idle connections that each received one large response could hold gigabytes. Over the
+ * limit, the least recently used connections are closed, and clients reconnect.
  */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 

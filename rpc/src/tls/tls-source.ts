@@ -1,6 +1,7 @@
 /**
- * Loads TLS files and reloads them when they change. Invalid or mismatched files, as seen halfway through a rotation, never replace the current
- * certificate. It polls with `stat` on the given paths, which also detects Kubernetes swapping the `..data` symlink.
+ * Loads TLS files and reloads them when they change. Invalid or mismatched files, as seen halfway through a rotation,
+ * never replace the current certificate. It polls with `stat` on the given paths, which also detects Kubernetes
+ * swapping the `..data` symlink.
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync, statSync, type Stats } from "node:fs";

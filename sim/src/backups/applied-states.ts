@@ -1,4 +1,7 @@
-/** Each region's rows after every log entry, with the time at which a replica first applied it. A write is acknowledged or read only after that, and is sent before. */
+/**
+ * Each region's rows after every log entry, with the time at which a replica first applied it. A write is acknowledged
+ * or read only after that, and is sent before.
+ */
 import type { RangeState } from "@rhea/backup";
 import { isInRange, type KeyRange } from "@rhea/common";
 import type { RunningStore } from "@rhea/store";

@@ -1,4 +1,7 @@
-/** The backup simulation: an agent archives a cluster under faults. Then every restore point must equal the cluster's state at its time. */
+/**
+ * The backup simulation: an agent archives a cluster under faults. Then every restore point must equal the cluster's
+ * state at its time.
+ */
 import { materializePoint, listPoints, resolvePoint, type Repository, type RestorePoint } from "@rhea/backup";
 import { InvariantError, RheaError } from "@rhea/common";
 import { SimEtcdPort } from "../keyspaces/etcd-port.js";

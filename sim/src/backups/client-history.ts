@@ -1,4 +1,7 @@
-/** What clients sent and saw of counters, which are keys whose values only rise. It checks a restore point without looking into the stores. */
+/**
+ * What clients sent and saw of counters, which are keys whose values only rise. It checks a restore point without
+ * looking into the stores.
+ */
 import { isInRange, type KeyRange } from "@rhea/common";
 import { ROUNDING_MS, type RestoredRow } from "./applied-states.js";
 

@@ -1,6 +1,6 @@
 /**
- * Faults during a consistent cut (a cluster-wide snapshot): they hit one store between the call that pauses its writes (Hold) and Release. Random faults
- * seldom find those few milliseconds.
+ * Faults during a consistent cut (a cluster-wide snapshot): they hit one store between the call that pauses its writes
+ * (Hold) and Release. Random faults seldom find those few milliseconds.
  */
 import { RheaError, sleep, type Net, type RpcChannel } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
@@ -10,8 +10,8 @@ import type { SmallCluster } from "../world/small-cluster.js";
 import type { ProcessEnvironment } from "./process-environment.js";
 
 /**
- * `lateHold`: the hold arrives after the agent has given up on it, just before the release. `lateRelease`: the hold expires first.
- * `deposed`: the store answers the hold and stalls, and the others elect new leaders before T.
+ * `lateHold`: the hold arrives after the agent has given up on it, just before the release. `lateRelease`: the hold
+ * expires first. `deposed`: the store answers the hold and stalls, and the others elect new leaders before T.
  * `slowApply`: the store's leaders commit entries that only their followers apply.
  */
 export const CUT_FAULTS = ["lateHold", "lateRelease", "deposed", "slowApply"] as const;

@@ -1,6 +1,6 @@
 /**
- * A simulation that measures how often consistent cuts (cluster-wide snapshots) are complete, and how long they pause writes, while many regions split,
- * merge and move under load.
+ * A simulation that measures how often consistent cuts (cluster-wide snapshots) are complete, and how long they pause
+ * writes, while many regions split, merge and move under load.
  */
 import { cutSource } from "@rhea/backup";
 import { createClient } from "@rhea/client";
@@ -12,7 +12,10 @@ import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { processEnvironment } from "./process-environment.js";
 
-/** `churn`: two splits, merges, moves and leader transfers are requested per second. `storm`: ten of each, and a store is killed about every 15 s. */
+/**
+ * `churn`: two splits, merges, moves and leader transfers are requested per second. `storm`: ten of each, and a store
+ * is killed about every 15 s.
+ */
 export const SCALE_LOADS = ["churn", "storm"] as const;
 type ScaleLoad = (typeof SCALE_LOADS)[number];
 

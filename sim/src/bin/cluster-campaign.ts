@@ -1,4 +1,7 @@
-/** Runs many cluster simulations in this process: `cluster-campaign.ts FROM COUNT STEP [SCENARIO]`, a line of JSON per simulation, with its CPU time, on standard output. */
+/**
+ * Runs many cluster simulations in this process: `cluster-campaign.ts FROM COUNT STEP [SCENARIO]`, a line of JSON per
+ * simulation, with its CPU time, on standard output.
+ */
 import { CLUSTER_SCENARIOS, runClusterSimulation } from "../cluster/run-cluster-simulation.js";
 import { runCampaign } from "../env-node/campaign-program.js";
 

@@ -1,4 +1,7 @@
-/** Runs many lock simulations in this process: `lock-campaign.ts FROM COUNT STEP`, a line of JSON per simulation on standard output. */
+/**
+ * Runs many lock simulations in this process: `lock-campaign.ts FROM COUNT STEP`, a line of JSON per simulation on
+ * standard output.
+ */
 import { runCampaign } from "../env-node/campaign-program.js";
 import { runLockSimulation } from "../locks/lock-simulation.js";
 

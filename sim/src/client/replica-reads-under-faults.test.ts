@@ -18,7 +18,9 @@ const READERS: readonly ReadOptions[] = [
   { readFrom: "leader", maxStalenessMs: 100 },
 ];
 
-/** Four stores, one with learners, under cuts, moves of leaders and splits. Each key has one writer, which counts up. */
+/**
+ * Four stores, one with learners, under cuts, moves of leaders and splits. Each key has one writer, which counts up.
+ */
 class Run {
   /** Bounded reads that lacked an acknowledged write. */
   behind = 0;

@@ -151,7 +151,8 @@ describe("patience", () => {
   it("says that a write may have been applied also where it ends because no route can be found", async () => {
     const { client, proxy, time } = await makeWarmSimulation();
     let left = 1;
-    proxy.intercept = () => (left-- > 0 ? "apply-and-drop" : wireError("EPOCH_NOT_MATCH")); // it names no regions: PD is asked
+    // it names no regions: PD is asked
+    proxy.intercept = () => (left-- > 0 ? "apply-and-drop" : wireError("EPOCH_NOT_MATCH"));
     const write = rejection(client.put("a", "1"));
     await time.settle();
     proxy.editRoutes = () => {

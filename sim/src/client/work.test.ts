@@ -42,7 +42,10 @@ const CASES: readonly [keyof typeof BOUNDS, (sim: Simulation) => Promise<unknown
   ["1 s of puts", putForASecond],
 ];
 
-/** The work of an operation that follows one like it. A tick has just passed, so that no heartbeat falls into a short one. */
+/**
+ * The work of an operation that follows one like it. A tick has just passed, so that no heartbeat falls into a short
+ * one.
+ */
 async function steadyWork(operation: (sim: Simulation) => Promise<unknown>, splitKeys: string[] = []): Promise<Work> {
   const sim = await makeCountedSimulation(splitKeys);
   const { time } = sim;

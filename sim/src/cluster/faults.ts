@@ -1,4 +1,7 @@
-/** What goes wrong with processes, nodes, volumes and the network. Nothing here destroys the data of a majority; anything else may happen. */
+/**
+ * What goes wrong with processes, nodes, volumes and the network. Nothing here destroys the data of a majority;
+ * anything else may happen.
+ */
 import { RESOURCES } from "@rhea/operator/kube";
 import { refuseEviction } from "../kubernetes/api-server/eviction.js";
 import { keyOf, KUBECTL, memberOf } from "./names.js";

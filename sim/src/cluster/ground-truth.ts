@@ -1,4 +1,7 @@
-/** The ground truth of a simulation, read from the memory of its processes: which ones serve, PD's metadata, and each group's voters. */
+/**
+ * The ground truth of a simulation, read from the memory of its processes: which ones serve, PD's metadata, and each
+ * group's voters.
+ */
 import type { Pd } from "@rhea/pd";
 import { PeerRole } from "@rhea/proto";
 import type { RegionDescriptor, RunningStore } from "@rhea/store";

@@ -1,4 +1,7 @@
-/** One operator: the real leader election, informers, plan and executor, over connections that can fail. It can be killed between any two writes. */
+/**
+ * One operator: the real leader election, informers, plan and executor, over connections that can fail. It can be
+ * killed between any two writes.
+ */
 import { createAdmin, type Admin } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { startOperator, type PdTarget } from "@rhea/operator/kubernetes";

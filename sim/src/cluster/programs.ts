@@ -1,4 +1,7 @@
-/** The programs of the image: the real `rhea-store` and `rhea-pd`, configured by their pod. Only the key-value engine and PD's tick are the simulation's. */
+/**
+ * The programs of the image: the real `rhea-store` and `rhea-pd`, configured by their pod. Only the key-value engine
+ * and PD's tick are the simulation's.
+ */
 import { ERROR_CODES, loadConfig, RheaError, type Logger } from "@rhea/common";
 import { startMember, type Pd } from "@rhea/pd";
 import { memberConfigOf, PD_CONFIG } from "@rhea/pd/env-node";

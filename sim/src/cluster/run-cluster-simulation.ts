@@ -77,7 +77,10 @@ interface ClusterRun {
   readonly until: Until;
 }
 
-/** Runs the simulation of a seed. A violation is returned in the report, not thrown. `trace` receives the trace, line by line. */
+/**
+ * Runs the simulation of a seed. A violation is returned in the report, not thrown. `trace` receives the trace, line by
+ * line.
+ */
 export async function runClusterSimulation(
   seed: number,
   scenario: ClusterScenario = "chaos",
@@ -184,7 +187,10 @@ function wait({ sim: { queue }, until }: ClusterRun, durationMs: number): Promis
   return until(Infinity, "", () => (queue.nowMs < endMs ? "waits" : ""));
 }
 
-/** Users and faults act for a while. Then everything heals, and the user wants the first spec again, or another one that can be had. */
+/**
+ * Users and faults act for a while. Then everything heals, and the user wants the first spec again, or another one that
+ * can be had.
+ */
 async function injectFaults(run: ClusterRun, common: readonly string[]): Promise<void> {
   const { sim, deployment } = run;
   const { random, queue, spec: first } = sim;
@@ -321,9 +327,11 @@ async function checkIdle(run: ClusterRun, durationMs: number, allowedMoves: numb
   };
   const bounds = Object.entries(limits).map(([kind, limit]) => ({ kind, limit, before: deployment.calls(kind) }));
   await wait(run, durationMs);
-  // Healing does not end a silent watch: the operator notices it minutes later, lists, and may have something to catch up with.
+  // Healing does not end a silent watch: the operator notices it minutes later, lists, and may have something to catch
+  // up with.
   if (countSilent() < silentWatches) return checkIdle(run, durationMs, allowedMoves);
-  // A move that the invariant does not need may be due only now: after a backoff, or five minutes after a node's return.
+  // A move that the invariant does not need may be due only now: after a backoff, or five minutes after a node's
+  // return.
   if (hasMoved() && allowedMoves > 0) {
     await settle(run, "after a late move", SETTLE_MS, 12_000);
     return checkIdle(run, durationMs, allowedMoves - 1);

@@ -48,8 +48,8 @@ export function differences(sim: ClusterSimulation): string[] {
 }
 
 /**
- * Serializes the objects of a converged cluster without what may differ between two equal ones: names of members, addresses, versions,
- * times, and how a member joined and was placed.
+ * Serializes the objects of a converged cluster without what may differ between two equal ones: names of members,
+ * addresses, versions, times, and how a member joined and was placed.
  */
 export function normalizedObjects(sim: ClusterSimulation): string[] {
   const kinds: readonly AnyResource[] = [

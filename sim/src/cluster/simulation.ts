@@ -1,4 +1,7 @@
-/** The state of a cluster simulation: a model of Kubernetes that runs one Rhea cluster. Operators and clients are added by the caller. */
+/**
+ * The state of a cluster simulation: a model of Kubernetes that runs one Rhea cluster. Operators and clients are added
+ * by the caller.
+ */
 import { createAdmin, type Admin } from "@rhea/client";
 import type { Logger, RheaError } from "@rhea/common";
 import type { RheaClusterSpec } from "@rhea/operator";
@@ -146,7 +149,10 @@ export class ClusterSimulation {
     return logger;
   }
 
-  /** A process may exit when its disk fails, when PD is unreachable at its first start, and permanently when its data are lost or it was decommissioned. */
+  /**
+   * A process may exit when its disk fails, when PD is unreachable at its first start, and permanently when its data
+   * are lost or it was decommissioned.
+   */
   onFailure(name: string, error: RheaError): void {
     const what = `${name} exits with ${error.code}: ${error.message}`;
     const { names, members } = this.groundTruth.refresh();
@@ -179,7 +185,10 @@ export class ClusterSimulation {
     return this.volumes.of(claim)?.isDestroyed === false;
   }
 
-  /** Marks these members' data for destruction if every group keeps a majority, also when its learners become voters or PD shrinks as requested. */
+  /**
+   * Marks these members' data for destruction if every group keeps a majority, also when its learners become voters or
+   * PD shrinks as requested.
+   */
   mayDestroy(names: readonly string[]): boolean {
     const isLost = (name: string): boolean => names.includes(name) || this.destroyed.has(name) || !this.hasData(name);
     const { groups, pdGroup, regions } = this.groundTruth.refresh();
@@ -194,8 +203,8 @@ export class ClusterSimulation {
   }
 
   /**
-   * Two pods on one claim are a violation unless somebody else force-deleted the older pod: then its process still ends, and its lock
-   * on the directory holds the new one back.
+   * Two pods on one claim are a violation unless somebody else force-deleted the older pod: then its process still
+   * ends, and its lock on the directory holds the new one back.
    */
   #checkSharing(run: PodRuntime): void {
     for (const other of this.kubelets.runs.values()) {

@@ -10,7 +10,10 @@ import type { ClusterSimulation } from "./simulation.js";
 
 const MAX_REGIONS = 8;
 
-/** Draws the spec that the simulation begins with. `fiveRatio`: chance that its regions survive the loss of two stores at once. */
+/**
+ * Draws the spec that the simulation begins with. `fiveRatio`: chance that its regions survive the loss of two stores
+ * at once.
+ */
 export function randomSpec({ random }: ClusterSimulation, fiveRatio: number, learners: number): RheaClusterSpec {
   const className = random.chance(0.5) ? LOCAL_CLASS : NETWORK_CLASS;
   const regionReplicas = random.chance(fiveRatio) ? 5 : 3;
@@ -148,7 +151,10 @@ const MANUAL_ACTIONS: Readonly<Record<string, Fault>> = {
   },
 };
 
-/** What docs/operating/recovery.md asks of an administrator: `rheactl end-wait` on a store that waits only for stores that are gone. Nobody else may decide that. */
+/**
+ * What docs/operating/recovery.md asks of an administrator: `rheactl end-wait` on a store that waits only for stores
+ * that are gone. Nobody else may decide that.
+ */
 export function endWaits(sim: ClusterSimulation): void {
   const stores = [...sim.groundTruth.serving].flatMap(({ store }) => store ?? []);
   for (const { storeId, registered, engine } of stores) {

@@ -1,4 +1,7 @@
-/** Runs simulations in a process of their own, with or without a mutant (an injected bug), so that a campaign (a run of many seeds) uses more than one core. */
+/**
+ * Runs simulations in a process of their own, with or without a mutant (an injected bug), so that a campaign (a run of
+ * many seeds) uses more than one core.
+ */
 import { execFile, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -101,7 +104,10 @@ export function chosenMutants<T extends { readonly name: string }>(all: readonly
   return all.filter(({ name }) => names.includes(name));
 }
 
-/** By name of a mutant, the seed that caught it in the last recorded run. One that is out of date only costs a simulation. */
+/**
+ * By name of a mutant, the seed that caught it in the last recorded run. One that is out of date only costs a
+ * simulation.
+ */
 const LAST_CAUGHT = JSON.parse(readFileSync(`${ROOT}sim/src/mutants/last-caught.json`, "utf8")) as Record<
   string,
   number

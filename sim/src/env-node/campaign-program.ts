@@ -1,7 +1,9 @@
 /** What the campaign programs share: `FROM COUNT STEP [KIND]` in, a line of JSON per simulation out. */
 import { RheaError } from "@rhea/common";
 
-/** The one of this name; undefined for no name. @throws RheaError INVALID_ARGUMENT for a name that is not among them. */
+/**
+ * The one of this name; undefined for no name. @throws RheaError INVALID_ARGUMENT for a name that is not among them.
+ */
 export function oneOf<Name extends string>(known: readonly Name[], given = ""): Name | undefined {
   const found = known.find((name) => name === given);
   if (found !== undefined || given === "") return found;

@@ -1,6 +1,6 @@
 /**
- * Checks a keyspace's history. It replays the event log, which gives the state at each revision. Every response and watch must match those states, and
- * every revision must come from one request or one lease expiry.
+ * Checks a keyspace's history. It replays the event log, which gives the state at each revision. Every response and
+ * watch must match those states, and every revision must come from one request or one lease expiry.
  */
 import {
   isBefore,
@@ -23,7 +23,10 @@ interface Replay {
 const text = (value: unknown): string => JSON.stringify(value);
 const brief = (value: unknown): string => text(value).slice(0, 500);
 
-/** Describes what is wrong, if anything. The event log of a keyspace that was deleted may end early: what came later is checked by its order alone. */
+/**
+ * Describes what is wrong, if anything. The event log of a keyspace that was deleted may end early: what came later is
+ * checked by its order alone.
+ */
 export function checkKeyspace({
   name,
   incarnations,

@@ -1,4 +1,6 @@
-/** etcd's clients with their unary calls. Each goes to any store. No value is written twice, and no call is repeated. */
+/**
+ * etcd's clients with their unary calls. Each goes to any store. No value is written twice, and no call is repeated.
+ */
 import { InvariantError, sleep } from "@rhea/common";
 import type { Status } from "@rhea/etcd";
 import { toBytes } from "@rhea/proto";

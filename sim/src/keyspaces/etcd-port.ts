@@ -1,4 +1,7 @@
-/** Simulates a store's etcd port: calls as bytes, without HTTP/2. A request arrives only while the store's event loop runs. */
+/**
+ * Simulates a store's etcd port: calls as bytes, without HTTP/2. A request arrives only while the store's event loop
+ * runs.
+ */
 import { deferred, type Deferred } from "@rhea/common";
 import type { Call, CallListener, Authenticator, Session, Status } from "@rhea/etcd";
 import type { Incarnation } from "../world/sim-process.js";

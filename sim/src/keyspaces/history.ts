@@ -1,7 +1,10 @@
 /** The history of requests, responses and watch events under one keyspace name. */
 import type { Change, Keys, Request, Response } from "./model.js";
 
-/** A position in a keyspace name's history: the incarnation (from 0, incremented when it is recreated) and a revision of it. */
+/**
+ * A position in a keyspace name's history: the incarnation (from 0, incremented when it is recreated) and a revision of
+ * it.
+ */
 export interface HistoryPosition {
   readonly incarnation: number;
   readonly revision: number;

@@ -1,4 +1,7 @@
-/** The cluster of a keyspace simulation: stores with etcd ports, and with clocks that can advance during synchronous work. */
+/**
+ * The cluster of a keyspace simulation: stores with etcd ports, and with clocks that can advance during synchronous
+ * work.
+ */
 import type { Clock, Scheduler } from "@rhea/common";
 import { keyspaceAt } from "@rhea/proto";
 import type { RegionHandle } from "@rhea/store";
@@ -18,7 +21,10 @@ const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes:
 const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 60_000 };
 const NAMES = ["a", "a-b", "c"];
 
-/** `gentle`: only graceful operations, which must fail no write. `healed`: clients use long timeouts, and watchers stay connected. */
+/**
+ * `gentle`: only graceful operations, which must fail no write. `healed`: clients use long timeouts, and watchers stay
+ * connected.
+ */
 type Phase = "gentle" | "chaos" | "healed";
 
 export interface KeyspaceCluster extends SmallCluster {
@@ -58,7 +64,10 @@ export async function startKeyspaceCluster(sim: SimContext, readMs: number): Pro
   return { ...cluster, histories, ports, scheduler, phase: "gentle" };
 }
 
-/** A clock that advances within an event-loop iteration, so that time slices end. The store then pauses until virtual time has caught up. */
+/**
+ * A clock that advances within an event-loop iteration, so that time slices end. The store then pauses until virtual
+ * time has caught up.
+ */
 function busyClock(store: SimStore, { env: { clock }, isOver }: Incarnation, readMs: number): Clock {
   let busyUntilMs = 0;
   let readsInApply = 0;

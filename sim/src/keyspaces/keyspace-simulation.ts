@@ -1,6 +1,7 @@
 /**
- * A simulation in which etcd's clients use keyspaces beside ordinary ones. First leaders and replicas move and stores restart gracefully, which must fail no write. Then
- * everything goes wrong. Then all heals, and the clients' history is checked.
+ * A simulation in which etcd's clients use keyspaces beside ordinary ones. First leaders and replicas move and stores
+ * restart gracefully, which must fail no write. Then everything goes wrong. Then all heals, and the clients' history is
+ * checked.
  */
 import { InvariantError, RheaError } from "@rhea/common";
 import type { Replica } from "@rhea/etcd";
@@ -86,7 +87,9 @@ function runToCompletion({ until, onViolation }: KeyspaceCluster, what: string, 
   return until(what, () => missing);
 }
 
-/** Nothing here damages a disk, so no replica of a keyspace may fail: PD would replace it, and no client would notice. */
+/**
+ * Nothing here damages a disk, so no replica of a keyspace may fail: PD would replace it, and no client would notice.
+ */
 function checkPeriodically(cluster: KeyspaceCluster): void {
   const { stores, ports, histories, later, count, onViolation } = cluster;
   const known = new Map<string, Replica>();

@@ -1,4 +1,7 @@
-/** A store is cut off, perhaps one way, until every watch at the others has received a new write. None may end, though its last event is compacted. */
+/**
+ * A store is cut off, perhaps one way, until every watch at the others has received a new write. None may end, though
+ * its last event is compacted.
+ */
 import { InvariantError, fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { CompactionRequest, PutRequest, WatchRequest, WatchResponse } from "@rhea/proto/etcd";

@@ -1,4 +1,7 @@
-/** A client of Rhea's own API that writes and deletes where the keyspaces lie, and watches all keys. It must never meet a keyspace's rows. */
+/**
+ * A client of Rhea's own API that writes and deletes where the keyspaces lie, and watches all keys. It must never meet
+ * a keyspace's rows.
+ */
 import { createClient, type RheaClient } from "@rhea/client";
 import { InvariantError, RheaError, fromLatin1, sleep, toLatin1 } from "@rhea/common";
 import { keyspaceRange } from "@rhea/proto";

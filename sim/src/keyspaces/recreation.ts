@@ -1,4 +1,7 @@
-/** A keyspace is deleted and created again while one of its replicas is unaware of it. Its region may be merged away in between. */
+/**
+ * A keyspace is deleted and created again while one of its replicas is unaware of it. Its region may be merged away in
+ * between.
+ */
 import { RheaError, sleep } from "@rhea/common";
 import { randomFollower, isolate, mergeWithNeighbour } from "./faults.js";
 import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";

@@ -1,4 +1,7 @@
-/** Simulated etcd watch clients. Each connects to a random store, requests progress notifications, and resumes from its last revision after a disconnect. */
+/**
+ * Simulated etcd watch clients. Each connects to a random store, requests progress notifications, and resumes from its
+ * last revision after a disconnect.
+ */
 import { InvariantError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
@@ -20,7 +23,10 @@ export class Watcher {
   /** It watches all keys, and no compaction passes it. */
   readonly #isRecorder: boolean;
   readonly #keys: Keys;
-  /** The history of the keyspace incarnation that it expects to be watching. A replica that lags may still have an earlier one. */
+  /**
+   * The history of the keyspace incarnation that it expects to be watching. A replica that lags may still have an
+   * earlier one.
+   */
   #recorded: IncarnationHistory;
   /** In each keyspace: the first revision that it has not received. 0: it watches from the current revision. */
   readonly #next = new Map<IncarnationHistory, number>();

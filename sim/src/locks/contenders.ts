@@ -1,4 +1,7 @@
-/** The clients of a lock simulation, each with its own clock, and the check that no two consider themselves the holder at once. */
+/**
+ * The clients of a lock simulation, each with its own clock, and the check that no two consider themselves the holder
+ * at once.
+ */
 import { createClient, type Lock, type RheaClient } from "@rhea/client";
 import { InvariantError, RheaError, sleep } from "@rhea/common";
 import { createProcessTime, type ProcessTime } from "@rhea/testkit";

@@ -1,6 +1,6 @@
 /**
- * A simulation in which clients compete for locks while clocks step, processes pause beyond their leases, leaders change, stores restart and regions
- * split and merge. Then all heals, and every client must get every lock.
+ * A simulation in which clients compete for locks while clocks step, processes pause beyond their leases, leaders
+ * change, stores restart and regions split and merge. Then all heals, and every client must get every lock.
  */
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import type { SimulationReport } from "../world/store-simulation.js";

@@ -1,6 +1,7 @@
 /**
- * A batch write gets no response, its region splits between its keys, the client divides the batch, and the halves merge again. Two commands with one
- * sequence number then reach one region. Both must be applied if the original never was, and neither if it was.
+ * A batch write gets no response, its region splits between its keys, the client divides the batch, and the halves
+ * merge again. Two commands with one sequence number then reach one region. Both must be applied if the original never
+ * was, and neither if it was.
  */
 import { createClient, type RheaClient } from "@rhea/client";
 import { InvariantError } from "@rhea/common";

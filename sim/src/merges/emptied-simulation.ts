@@ -1,4 +1,7 @@
-/** A simulation that fills a cluster until it has split into many regions, and empties it. PD must merge it back to one region. */
+/**
+ * A simulation that fills a cluster until it has split into many regions, and empties it. PD must merge it back to one
+ * region.
+ */
 import { createClient } from "@rhea/client";
 import { InvariantError } from "@rhea/common";
 import { createProcessTime } from "@rhea/testkit";

@@ -1,4 +1,7 @@
-/** Building blocks of merge scenarios: current region descriptors, the phases of a merge, and operation steps sent to a leader without PD. */
+/**
+ * Building blocks of merge scenarios: current region descriptors, the phases of a merge, and operation steps sent to a
+ * leader without PD.
+ */
 import type { Pd } from "@rhea/pd";
 import { Command, CommandKind, EntryPayload, StepKind, type OperationStepInit } from "@rhea/proto";
 import { descriptorToProto, type RegionDescriptor } from "@rhea/store";

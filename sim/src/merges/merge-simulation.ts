@@ -1,4 +1,7 @@
-/** A simulation in which regions merge under load, and each merge gets a fault in a chosen phase. In the end every key has one owner, and nothing is frozen or left behind. */
+/**
+ * A simulation in which regions merge under load, and each merge gets a fault in a chosen phase. In the end every key
+ * has one owner, and nothing is frozen or left behind.
+ */
 import { InvariantError, RheaError } from "@rhea/common";
 import { MIX_PROCEDURE } from "@rhea/history";
 import { compileProcedures } from "@rhea/store";

@@ -1,4 +1,7 @@
-/** No key has two serving owners: once a region has answered a linearizable read of a key, no other region of an earlier version answers a later one. */
+/**
+ * No key has two serving owners: once a region has answered a linearizable read of a key, no other region of an earlier
+ * version answers a later one.
+ */
 import { InvariantError, isInRange } from "@rhea/common";
 import { ReadKind } from "@rhea/proto";
 import type { SimCluster } from "../world/sim-cluster.js";
@@ -17,7 +20,10 @@ export class OwnershipChecker {
     this.#cluster = cluster;
   }
 
-  /** Asks every replica that takes the key for its own. Clients would soon learn the new route, and ask the old owner no more. */
+  /**
+   * Asks every replica that takes the key for its own. Clients would soon learn the new route, and ask the old owner no
+   * more.
+   */
   probe(key: string): void {
     const before = this.#latest.get(key);
     for (const { node, engine } of this.#cluster.stores()) {

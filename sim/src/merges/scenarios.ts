@@ -168,7 +168,10 @@ export async function runScenario(cluster: MergeContext, pair: Pair, scenario: S
   observer.listener = undefined;
 }
 
-/** Sometimes the merged region proceeds to a second merge, or splits at the old boundary, before the store that was unreachable has learned of the first. */
+/**
+ * Sometimes the merged region proceeds to a second merge, or splits at the old boundary, before the store that was
+ * unreachable has learned of the first.
+ */
 async function awaitReturn(cluster: MergeContext, pair: Pair): Promise<void> {
   const { random, observer, count } = cluster;
   const partitioned = holders(cluster, pair.target).find(

@@ -1,4 +1,7 @@
-/** mutants: bugs that are injected to see whether the simulations notice them. Tests only; the product has no switch for any of them. */
+/**
+ * mutants: bugs that are injected to see whether the simulations notice them. Tests only; the product has no switch for
+ * any of them.
+ */
 import { BACKUP_MUTANTS } from "./backup-mutants.js";
 import { CORE_MUTANTS } from "./core-mutants.js";
 import { KEYSPACE_MUTANTS } from "./keyspace-mutants.js";

@@ -1,4 +1,7 @@
-/** Mutants that simulations meet seldom or never: most are about real processes and folders, about time, or about what an error says. */
+/**
+ * Mutants that simulations meet seldom or never: most are about real processes and folders, about time, or about what
+ * an error says.
+ */
 import type { TestedMutant } from "./mutant.js";
 
 export const TESTED_MUTANTS: readonly TestedMutant[] = [

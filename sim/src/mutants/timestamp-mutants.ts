@@ -5,7 +5,9 @@ const WORLDS = ["sim/src/timestamps/timestamp-world.test.ts", "above all that we
 const ORACLE = "pd/src/timestamps/oracle.ts";
 const ORACLE_TEST = "pd/src/timestamps/oracle.test.ts";
 
-/** The few timestamp simulations of `npm run test:sim` must notice each, or a test of the races that they seldom meet. */
+/**
+ * The few timestamp simulations of `npm run test:sim` must notice each, or a test of the races that they seldom meet.
+ */
 export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   {
     name: "startsAtOwnClock",

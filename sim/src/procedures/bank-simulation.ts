@@ -1,4 +1,7 @@
-/** A simulation in which balances move under faults. In the end each move is in both its accounts once or in neither, and all replicas are equal. */
+/**
+ * A simulation in which balances move under faults. In the end each move is in both its accounts once or in neither,
+ * and all replicas are equal.
+ */
 import { RaftMethods } from "@rhea/proto";
 import { compileProcedures } from "@rhea/store";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";

@@ -1,6 +1,6 @@
 /**
- * Wraps the real raft log, checks what the host writes, and tracks across crashes which records were reported durable. Recovery must find all of those,
- * followed by a prefix of the writes in flight.
+ * Wraps the real raft log, checks what the host writes, and tracks across crashes which records were reported durable.
+ * Recovery must find all of those, followed by a prefix of the writes in flight.
  */
 import { InvariantError } from "@rhea/common";
 import type { LogRecord, RaftLog } from "@rhea/raft";
@@ -41,7 +41,8 @@ export class DurabilityChecker {
   }
 
   /**
-   * Compares a log that was just opened with the model. On a disk that was damaged on purpose it may have corrupt groups.
+   * Compares a log that was just opened with the model. On a disk that was damaged on purpose it may have corrupt
+   * groups.
    * @throws InvariantError where something durable is missing and the log does not say so.
    */
   open(log: RaftLog, isDamaged: boolean): void {
@@ -65,7 +66,10 @@ export class DurabilityChecker {
     this.#recordAllDurable();
   }
 
-  /** Wraps an opened log. `nodeOf` gives what the checks need of the running host; `onInstall` is called for installs that are durable. */
+  /**
+   * Wraps an opened log. `nodeOf` gives what the checks need of the running host; `onInstall` is called for installs
+   * that are durable.
+   */
   watch(log: RaftLog, nodeOf: (groupId: number) => WatchedNode | undefined, onInstall: () => void): RaftLog {
     const own = this.#incarnation;
     return {

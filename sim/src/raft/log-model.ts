@@ -1,4 +1,7 @@
-/** A reference model of one store's raft log, built from the records that the host wrote and compared with what recovery finds. */
+/**
+ * A reference model of one store's raft log, built from the records that the host wrote and compared with what recovery
+ * finds.
+ */
 import type { GroupLog, LogRecord, RaftLog } from "@rhea/raft";
 
 /** One group's part, as plain as it can be. */
@@ -80,7 +83,10 @@ export function readTable(log: RaftLog): LogModel {
   return table;
 }
 
-/** Says how a recovered log differs from the model; undefined if it does not. With `mayMarkCorrupt` it may have marked groups corrupt (`condemned` in the log's API). */
+/**
+ * Says how a recovered log differs from the model; undefined if it does not. With `mayMarkCorrupt` it may have marked
+ * groups corrupt (`condemned` in the log's API).
+ */
 export function differenceOf(table: LogModel, log: RaftLog, mayMarkCorrupt: boolean): string | undefined {
   for (const group of log.groups()) {
     if (mayMarkCorrupt && group.lifecycle.state === "condemned") continue;

@@ -1,4 +1,7 @@
-/** The fault injector (Jepsen's nemesis) of raft simulations: network, disk, clock and process faults, and membership changes, each undone after a while. */
+/**
+ * The fault injector (Jepsen's nemesis) of raft simulations: network, disk, clock and process faults, and membership
+ * changes, each undone after a while.
+ */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo, RaftNode } from "@rhea/raft";
 import type { Link } from "@rhea/testkit";

@@ -1,4 +1,7 @@
-/** One store of a raft simulation: the real host, log and transport on a virtual disk, network and clock; can crash, come back, be lost. */
+/**
+ * One store of a raft simulation: the real host, log and transport on a virtual disk, network and clock; can crash,
+ * come back, be lost.
+ */
 import { EMPTY_BYTES, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import { createRaftHost, openLog } from "@rhea/raft";
 import type { ConfState, HostLimits, PeerInfo, RaftHost, RaftLog, RaftObserver } from "@rhea/raft";

@@ -1,6 +1,6 @@
 /**
- * Stands in for PD and the operator in raft simulations: tracks the newest committed configuration, rejects stale incarnations, replaces lost or corrupt
- * replicas, and destroys removed peers.
+ * Stands in for PD and the operator in raft simulations: tracks the newest committed configuration, rejects stale
+ * incarnations, replaces lost or corrupt replicas, and destroys removed peers.
  */
 import { RheaError } from "@rhea/common";
 import type { ConfState, PeerInfo, RaftNode } from "@rhea/raft";
@@ -162,8 +162,9 @@ export class Repairer {
   }
 
   /**
-   * Whether a majority of the voters has applied the newest configuration. Before that those who were removed may still be asked for their votes:
-   * a leader that removes itself can be gone before anybody else learns that its change is committed.
+   * Whether a majority of the voters has applied the newest configuration. Before that those who were removed may still
+   * be asked for their votes: a leader that removes itself can be gone before anybody else learns that its change is
+   * committed.
    */
   #isSettled(groupId: number, { index, conf }: KnownMembers): boolean {
     const having = conf.voters.filter((peerId) =>
@@ -175,7 +176,10 @@ export class Repairer {
     return having.length > conf.voters.length / 2;
   }
 
-  /** Destroys peers that the newest committed configuration does not have. Ids are never used again, so that this is final. */
+  /**
+   * Destroys peers that the newest committed configuration does not have. Ids are never used again, so that this is
+   * final.
+   */
   #retire(store: RaftProcess): void {
     const { host, log } = store;
     if (host === undefined || log === undefined || store.hasStaleDisk) return;

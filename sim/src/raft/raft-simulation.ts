@@ -1,6 +1,7 @@
 /**
- * A simulation of consensus alone: hosts with their log, snapshots and transport, a small replicated state, clients and a nemesis, all
- * on virtual time. First chaos; then everything heals, and the simulation must elect, commit, and be equal byte for byte.
+ * A simulation of consensus alone: hosts with their log, snapshots and transport, a small replicated state, clients and
+ * a nemesis, all on virtual time. First chaos; then everything heals, and the simulation must elect, commit, and be
+ * equal byte for byte.
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { appendListModel, checkLinearizable } from "@rhea/history";

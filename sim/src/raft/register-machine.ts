@@ -1,6 +1,7 @@
 /**
- * The replicated state of raft simulations: lists that only grow, and a hash of everything applied. It keeps its own storage (one file per
- * group, replaced as a whole, some time behind), so that restarts replay the log and snapshots carry the state.
+ * The replicated state of raft simulations: lists that only grow, and a hash of everything applied. It keeps its own
+ * storage (one file per group, replaced as a whole, some time behind), so that restarts replay the log and snapshots
+ * carry the state.
  */
 import { crc32, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import type {
@@ -15,7 +16,9 @@ import type {
 
 /** Where the files of all groups are. */
 const DATA_DIRECTORY = "/data";
-/** The state is spread over several files, each a chunk of its own, so that a connection can break in the middle of it. */
+/**
+ * The state is spread over several files, each a chunk of its own, so that a connection can break in the middle of it.
+ */
 const SNAPSHOT_FILES = ["first", "second", "third"];
 
 /** Everything one replica has. */
@@ -55,7 +58,9 @@ export function emptyState(peerId: number, confState: ConfState, peers: readonly
   return { peerId, applied: 0, appliedTerm: 0, hash: 0, confState, peers, lists: {} };
 }
 
-/** Reads what a group's replica had stored; undefined if nothing. @throws RheaError CORRUPTION when the file is damaged. */
+/**
+ * Reads what a group's replica had stored; undefined if nothing. @throws RheaError CORRUPTION when the file is damaged.
+ */
 export async function loadState(disk: Disk, groupId: number): Promise<RegisterState | undefined> {
   const path = `${DATA_DIRECTORY}/${nameOf(groupId)}`;
   if ((await disk.stat(path)) === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** The cluster of a recovery simulation. Its stores run under the real supervisor, so they survive a rejection and restart by themselves. */
+/**
+ * The cluster of a recovery simulation. Its stores run under the real supervisor, so they survive a rejection and
+ * restart by themselves.
+ */
 import { createAdmin, type Admin } from "@rhea/client";
 import { loadConfig, type Net, type RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";

@@ -1,4 +1,7 @@
-/** The recovery simulation: a cluster under load loses its quorum or its disks, and forced recovery is interrupted at random points. */
+/**
+ * The recovery simulation: a cluster under load loses its quorum or its disks, and forced recovery is interrupted at
+ * random points.
+ */
 import { createAdmin, type RecoveryOptions } from "@rhea/client";
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { createSimContext } from "../world/context.js";

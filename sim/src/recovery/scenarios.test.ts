@@ -26,7 +26,9 @@ async function start() {
   };
 }
 
-/** When a leader commits this command, only the follower with the longest logs survives. It has not applied the command. */
+/**
+ * When a leader commits this command, only the follower with the longest logs survives. It has not applied the command.
+ */
 function loseQuorumAt(cluster: RecoveryCluster, kind: CommandKind): void {
   const logged = ({ engine }: SupervisedStore): number =>
     [...engine!.recoveryParts().log.groups()].reduce((sum, { lastIndex }) => sum + lastIndex, 0);

@@ -4,7 +4,10 @@ import { RheaError, sleep } from "@rhea/common";
 import { createProcessTime } from "@rhea/testkit";
 import type { SimContext } from "../world/context.js";
 
-/** The longest pause between two calls of each caller of a client, ms. Several callers make calls meet a request that is under way. */
+/**
+ * The longest pause between two calls of each caller of a client, ms. Several callers make calls meet a request that is
+ * under way.
+ */
 const PAUSES_MS = [[60, 60, 60], [60, 200], [5_000]] as const;
 
 export class TimestampClients {

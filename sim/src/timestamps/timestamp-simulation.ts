@@ -1,6 +1,6 @@
 /**
- * A simulation in which clients take timestamps while PD's leaders die, pause and are cut off, and wall clocks jump. Then PD, an hour ahead of
- * every clock, loses its metadata or gets an old copy of it. Timestamps must rise throughout.
+ * A simulation in which clients take timestamps while PD's leaders die, pause and are cut off, and wall clocks jump.
+ * Then PD, an hour ahead of every clock, loses its metadata or gets an old copy of it. Timestamps must rise throughout.
  */
 import type { Admin } from "@rhea/client";
 import { createSimAdmin } from "../world/clients.js";
@@ -117,7 +117,10 @@ function untilServed({ until, timestampClients }: Simulation, when: string): Pro
   return until(`no timestamps ${when}`, () => (timestampClients.completed < wanted ? "clients wait" : ""));
 }
 
-/** The whole cluster stops, after the store has had time to write down the last window. Without `restores` PD's disks are empty afterwards. */
+/**
+ * The whole cluster stops, after the store has had time to write down the last window. Without `restores` PD's disks
+ * are empty afterwards.
+ */
 async function loseMetadata(sim: Simulation, restores: readonly (() => void)[] | undefined): Promise<void> {
   const { queue, members, stores, timestampClients, admin, until } = sim;
   await queue.runUntil(queue.nowMs + 8_000); // the longest pause is over

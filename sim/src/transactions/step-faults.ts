@@ -1,4 +1,7 @@
-/** Faults on the calls that carry the steps of two-phase commit between stores. Random faults seldom hit those few milliseconds. */
+/**
+ * Faults on the calls that carry the steps of two-phase commit between stores. Random faults seldom hit those few
+ * milliseconds.
+ */
 import { RheaError, sleep, toLatin1, type Environment, type RpcChannel } from "@rhea/common";
 import { Command, TransactionMethods, TxnOp, TxnStepKind, type TxnStepRequest } from "@rhea/proto";
 import { regionsOf } from "../merges/merge-context.js";
@@ -94,7 +97,10 @@ export class StepFaults {
     throw new RheaError("UNAVAILABLE", "the response was lost");
   }
 
-  /** The duplicates keep their order, so a late prepare locks its keys again and a late resolve then finds those intents. */
+  /**
+   * The duplicates keep their order, so a late prepare locks its keys again and a late resolve then finds those
+   * intents.
+   */
   #maybeReplay({ random, queue, count }: SmallCluster, id: string, send: () => Promise<unknown>): void {
     const delayMs = this.#replayDelays.get(id) ?? (random.chance(0.15) ? random.between(5, 500) : 0);
     this.#replayDelays.set(id, delayMs);

@@ -1,4 +1,6 @@
-/** Checks watch events against the history of writes. Pure. Times are virtual, and no value is written to a key twice. */
+/**
+ * Checks watch events against the history of writes. Pure. Times are virtual, and no value is written to a key twice.
+ */
 
 /** What one call did, or may have done, to one key. */
 export interface Write {

@@ -1,6 +1,6 @@
 /**
- * A simulation in which clients write and others watch, while stores crash, leaders change, and regions split, merge and move. Then all heals, the watchers
- * catch up, and what they saw is checked.
+ * A simulation in which clients write and others watch, while stores crash, leaders change, and regions split, merge
+ * and move. Then all heals, the watchers catch up, and what they saw is checked.
  */
 import { InvariantError } from "@rhea/common";
 import { compileProcedures } from "@rhea/store";

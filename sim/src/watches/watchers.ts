@@ -1,4 +1,7 @@
-/** The watchers of a watch simulation: slow and fast ones, and some that leave at any event and come back as another client. */
+/**
+ * The watchers of a watch simulation: slow and fast ones, and some that leave at any event and come back as another
+ * client.
+ */
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { CompactedError, createClient, type RheaClient, type Watch, type WatchOptions } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";

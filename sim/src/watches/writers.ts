@@ -1,4 +1,6 @@
-/** The writers of a watch simulation: they use every call that changes values, and record the responses for each key. */
+/**
+ * The writers of a watch simulation: they use every call that changes values, and record the responses for each key.
+ */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";

@@ -26,7 +26,10 @@ export interface ClientsOptions {
   readonly queue: EventQueue;
   readonly random: SimRandom;
   readonly net: Pick<SimNet, "processNet">;
-  /** Ms that a client sleeps after a call that failed, beside its pause: pending calls are expensive to simulate. Default 0. */
+  /**
+   * Ms that a client sleeps after a call that failed, beside its pause: pending calls are expensive to simulate.
+   * Default 0.
+   */
   readonly backoffMs?: number;
   /** The timeout of a call; default 4,000. */
   readonly timeoutMs?: number;
@@ -128,7 +131,9 @@ export class Clients {
     }
   }
 
-  /** Reads every key once more, until that has succeeded: what was acknowledged must be there. Returns what is missing. */
+  /**
+   * Reads every key once more, until that has succeeded: what was acknowledged must be there. Returns what is missing.
+   */
   async readAll(): Promise<string> {
     const [reader] = this.#callers;
     for (let i = 0; i < KEYS; i++) {
@@ -217,7 +222,9 @@ export class Clients {
   }
 }
 
-/** `held`: what the key held as far as anybody knows, so that most comparisons fit, and one that runs twice is noticed. */
+/**
+ * `held`: what the key held as far as anybody knows, so that most comparisons fit, and one that runs twice is noticed.
+ */
 function drawOperation(
   random: SimRandom,
   key: string,

@@ -1,4 +1,7 @@
-/** What happens to machines and whole clusters: restarts of everything, disks that come back older, PD that is unreachable. */
+/**
+ * What happens to machines and whole clusters: restarts of everything, disks that come back older, PD that is
+ * unreachable.
+ */
 import type { SimRandom } from "@rhea/testkit";
 import type { SimProcess } from "./sim-process.js";
 import type { Fault, SimCluster } from "./sim-cluster.js";

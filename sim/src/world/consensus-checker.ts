@@ -1,4 +1,7 @@
-/** Checks raft's safety properties as events happen. One checker serves a whole simulation, across all peers and crashes. */
+/**
+ * Checks raft's safety properties as events happen. One checker serves a whole simulation, across all peers and
+ * crashes.
+ */
 import { crc32, InvariantError } from "@rhea/common";
 import type { Entry } from "@rhea/raft";
 
@@ -19,7 +22,10 @@ interface GroupState {
   newest: number;
 }
 
-/** Checks consensus over all peers of all groups. Methods throw InvariantError with group, index and peers of a violation. */
+/**
+ * Checks consensus over all peers of all groups. Methods throw InvariantError with group, index and peers of a
+ * violation.
+ */
 export class ConsensusChecker {
   /** How many entries were checked, each on each peer. */
   checked = 0;
@@ -36,7 +42,10 @@ export class ConsensusChecker {
     return this.#groupOf(groupId).leaders.get(term) === peerId;
   }
 
-  /** Called once for each election won: election safety and leader completeness. `termAt` gives the new leader's log: the term at an index, -1 where it is compacted or ends. */
+  /**
+   * Called once for each election won: election safety and leader completeness. `termAt` gives the new leader's log:
+   * the term at an index, -1 where it is compacted or ends.
+   */
   onLeader(groupId: number, peerId: number, term: number, termAt: (index: number) => number): void {
     const { leaders, committed } = this.#groupOf(groupId);
     const other = leaders.get(term);

@@ -1,4 +1,6 @@
-/** What all parts of one simulation share: virtual time, the seeded random source, the network, counters and violations. */
+/**
+ * What all parts of one simulation share: virtual time, the seeded random source, the network, counters and violations.
+ */
 import { silentLogger, type Logger } from "@rhea/common";
 import { createRandom, createSimNet, createPartitions, EventQueue } from "@rhea/testkit";
 import type { SimNet, SimRandom, Partitions } from "@rhea/testkit";

@@ -1,4 +1,7 @@
-/** The clients of an expiry simulation. They write in bursts: between two, only reads and the stores themselves can bring region time into a log. */
+/**
+ * The clients of an expiry simulation. They write in bursts: between two, only reads and the stores themselves can
+ * bring region time into a log.
+ */
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
 import { checkLinearizable, createHistory, registerModel, runRegisterOp } from "@rhea/history";

@@ -1,6 +1,6 @@
 /**
- * A store simulation about TTLs, merges and lists that delete. No key may go before its time or come back after it; once all has healed, every expired row
- * must be swept from every replica, and nothing else.
+ * A store simulation about TTLs, merges and lists that delete. No key may go before its time or come back after it;
+ * once all has healed, every expired row must be swept from every replica, and nothing else.
  */
 import { InvariantError } from "@rhea/common";
 import { ADMIN_FAULTS } from "./admin-faults.js";
@@ -52,7 +52,10 @@ export async function runExpirySimulation(seed: number): Promise<SimulationRepor
   return cluster.end(clients);
 }
 
-/** Looks at the rows themselves, which reads would hide. Empty if all replicas hold the same bytes, and of keys with a TTL just those written again. */
+/**
+ * Looks at the rows themselves, which reads would hide. Empty if all replicas hold the same bytes, and of keys with a
+ * TTL just those written again.
+ */
 async function findExpiredRows(stores: readonly SimStore[], rewritten: ReadonlyMap<string, boolean>): Promise<string> {
   const regions = stores.flatMap(({ engine }) => [...(engine?.internals() ?? [])]);
   const expiring = new Set<string>();

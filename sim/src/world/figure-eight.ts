@@ -1,7 +1,7 @@
 /**
- * Reproduces figure 8 of the raft paper on one group. A leader is isolated before it replicates its term's first entry, and so is the next. The first
- * returns, wins, replicates its old entry, and is isolated as it applies that entry. Then the second returns. One store is isolated at a time, and the
- * timing varies.
+ * Reproduces figure 8 of the raft paper on one group. A leader is isolated before it replicates its term's first entry,
+ * and so is the next. The first returns, wins, replicates its old entry, and is isolated as it applies that entry. Then
+ * the second returns. One store is isolated at a time, and the timing varies.
  */
 import type { RangeMs, SimContext } from "./context.js";
 

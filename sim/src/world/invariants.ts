@@ -19,8 +19,8 @@ export interface ReplicaCounts {
 }
 
 /**
- * Checks every live store: its regions do not overlap; regions with equal epochs are equal on all stores; no comparison found replicas that
- * differ. Throws InvariantError.
+ * Checks every live store: its regions do not overlap; regions with equal epochs are equal on all stores; no comparison
+ * found replicas that differ. Throws InvariantError.
  */
 export function checkRegionInvariants(stores: readonly SeenStore[]): void {
   const byEpoch = new Map<string, string>();
@@ -55,8 +55,9 @@ export function checkRegionInvariants(stores: readonly SeenStore[]): void {
 }
 
 /**
- * Whether every region is led, has all its replicas, and together they tile the keyspace: empty if so, else what is missing. "still": also whether
- * all stores are up and have applied what their leaders have, and none has a replica left of a region that was merged away.
+ * Whether every region is led, has all its replicas, and together they tile the keyspace: empty if so, else what is
+ * missing. "still": also whether all stores are up and have applied what their leaders have, and none has a replica
+ * left of a region that was merged away.
  */
 export function isConverged(
   stores: readonly SeenStore[],
@@ -139,7 +140,10 @@ export async function keyspaceRows({ engine }: SeenStore, name: string): Promise
   return rows;
 }
 
-/** Compares the data of every region on all its peers, byte for byte. Call when {@link isConverged} says so. Throws InvariantError. */
+/**
+ * Compares the data of every region on all its peers, byte for byte. Call when {@link isConverged} says so. Throws
+ * InvariantError.
+ */
 export async function compareReplicas(stores: readonly SeenStore[]): Promise<void> {
   const seen = new Map<number, { storeId: number; crc: number }>();
   const members = new Set<string>();

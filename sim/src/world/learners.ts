@@ -1,4 +1,7 @@
-/** What simulations about learners add: an administrator who pins and removes them, and a count of the reads that they answer. */
+/**
+ * What simulations about learners add: an administrator who pins and removes them, and a count of the reads that they
+ * answer.
+ */
 import { KvMethods, PeerRole, type KvRequestsInit, type KvResponsesInit } from "@rhea/proto";
 import type { SimNet } from "@rhea/testkit";
 import { randomLeader, type SimCluster } from "./sim-cluster.js";

@@ -1,4 +1,7 @@
-/** A small store simulation whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions split and merge, stores crash and clocks step. */
+/**
+ * A small store simulation whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions
+ * split and merge, stores crash and clocks step.
+ */
 import { createClient } from "@rhea/client";
 import { InvariantError, sleep } from "@rhea/common";
 import { MIX_PROCEDURE, Mix } from "@rhea/history";
@@ -35,7 +38,9 @@ const CLIENTS = 8;
 /** Among the keys at which regions are split. */
 const KEYS = ["k02", "k05", "k08", "k11", "k14", "k17", "k20", "k23"];
 
-/** Runs one seed. A violation is returned in the report, not thrown. Its counts include the commands that were answered. */
+/**
+ * Runs one seed. A violation is returned in the report, not thrown. Its counts include the commands that were answered.
+ */
 export async function runMixedSimulation(seed: number): Promise<SimulationReport> {
   const procedures = () => compileProcedures([{ file: "swap.mjs", text: MIX_PROCEDURE }]);
   const cluster = await startSmallCluster(createSimContext(seed), { storeCount: 4, raft: RAFT, procedures });

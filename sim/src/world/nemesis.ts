@@ -1,4 +1,7 @@
-/** The fault injector (Jepsen's nemesis) of store simulations. Faults may overlap, and each is undone after a while, so the cluster can always recover. */
+/**
+ * The fault injector (Jepsen's nemesis) of store simulations. Faults may overlap, and each is undone after a while, so
+ * the cluster can always recover.
+ */
 import { ADMIN_FAULTS } from "./admin-faults.js";
 import { FigureEight } from "./figure-eight.js";
 import { pinOrRemove } from "./learners.js";
@@ -115,7 +118,9 @@ export class Nemesis {
     else FAULTS[fault](this.#cluster);
   }
 
-  /** New leaders lose their followers within milliseconds, repeatedly, and come back with entries that nobody else has. */
+  /**
+   * New leaders lose their followers within milliseconds, repeatedly, and come back with entries that nobody else has.
+   */
   #beginStorm(): void {
     const { queue, random, net, count } = this.#cluster;
     this.#stormUntilMs = queue.nowMs + random.between(1_500, 3_000);

@@ -1,4 +1,7 @@
-/** One store of a simulation: the real store process, registration and PD client included, on a virtual disk, network and clock. */
+/**
+ * One store of a simulation: the real store process, registration and PD client included, on a virtual disk, network
+ * and clock.
+ */
 import { loadConfig, RheaError } from "@rhea/common";
 import type { HostLimits, RaftObserver } from "@rhea/raft";
 import { openMemoryKv, startStore, STORE_CONFIG, type Procedure, type RunningStore } from "@rhea/store";
@@ -40,13 +43,22 @@ export class SimStore extends SimProcess<RunningStore> {
   storeId = 0;
   /** Its disk was lost or rolled back, or its cluster decommissioned it: it may end permanently. */
   mayBeLost = false;
-  /** It may be told that it was removed at any later time: a call to drain had no answer when it was cancelled, and may still arrive. */
+  /**
+   * It may be told that it was removed at any later time: a call to drain had no answer when it was cancelled, and may
+   * still arrive.
+   */
   hasPendingDrain = false;
   /** Why it has ended permanently. */
   refusal: RheaError | undefined;
-  /** It runs from an older image of its disk, which is either certain to be detected as stale, or may be too recent for that. */
+  /**
+   * It runs from an older image of its disk, which is either certain to be detected as stale, or may be too recent for
+   * that.
+   */
   rollback: "known" | "maybeUnknown" | undefined;
-  /** Regions in which it has voted or acknowledged something since that older image was made: what it says from the image may be wrong. */
+  /**
+   * Regions in which it has voted or acknowledged something since that older image was made: what it says from the
+   * image may be wrong.
+   */
   readonly acknowledgedIn = new Set<number>();
   readonly #context: SimStoreOptions;
 

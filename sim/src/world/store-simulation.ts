@@ -1,6 +1,7 @@
 /**
- * A simulation that runs PD, stores, clients and a fault injector on virtual time. First chaos, then everything heals and the simulation must
- * elect, answer, replace what is lost, and converge; at the end the clients' history must be linearizable.
+ * A simulation that runs PD, stores, clients and a fault injector on virtual time. First chaos, then everything heals
+ * and the simulation must elect, answer, replace what is lost, and converge; at the end the clients' history must be
+ * linearizable.
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { RaftMethods } from "@rhea/proto";
@@ -205,7 +206,10 @@ function drawLimits(random: SimRandom): SimStoreOptions["raft"] {
   return { tickMs: 100, electionTicks: 8, heartbeatTicks: 2, maxMessageBytes: random.chance(0.5) ? 4096 : 1 << 20 };
 }
 
-/** PD's: some replace a silent store within seconds, some split what has more than a few keys, some merge what was quiet for a second. */
+/**
+ * PD's: some replace a silent store within seconds, some split what has more than a few keys, some merge what was quiet
+ * for a second.
+ */
 function drawSettings(random: SimRandom) {
   return {
     maxDownTimeMs: random.chance(0.3) ? 8_000 : 30 * 60_000,

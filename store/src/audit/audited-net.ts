@@ -1,4 +1,7 @@
-/** Records the administrative calls that a store or PD member serves. `memberNet` records those that its role check refuses. */
+/**
+ * Records the administrative calls that a store or PD member serves. `memberNet` records those that its role check
+ * refuses.
+ */
 import { RheaError, auditActorOf } from "@rhea/common";
 import type { AuditLog, AuditResult, Net, RpcServer } from "@rhea/common";
 import { resultOfFailure } from "./failures.js";

@@ -1,4 +1,7 @@
-/** A store's report for a consistent cut (a cluster-wide consistent snapshot). The backup agent uses it to decide which leaders' states are valid. */
+/**
+ * A store's report for a consistent cut (a cluster-wide consistent snapshot). The backup agent uses it to decide which
+ * leaders' states are valid.
+ */
 import type { CutLeaderInit, CutReplicaInit } from "@rhea/proto";
 import type { RaftHost } from "@rhea/raft";
 import { descriptorToProto } from "../format/descriptor.js";

@@ -1,6 +1,6 @@
 /**
- * The RPCs with which a backup agent takes a consistent cut (a cluster-wide consistent snapshot). `Hold` pauses proposals, `Release` pins an engine
- * snapshot and resumes them, and `Read` returns its rows.
+ * The RPCs with which a backup agent takes a consistent cut (a cluster-wide consistent snapshot). `Hold` pauses
+ * proposals, `Release` pins an engine snapshot and resumes them, and `Read` returns its rows.
  */
 import { createHash } from "node:crypto";
 import { RheaError, type RpcServer } from "@rhea/common";
@@ -98,7 +98,10 @@ export class CutService {
     await hold.drain(this.#regions);
   }
 
-  /** Runs in one event-loop iteration, so that the report describes the snapshot. A store that missed the hold still reports its terms. */
+  /**
+   * Runs in one event-loop iteration, so that the report describes the snapshot. A store that missed the hold still
+   * reports its terms.
+   */
   #release(cutId: string): ReleaseCutResponseInit {
     const { env, overlay, host, storeId } = this.#context;
     // Manifests record the boot, and must not reveal the nonce by which other stores recognize this one.

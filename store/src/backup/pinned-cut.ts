@@ -1,4 +1,7 @@
-/** One store's part of a consistent cut (a cluster-wide backup snapshot): an engine snapshot, the regions led here, and the reads in progress. */
+/**
+ * One store's part of a consistent cut (a cluster-wide backup snapshot): an engine snapshot, the regions led here, and
+ * the reads in progress.
+ */
 import { RheaError } from "@rhea/common";
 import type { ReadCutRequest, ReadCutResponseInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";

@@ -11,7 +11,10 @@ const NAMESPACES = [DATA, KEYSPACES, SEQUENCES, INTENTS, TXN_RECORDS] as const;
 const BLOCK_BYTES = 1_000_000;
 const SLICE_ROWS = 1_024;
 const MIN_SLICE_MS = 0.25;
-/** On a saturated store, event-loop iterations are long. A slice grows with them, or reading would fall behind the writes. */
+/**
+ * On a saturated store, event-loop iterations are long. A slice grows with them, or reading would fall behind the
+ * writes.
+ */
 const SLICE_PER_WAIT_RATIO = 0.3;
 const READS_PER_CLOCK_CHECK = 8;
 /** Beyond this many distinct keys, a key that was written repeatedly may be sent more than once. */

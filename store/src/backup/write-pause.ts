@@ -1,6 +1,6 @@
 /**
- * Pauses a store's proposals during a consistent cut (a cluster-wide backup snapshot). If the pause ends early, regions drop out of the cut, but it
- * stays consistent.
+ * Pauses a store's proposals during a consistent cut (a cluster-wide backup snapshot). If the pause ends early, regions
+ * drop out of the cut, but it stays consistent.
  */
 import { sleep, type TimerHandle } from "@rhea/common";
 import { nextTurn } from "../base/time-slices.js";
@@ -36,7 +36,9 @@ export class WritePause {
     });
   }
 
-  /** Waits for the leaders to apply their logs, for half of the hold at most, and then notes every replica's revision. */
+  /**
+   * Waits for the leaders to apply their logs, for half of the hold at most, and then notes every replica's revision.
+   */
   async drain(regions: ReadonlyMap<number, Region>): Promise<void> {
     const { clock, scheduler } = this.#env;
     const startMs = clock.monotonicMs();

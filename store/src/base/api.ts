@@ -1,4 +1,7 @@
-/** The store engine's public interface and options, used by the store process, PD (for its metadata region) and the simulator. */
+/**
+ * The store engine's public interface and options, used by the store process, PD (for its metadata region) and the
+ * simulator.
+ */
 import type { Environment, RheaError, RpcServer, AuditLog, KeyRange } from "@rhea/common";
 import type {
   CommandInit,
@@ -28,7 +31,10 @@ export interface StoreLimits {
    * twice as much apply pauses. Default 64 MiB.
    */
   readonly overlayBytes: number;
-  /** How long applied writes gather before they go to the key-value engine; 0: for one event-loop iteration. Default 200. */
+  /**
+   * How long applied writes gather before they go to the key-value engine; 0: for one event-loop iteration.
+   * Default 200.
+   */
   readonly batchMs: number;
   /** Free bytes on the data or log volume below which writes other than deletes get DISK_FULL; default 256 MiB. */
   readonly reserveBytes: number;
@@ -78,17 +84,21 @@ export interface StoreEngineOptions {
   /** Identifies this start: 16 random bytes, followed by the marks of earlier boots (see `bootNonceAfter`). */
   readonly bootNonce: Uint8Array;
   /**
-   * Enables the stale-disk check: after a restart, regions stay out of raft until PD or all other voters confirm that this disk was not rolled back. Use
-   * "members" without PD. By default regions join at once, and only processes that have not restarted detect a peer's stale disk.
+   * Enables the stale-disk check: after a restart, regions stay out of raft until PD or all other voters confirm that
+   * this disk was not rolled back. Use "members" without PD. By default regions join at once, and only processes that
+   * have not restarted detect a peer's stale disk.
    */
   readonly staleDiskCheck?: StaleDiskCheckSettings["authority"] | undefined;
-  /** With the stale-disk check: persists that this process joins a raft group, before it does. Default: every start is a new incarnation. */
+  /**
+   * With the stale-disk check: persists that this process joins a raft group, before it does. Default: every start is a
+   * new incarnation.
+   */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
   /** Whether heartbeats to PD are currently failing. */
   readonly isPdAway?: () => boolean;
   /**
-   * Gets the log's last frame, and returns the last frame from before any starts that never joined a group. Peers receive that one until this process
-   * joins.
+   * Gets the log's last frame, and returns the last frame from before any starts that never joined a group. Peers
+   * receive that one until this process joins.
    */
   readonly noteFoundFrame?: (frame: number) => Promise<number>;
   /** Open; the caller closes it after the engine. */
@@ -118,7 +128,10 @@ export interface StoreEngineOptions {
   clientAddress?(storeId: number): string | undefined;
   /** The name that a store's certificate must have; undefined: not known. */
   storeName?(storeId: number): string | undefined;
-  /** All known stores, for clients' route requests and for confirming removals. Default: none, and a removed peer is destroyed at once. */
+  /**
+   * All known stores, for clients' route requests and for confirming removals. Default: none, and a removed peer is
+   * destroyed at once.
+   */
   readonly knownStores?: () => readonly StoreInit[];
   /** What the JavaScript heap may grow to; keyspaces' indexes get a part. Default: no limit. */
   readonly heapLimitBytes?: number | undefined;
@@ -126,7 +139,10 @@ export interface StoreEngineOptions {
   readonly bcrypt?: ((password: string, salt: string) => Promise<string>) | undefined;
   /** Asks PD to make the region of a keyspace; true when it is there. Default: keyspaces cannot be created. */
   readonly placeKeyspace?: ((name: string) => Promise<boolean>) | undefined;
-  /** The permissions of a caller with role `client`; undefined means none. Called per message, so changes affect open streams. */
+  /**
+   * The permissions of a caller with role `client`; undefined means none. Called per message, so changes affect open
+   * streams.
+   */
   readonly permissionsOf?: (user: string) => Permissions | undefined;
   /** Called when this store's peer of a region becomes leader (in `term`) or ceases to be. */
   readonly onRegionLeadership?: (regionId: number, isLeader: boolean, term: number) => void;
@@ -170,11 +186,15 @@ export interface RegionHandle {
   /** Index of the newest entry applied here. */
   readonly appliedIndex: number;
   /**
-   * Replicates one command through this peer, which must lead. The session fields may be absent: then a retry would apply twice.
-   * Throws NOT_LEADER, SERVER_BUSY, KEY_NOT_IN_REGION and what the command itself can end with; `details.maybeApplied` indicates an unknown outcome.
+   * Replicates one command through this peer, which must lead. The session fields may be absent: then a retry would
+   * apply twice. Throws NOT_LEADER, SERVER_BUSY, KEY_NOT_IN_REGION and what the command itself can end with;
+   * `details.maybeApplied` indicates an unknown outcome.
    */
   execute(command: CommandInit): Promise<CommandResult>;
-  /** Reads linearizably (also on followers), or at once with `stale`. Throws LEADER_NOT_AVAILABLE, KEY_NOT_IN_REGION, INVALID_ARGUMENT. */
+  /**
+   * Reads linearizably (also on followers), or at once with `stale`. Throws LEADER_NOT_AVAILABLE, KEY_NOT_IN_REGION,
+   * INVALID_ARGUMENT.
+   */
   read(read: ReadInit): Promise<ReadResult>;
   /** Reads what is applied here, without asking the leader. Never use it for a response that must be fresh. */
   getLocal(key: Uint8Array): Buffer | undefined;
@@ -188,8 +208,9 @@ export interface RegionHandle {
   removePeer(peerId: number): Promise<void>;
   transferLeadershipTo(peerId: number): Promise<void>;
   /**
-   * Splits at `splitKey`, in (start, end). One child peer id per peer, in the descriptor's order. `epoch`: at which the caller saw that
-   * order; default: now. `further`: more children, by ascending keys. Throws EPOCH_NOT_MATCH, OPERATION_REFUSED.
+   * Splits at `splitKey`, in (start, end). One child peer id per peer, in the descriptor's order. `epoch`: at which the
+   * caller saw that order; default: now. `further`: more children, by ascending keys. Throws EPOCH_NOT_MATCH,
+   * OPERATION_REFUSED.
    */
   split(
     splitKey: Uint8Array,
@@ -199,9 +220,10 @@ export interface RegionHandle {
     further?: readonly SplitChildInit[],
   ): Promise<void>;
   /**
-   * Takes over a neighbour, left or right, that has peers on the same stores with the same roles; or joins that merge, if it is in progress. Resolves when it
-   * is applied here. `epoch`: this region's, as the caller saw it; default: now. Throws EPOCH_NOT_MATCH, OPERATION_REFUSED (also for a merge that was taken
-   * back), SERVER_BUSY (a replica still loads its snapshot), and NOT_LEADER, after which the next leader finishes the merge or rolls it back.
+   * Takes over a neighbour, left or right, that has peers on the same stores with the same roles; or joins that merge,
+   * if it is in progress. Resolves when it is applied here. `epoch`: this region's, as the caller saw it; default: now.
+   * Throws EPOCH_NOT_MATCH, OPERATION_REFUSED (also for a merge that was taken back), SERVER_BUSY (a replica still
+   * loads its snapshot), and NOT_LEADER, after which the next leader finishes the merge or rolls it back.
    */
   merge(source: RegionDescriptor, epoch?: Epoch): Promise<void>;
 }
@@ -217,9 +239,15 @@ export interface RegionFault {
 export interface StoreEngine {
   readonly storeId: number;
   readonly host: RaftHost;
-  /** The cluster's feature level, like etcd's cluster version: newer formats are not written. Starts at 1 and is persisted. */
+  /**
+   * The cluster's feature level, like etcd's cluster version: newer formats are not written. Starts at 1 and is
+   * persisted.
+   */
   readonly featureLevel: number;
-  /** Records that all stores and PD members of the cluster support `level`, permanently. Resolves when it is durable and in effect. */
+  /**
+   * Records that all stores and PD members of the cluster support `level`, permanently. Resolves when it is durable and
+   * in effect.
+   */
   raiseFeatureLevel(level: number): Promise<void>;
   /** All peers of this store that are live or awaiting their snapshot, by start key. */
   regions(): RegionHandle[];
@@ -230,13 +258,13 @@ export interface StoreEngine {
   /** Registers the raft, Cli and Kv services on the server that the owner listens with. */
   addServices(server: RpcServer): void;
   /**
-   * Creates the first region of a cluster or an initial one; durable when resolved. Throws ALREADY_EXISTS, and OPERATION_REFUSED where another
-   * region has keys of its range here.
+   * Creates the first region of a cluster or an initial one; durable when resolved. Throws ALREADY_EXISTS, and
+   * OPERATION_REFUSED where another region has keys of its range here.
    */
   createRegion(region: InitialRegion): Promise<RegionHandle>;
   /**
-   * Destroys the local peer at PD's request, if `proof` has a higher confVer, omits the peer, and a quorum of the region confirms it. Resolves to false
-   * if unproven or contradicted, and stays pending while no quorum responds.
+   * Destroys the local peer at PD's request, if `proof` has a higher confVer, omits the peer, and a quorum of the
+   * region confirms it. Resolves to false if unproven or contradicted, and stays pending while no quorum responds.
    */
   destroyPeer(regionId: number, peerId: number, proof: RegionDescriptor): Promise<boolean>;
   logStats(): LogStats;
@@ -246,7 +274,10 @@ export interface StoreEngine {
   close(): Promise<void>;
 }
 
-/** A compiled stored procedure. It is trusted code: the sandbox does not guarantee determinism, so a procedure can make replicas diverge. */
+/**
+ * A compiled stored procedure. It is trusted code: the sandbox does not guarantee determinism, so a procedure can make
+ * replicas diverge.
+ */
 export interface Procedure extends ProcedureCode {
   /** SHA-256 of its module, hexadecimal. */
   readonly digest: string;

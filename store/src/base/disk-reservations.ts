@@ -1,4 +1,7 @@
-/** Reserves disk space for bulk writes such as snapshots. The raft log shares the disk, and running out of space stops the whole process. */
+/**
+ * Reserves disk space for bulk writes such as snapshots. The raft log shares the disk, and running out of space stops
+ * the whole process.
+ */
 import { RheaError, type Disk } from "@rhea/common";
 
 /** Bytes written between two checks of free space. */

@@ -1,4 +1,7 @@
-/** Persists the cluster's feature level, which gates new formats and commands during a rolling upgrade, like etcd's cluster version. */
+/**
+ * Persists the cluster's feature level, which gates new formats and commands during a rolling upgrade, like etcd's
+ * cluster version.
+ */
 import { RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { FEATURE_LEVEL_KEY } from "../format/keys.js";
@@ -6,7 +9,9 @@ import { withChecksum, verifyChecksum } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 
-/** Loads the persisted value; 1 if there is none. Throws VERSION_UNSUPPORTED if this build is older than the cluster. */
+/**
+ * Loads the persisted value; 1 if there is none. Throws VERSION_UNSUPPORTED if this build is older than the cluster.
+ */
 export function readFeatureLevel(kv: KvEngine): number {
   const record = kv.get(FEATURE_LEVEL_KEY);
   const level = record === undefined ? 1 : verifyChecksum(record, "feature level").readUInt32LE(0);
@@ -18,8 +23,8 @@ export function readFeatureLevel(kv: KvEngine): number {
 }
 
 /**
- * The level that all stores and PD members support. Invariant: it is durable before it takes effect and never decreases, so it survives a restart
- * without PD.
+ * The level that all stores and PD members support. Invariant: it is durable before it takes effect and never
+ * decreases, so it survives a restart without PD.
  */
 export class ActiveFeatureLevel {
   readonly #overlay: Overlay;
@@ -38,7 +43,10 @@ export class ActiveFeatureLevel {
     return this.#level;
   }
 
-  /** Adopts a level that the cluster is known to have reached, and resolves when it is durable. Lower levels are ignored. */
+  /**
+   * Adopts a level that the cluster is known to have reached, and resolves when it is durable. Lower levels are
+   * ignored.
+   */
   raise(level: number): Promise<void> {
     if (level > this.#raising.level) this.#raising = { level, done: this.#persist(level) };
     return this.#raising.done;

@@ -28,7 +28,9 @@ export class RangeIndex<T extends RangeHolder> {
     this.#sorted = undefined;
   }
 
-  /** Removes and returns the `claims` that must yield to an overlapping holder. All are evaluated before any is removed. */
+  /**
+   * Removes and returns the `claims` that must yield to an overlapping holder. All are evaluated before any is removed.
+   */
   release(claims: readonly T[], yieldsTo: (claim: T, other: T) => boolean): readonly T[] {
     const leaving = claims.filter((claim) =>
       this.overlapping(claim.descriptor).some((other) => other !== claim && yieldsTo(claim, other)),

@@ -1,4 +1,7 @@
-/** Keeps ordinary clients out while PD reports a restore from backup. The flag is stored in the engine, so it is durable before any restored row. */
+/**
+ * Keeps ordinary clients out while PD reports a restore from backup. The flag is stored in the engine, so it is durable
+ * before any restored row.
+ */
 import { RESTORE_GATE_KEY } from "../format/keys.js";
 import { encodeJsonRecord } from "../format/region-record.js";
 import type { Overlay } from "../overlay/overlay.js";

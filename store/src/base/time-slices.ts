@@ -20,8 +20,9 @@ export function nextTurn(scheduler: Scheduler): Promise<void> {
 }
 
 /**
- * Calls `step` for each item, synchronously for one time slice. If that is not enough, it yields between slices and returns a promise. Meant for point
- * reads, whose cost is unpredictable: a tiny value may share a LevelDB block with one of 6 MiB. `onPause` gets the duration of each interrupted slice.
+ * Calls `step` for each item, synchronously for one time slice. If that is not enough, it yields between slices and
+ * returns a promise. Meant for point reads, whose cost is unpredictable: a tiny value may share a LevelDB block with
+ * one of 6 MiB. `onPause` gets the duration of each interrupted slice.
  */
 export function eachInSlices<T>(
   env: { readonly clock: Clock; readonly scheduler: Scheduler },
@@ -53,8 +54,8 @@ export function createYielder(clock: Clock, scheduler: Scheduler): () => Promise
 }
 
 /**
- * Like {@link createYielder}, for work that nobody waits for: it sleeps at least `sleepRatio` times as long as it ran. On a busy loop, where its timers
- * come late, it takes a twentieth of the time.
+ * Like {@link createYielder}, for work that nobody waits for: it sleeps at least `sleepRatio` times as long as it ran.
+ * On a busy loop, where its timers come late, it takes a twentieth of the time.
  */
 export function createBackgroundYielder(clock: Clock, scheduler: Scheduler, sleepRatio = 1): () => Promise<void> {
   let began = clock.monotonicMs();

@@ -1,4 +1,7 @@
-/** One region's event history for watches. It is appended at apply, persisted atomically with the writes, and truncated from the front. */
+/**
+ * One region's event history for watches. It is appended at apply, persisted atomically with the writes, and truncated
+ * from the front.
+ */
 import { RheaError, invariant } from "@rhea/common";
 import {
   decodeChunk,
@@ -24,7 +27,9 @@ const SLICE_ROWS = 64;
 export interface LogStorage {
   readonly kv: KvEngine;
   readonly overlay: Overlay;
-  /** The log's oldest chunk that was only in memory is in the engine now: {@link ChangeLog.forgetOldest} may drop it. */
+  /**
+   * The log's oldest chunk that was only in memory is in the engine now: {@link ChangeLog.forgetOldest} may drop it.
+   */
   onDurable(log: ChangeLog, chunk: Chunk, bytes: number): void;
 }
 
@@ -110,7 +115,9 @@ export class ChangeLog implements OverlayParticipant {
     this.#recent.shift();
   }
 
-  /** The changes from `from` on, which is not before {@link ChangeLog.memoryStart}. The first list may begin earlier. */
+  /**
+   * The changes from `from` on, which is not before {@link ChangeLog.memoryStart}. The first list may begin earlier.
+   */
   inMemory(from: LogPosition): (readonly KeyChange[])[] {
     const first = this.#recent.findLastIndex(({ to }) => !isBefore(from, to)) + 1;
     return [...this.#recent.slice(first).map(({ changes }) => changes), this.#tail];

@@ -1,4 +1,7 @@
-/** All changelogs (watch histories) on a store, with retention by age and size. The store owns them, because a split's child still reads its parent's. */
+/**
+ * All changelogs (watch histories) on a store, with retention by age and size. The store owns them, because a split's
+ * child still reads its parent's.
+ */
 import { RheaError } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import type { StoreEnvironment, StoreLimits } from "../base/api.js";
@@ -8,9 +11,14 @@ import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { ChangeLog, type LogStorage } from "./change-log.js";
 
-/** The cache of recent chunks that serves synced watchers: its total size, and the overhead per chunk and per change. */
+/**
+ * The cache of recent chunks that serves synced watchers: its total size, and the overhead per chunk and per change.
+ */
 const RECENT_BYTES = { all: 8 << 20, chunk: 8 << 10, change: 256 } as const;
-/** The granularity of truncation, as a fraction of the age or size limit. Also the fraction retained while disk space is low. */
+/**
+ * The granularity of truncation, as a fraction of the age or size limit. Also the fraction retained while disk space is
+ * low.
+ */
 const SHARE = 1 / 16;
 
 interface Options {
@@ -28,7 +36,10 @@ export class ChangeLogs {
   readonly #options: Options;
   readonly #storage: LogStorage;
   readonly #logs = new Map<number, ChangeLog>();
-  /** Samples of each log's end position over monotonic time, oldest first. Ages restart with the process, so downtime expires nothing. */
+  /**
+   * Samples of each log's end position over monotonic time, oldest first. Ages restart with the process, so downtime
+   * expires nothing.
+   */
   readonly #ages = new WeakMap<ChangeLog, { readonly atMs: number; readonly end: LogPosition }[]>();
   /** Logs that a snapshot is filling: no region names them yet. */
   readonly #installing = new Set<ChangeLog>();
@@ -151,7 +162,10 @@ export class ChangeLogs {
   }
 }
 
-/** The size to which the largest logs are truncated when the total exceeds `maxBytes`, so a busy region never evicts an idle one's history. */
+/**
+ * The size to which the largest logs are truncated when the total exceeds `maxBytes`, so a busy region never evicts an
+ * idle one's history.
+ */
 export function capOfEach(sizes: readonly number[], maxBytes: number): number {
   if (sizes.reduce((sum, size) => sum + size, 0) <= maxBytes) return Infinity;
   let left = maxBytes * (1 - SHARE);

@@ -14,7 +14,10 @@ export interface Query extends KeyRange {
   readonly history: number;
 }
 
-/** The first position at or after the given one where the range can have a change. Clamping keeps keys outside the range from leaking to the client. */
+/**
+ * The first position at or after the given one where the range can have a change. Clamping keeps keys outside the range
+ * from leaking to the client.
+ */
 export function within({ start, end }: KeyRange, { step, key }: LogPosition): LogPosition {
   if (end !== "" && key >= end) return { step: step + 1, key: start };
   return { step, key: key < start ? start : key };

@@ -1,6 +1,7 @@
 /**
- * The watch history of a merged region, by key range. Segments from before the merge name the keys that they cover, and precede those for all keys.
- * Steps (changelog positions) are not renumbered, because they only need to increase per key. Pure.
+ * The watch history of a merged region, by key range. Segments from before the merge name the keys that they cover, and
+ * precede those for all keys. Steps (changelog positions) are not renumbered, because they only need to increase per
+ * key. Pure.
  */
 import { overlaps, type KeyRange } from "@rhea/common";
 import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
@@ -38,7 +39,10 @@ export function rangeHistoriesOf<S extends Segment>(all: readonly S[], range: Ke
   });
 }
 
-/** What two regions have recorded, side by side; undefined if neither records. The caller adds the segment that begins at `step`, the merge. */
+/**
+ * What two regions have recorded, side by side; undefined if neither records. The caller adds the segment that begins
+ * at `step`, the merge.
+ */
 export function joinRecordings(sides: readonly Side[], step: number): Recording | undefined {
   const leases = sides.flatMap(({ recording, shiftMs }) =>
     recording === undefined ? [] : [{ ...recording, shiftMs }],

@@ -1,4 +1,7 @@
-/** A region's watch history is a sequence of segments: its ancestors' changelogs from before splits, then its own. Pure helpers for that sequence. */
+/**
+ * A region's watch history is a sequence of segments: its ancestors' changelogs from before splits, then its own. Pure
+ * helpers for that sequence.
+ */
 import { isBefore, positionAt, type LogPosition } from "../format/changes.js";
 import type { Recording, RecordingLease } from "../format/region-record.js";
 

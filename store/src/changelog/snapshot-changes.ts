@@ -29,7 +29,10 @@ interface SentRangeHistory extends KeyRange {
   readonly previousFrom: number;
 }
 
-/** The changes of a region's range that an engine snapshot holds, as rows for {@link ChangesInstaller}. The rows throw CORRUPTION. */
+/**
+ * The changes of a region's range that an engine snapshot holds, as rows for {@link ChangesInstaller}. The rows throw
+ * CORRUPTION.
+ */
 export function changesToSend(
   snapshot: KvSnapshot,
   range: KeyRange,
@@ -74,7 +77,10 @@ async function* rowsOf(
   }
 }
 
-/** Fills a new log from a snapshot. Until the region's record names that log, a crash leaves only rows that nobody reads, which are swept. */
+/**
+ * Fills a new log from a snapshot. Until the region's record names that log, a crash leaves only rows that nobody
+ * reads, which are swept.
+ */
 export class ChangesInstaller {
   /** For the region's record. */
   readonly recording: Recording;

@@ -17,7 +17,10 @@ import type { BusyReason } from "../peers/summaries.js";
 import { TransactionCoordinator } from "../transactions/coordinator.js";
 
 const TICK_MS = 1_000;
-/** Retained data is deleted early while free space is below this multiple of the reserve, which is before writes are refused. */
+/**
+ * Retained data is deleted early while free space is below this multiple of the reserve, which is before writes are
+ * refused.
+ */
 const SHORT_OF_SPACE = 2;
 
 interface Store {

@@ -24,7 +24,10 @@ function watch(target: object, names: readonly string[], onUse: () => void): voi
   }
 }
 
-/** Splits the region at "m". Gives the walks of the engine that follow, and the keys that each part is then said to hold. */
+/**
+ * Splits the region at "m". Gives the walks of the engine that follow, and the keys that each part is then said to
+ * hold.
+ */
 async function afterSplit({ env, kv, engine, region }: Subject): Promise<{ walks: number; keys: number[] }> {
   const iterate = kv.iterate.bind(kv);
   let walks = 0;

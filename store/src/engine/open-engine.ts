@@ -1,4 +1,7 @@
-/** Opens a store engine: checks for lost write batches, loads the regions, reconciles them with the raft log, and starts their groups. */
+/**
+ * Opens a store engine: checks for lost write batches, loads the regions, reconciles them with the raft log, and starts
+ * their groups.
+ */
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { LifeBook as IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
@@ -34,9 +37,9 @@ export interface RaftConstructors {
 }
 
 /**
- * Opens the engine and starts its groups; the services answer once the owner listens. Throws CORRUPTION when the store as a whole
- * cannot be trusted, DISK_LOST when log and data do not belong together; regions that alone cannot be trusted are listed by
- * {@link StoreEngine.faults}.
+ * Opens the engine and starts its groups; the services answer once the owner listens. Throws CORRUPTION when the store
+ * as a whole cannot be trusted, DISK_LOST when log and data do not belong together; regions that alone cannot be
+ * trusted are listed by {@link StoreEngine.faults}.
  */
 export const openStoreEngine: (options: StoreEngineOptions) => Promise<StoreEngine> = openEngine;
 
@@ -136,7 +139,8 @@ async function openOwnLog(
         "one of them is stale; replace this store under a new name",
     );
   }
-  // Frames written before this process joins a group must not make a stale disk look current, so they are never reported.
+  // Frames written before this process joins a group must not make a stale disk look current, so they are never
+  // reported.
   let foundFrame = await options.noteFoundFrame?.(log.durableFrame?.() ?? 0).catch(async (error: unknown) => {
     await log.close();
     throw error;

@@ -75,7 +75,10 @@ export class PeerLifecycle {
     );
   }
 
-  /** A store has one peer per region, so a message for a higher peer id suggests that the local peer was removed. Every heartbeat may repeat it. */
+  /**
+   * A store has one peer per region, so a message for a higher peer id suggests that the local peer was removed. Every
+   * heartbeat may repeat it.
+   */
   onNewerPeer({ groupId, toPeer, epoch, fromStore }: UnknownPeerMessage): void {
     const present = this.#table.regions.get(groupId);
     if (present === undefined || toPeer <= present.peerId || epoch.confVer <= present.descriptor.epoch.confVer) return;
@@ -153,7 +156,8 @@ export class PeerLifecycle {
     const { regionId } = region;
     const error = peerFault(regionId, reason);
     region.reportFault(error);
-    // Logs the corruption marker ("condemned") after the group has stopped, so it is the last record. An earlier crash replays the entry.
+    // Logs the corruption marker ("condemned") after the group has stopped, so it is the last record. An earlier crash
+    // replays the entry.
     this.#parts.options.env.scheduler.nextTurn(() => {
       if (this.#isClosing()) return;
       this.#tasks.destroyer.inBackground(this.#parts.log.append([{ kind: "condemned", groupId: regionId, reason }]));

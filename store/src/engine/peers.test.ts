@@ -19,7 +19,10 @@ import {
 } from "../testing/test-engine.js";
 
 describe("peers that come and go", () => {
-  /** Splits the region at "m"; this store's peer of the right half is removed, and peer 51 of region 50 has claimed its range. */
+  /**
+   * Splits the region at "m"; this store's peer of the right half is removed, and peer 51 of region 50 has claimed its
+   * range.
+   */
   async function giveRightHalfAway(subject: Subject): Promise<void> {
     await settled(subject.env, subject.region.split(bytes("m"), 20, [21]));
     await leave(subject, 20);

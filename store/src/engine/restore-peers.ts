@@ -23,11 +23,14 @@ export async function restorePeers(dependencies: Dependencies, plan: readonly St
     claims,
     (claim, { state }) => state === "live" || tasks.destroyer.isUninitialized(claim),
   );
-  for (const claim of lapsed) claim.unfinished = undefined; // no snapshot data was written, so there is nothing to clear
+  // no snapshot data was written, so there is nothing to clear
+  for (const claim of lapsed) claim.unfinished = undefined;
   for (const start of starts) start?.();
 }
 
-/** Returns a function that starts the peer. Call it after all peers are registered, so that none takes another's range. */
+/**
+ * Returns a function that starts the peer. Call it after all peers are registered, so that none takes another's range.
+ */
 async function restorePeer(
   { parts, table, tasks, lifecycle }: Dependencies,
   recovery: StartupAction,
@@ -42,7 +45,8 @@ async function restorePeer(
     }
     case "await": {
       const { regionId, peerId } = recovery;
-      // Without a record the claimed range is unknown: it is not in the index, and the snapshot is checked when it comes.
+      // Without a record the claimed range is unknown: it is not in the index, and the snapshot is checked when it
+      // comes.
       const unknown = { regionId, start: "", end: "", epoch: { confVer: 0, version: 0 }, peers: [] };
       const stored = recovery.stored ?? awaitingState(unknown, peerId);
       const hasClaim = recovery.stored !== undefined;

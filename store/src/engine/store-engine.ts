@@ -1,6 +1,6 @@
 /**
- * The store engine, like TiKV's raftstore: many regions on one raft log, raft host and key-value engine. Wires the layers together and exposes them to
- * the process.
+ * The store engine, like TiKV's raftstore: many regions on one raft log, raft host and key-value engine. Wires the
+ * layers together and exposes them to the process.
  */
 import { RheaError, type RpcServer } from "@rhea/common";
 import { AdmissionController } from "@rhea/common/admission";

@@ -1,9 +1,15 @@
-/** Lowers the CPU priority of LevelDB's compactions, as RocksDB can. On few cores they otherwise delay every call, because all replicas compact at about the same time. */
+/**
+ * Lowers the CPU priority of LevelDB's compactions, as RocksDB can. On few cores they otherwise delay every call,
+ * because all replicas compact at about the same time.
+ */
 import { readdirSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { constants, getPriority, setPriority } from "node:os";
 
-/** About a fifth of a normal thread's share. With much less, compactions would fall behind on a busy machine and stall writes. */
+/**
+ * About a fifth of a normal thread's share. With much less, compactions would fall behind on a busy machine and stall
+ * writes.
+ */
 const NICE_INCREMENT = 7;
 
 const THREADS = "/proc/self/task";
@@ -16,7 +22,9 @@ interface BackgroundThreads {
   readonly exemptNew: () => void;
 }
 
-/** Call this before opening the engine. libuv's threads, which run fsync, exist by then. It has no effect outside Linux. */
+/**
+ * Call this before opening the engine. libuv's threads, which run fsync, exist by then. It has no effect outside Linux.
+ */
 export async function watchBackgroundThreads(): Promise<BackgroundThreads> {
   const known = new Set(await listThreads());
   const lowerNew = async (): Promise<void> => {

@@ -1,7 +1,8 @@
 /**
- * Spreads out the disk work of LevelDB's memtable flushes, like RocksDB's `bytes_per_sync` and delete scheduler. LevelDB syncs the new table in one go
- * and then deletes its former log, and each can block the raft log's fsync for 100 ms. Only latency depends on this, so errors are ignored: Linux
- * reports a failed write to LevelDB's own descriptor too.
+ * Spreads out the disk work of LevelDB's memtable flushes, like RocksDB's `bytes_per_sync` and delete scheduler.
+ * LevelDB syncs the new table in one go and then deletes its former log, and each can block the raft log's fsync for
+ * 100 ms. Only latency depends on this, so errors are ignored: Linux reports a failed write to LevelDB's own descriptor
+ * too.
  */
 import { fstatSync } from "node:fs";
 import { open, readdir, type FileHandle } from "node:fs/promises";
@@ -9,7 +10,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freeGradually } from "@rhea/common/env-node";
 
-/** The raft log's fsync waits for whatever LevelDB has written since the last step. Listing a large store's tables costs too much for every step. */
+/**
+ * The raft log's fsync waits for whatever LevelDB has written since the last step. Listing a large store's tables costs
+ * too much for every step.
+ */
 const SYNC = { stepMs: 2, stepsPerListing: 8 } as const;
 /** A flush that has failed never deletes its log. */
 const MAX_LISTINGS = 500;

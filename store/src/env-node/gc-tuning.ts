@@ -1,4 +1,7 @@
-/** Tunes garbage collection to limit memory. V8 collects on allocation, so a store that goes idle after a burst would keep its buffers for minutes. */
+/**
+ * Tunes garbage collection to limit memory. V8 collects on allocation, so a store that goes idle after a burst would
+ * keep its buffers for minutes.
+ */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
@@ -8,7 +11,10 @@ const IDLE_RATIO = 0.1;
 const GROWTH_BYTES = 24 << 20;
 /** Polls until a second collection, by which time results cached for retries have been dropped. */
 const AGAIN_AFTER = 5;
-/** A forced collection stops the process for up to 4 ms per MiB, and after 600 ms its groups elect new leaders. Larger heaps are left to V8, which marks in steps. */
+/**
+ * A forced collection stops the process for up to 4 ms per MiB, and after 600 ms its groups elect new leaders. Larger
+ * heaps are left to V8, which marks in steps.
+ */
 const MAX_HEAP_BYTES = 96 << 20;
 const GROWING_PERCENT = 30;
 
@@ -22,7 +28,10 @@ function collect(): void {
   (runInNewContext("gc") as () => void)();
 }
 
-/** Returns a poll function. It takes the event-loop utilization (0 to 1) since the last poll, and returns whether it forced a collection. */
+/**
+ * Returns a poll function. It takes the event-loop utilization (0 to 1) since the last poll, and returns whether it
+ * forced a collection.
+ */
 export function idleCollector(maxHeapBytes: number): (utilization: number) => boolean {
   let minBytes = heldBytes();
   let pollsLeft = Infinity;
@@ -39,17 +48,24 @@ export function idleCollector(maxHeapBytes: number): (utilization: number) => bo
   };
 }
 
-/** Buffers count as growth. With a small heap, one tenant's lists would cause four full collections a second, and all tenants would wait for them. */
+/**
+ * Buffers count as growth. With a small heap, one tenant's lists would cause four full collections a second, and all
+ * tenants would wait for them.
+ */
 function growingPercent(utilization: number, heapBytes: number): number {
   return utilization > IDLE_RATIO && heapBytes < MAX_HEAP_BYTES ? 200 : GROWING_PERCENT;
 }
 
-/** Collects when the process has grown and is idle, and sooner than V8 would when it is busy. Keeps no process alive. */
+/**
+ * Collects when the process has grown and is idle, and sooner than V8 would when it is busy. Keeps no process alive.
+ */
 export function keepHeapSmall({ servesKeyspaces }: { readonly servesKeyspaces: boolean }): void {
-  // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it does not count.
+  // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it
+  // does not count.
   let percent = GROWING_PERCENT;
   setFlagsFromString(`--heap-growing-percent=${percent}`);
-  // After one backlog, V8 would allocate queue entries in the old generation for good. Dead ones there keep their calls alive until a full collection.
+  // After one backlog, V8 would allocate queue entries in the old generation for good. Dead ones there keep their calls
+  // alive until a full collection.
   if (servesKeyspaces) setFlagsFromString("--no-allocation-site-pretenuring");
   const poll = idleCollector(MAX_HEAP_BYTES);
   let use = performance.eventLoopUtilization();

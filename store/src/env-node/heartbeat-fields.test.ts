@@ -1,4 +1,7 @@
-/** Each field of the heartbeats, on real stores, moved to a value that is known from outside. One voter leads, so nothing is ever tried twice. */
+/**
+ * Each field of the heartbeats, on real stores, moved to a value that is known from outside. One voter leads, so
+ * nothing is ever tried twice.
+ */
 import assert from "node:assert/strict";
 import { readdirSync, statSync, statfsSync } from "node:fs";
 import { join } from "node:path";

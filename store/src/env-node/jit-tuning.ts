@@ -1,6 +1,6 @@
 /**
- * Lowers V8's JIT thresholds under write load. A raft round calls hundreds of functions once each, which would stay unoptimized for tens of thousands of
- * rounds.
+ * Lowers V8's JIT thresholds under write load. A raft round calls hundreds of functions once each, which would stay
+ * unoptimized for tens of thousands of rounds.
  */
 import { setFlagsFromString } from "node:v8";
 import type { Scheduler } from "@rhea/common";
@@ -20,9 +20,13 @@ const FLAGS: Readonly<Record<number, typeof BY_CALLS>> = {
   26: BY_CALLS,
 };
 const POLL_MS = 500;
-/** Polls without a write before the defaults are restored. An idle store would spend a quarter of its time compiling. */
+/**
+ * Polls without a write before the defaults are restored. An idle store would spend a quarter of its time compiling.
+ */
 const IDLE_POLLS = 6;
-/** Polls with writes before the thresholds are lowered, so that the compiler does not compete with connecting clients. */
+/**
+ * Polls with writes before the thresholds are lowered, so that the compiler does not compete with connecting clients.
+ */
 const BUSY_POLLS = 4;
 
 /** Has V8 optimize sooner for as long as the count of writes changes. */

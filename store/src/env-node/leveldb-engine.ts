@@ -37,7 +37,10 @@ const WRITE_THROUGH_BYTES = 512;
  */
 const READERS = Math.max(1, Math.floor(0.75 * (Number(process.env["UV_THREADPOOL_SIZE"]) || 4)) - 1);
 
-/** Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open, DISK_FAILED else. */
+/**
+ * Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open,
+ * DISK_FAILED else.
+ */
 export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   await refuseOrphanedTables(options.directory);
   const { cacheBytes = 64 * MIB } = options;
@@ -62,7 +65,10 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   return new LevelKv(db, options, new RowCache(rowCacheBytes));
 }
 
-/** LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and continue with what its log has. */
+/**
+ * LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and continue with what its log
+ * has.
+ */
 async function refuseOrphanedTables(directory: string): Promise<void> {
   const file = `${directory}/CURRENT`;
   if (existsSync(file)) return;

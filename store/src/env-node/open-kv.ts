@@ -8,7 +8,10 @@ import { openLevelKv } from "./leveldb-engine.js";
 /** Like the other memory budgets it follows the heap limit, which the operator derives from the pod's memory. */
 const defaultCacheBytes = (): number => Math.max(32 << 20, Math.floor(getHeapStatistics().heap_size_limit / 16));
 
-/** Up to a quarter less. Replicas get the same writes, and with equal buffers they would all flush and compact at the same moment. */
+/**
+ * Up to a quarter less. Replicas get the same writes, and with equal buffers they would all flush and compact at the
+ * same moment.
+ */
 const withJitter = (bytes: number): number => bytes - nodeRng.int(Math.floor(bytes / 4));
 
 /** Opens the engine that a store's configuration names, and locks its directory. */

@@ -1,4 +1,7 @@
-/** Reads a stopped store's data for `rheactl offline`. It opens a scratch copy of the engine, so the store's directory is never modified. */
+/**
+ * Reads a stopped store's data for `rheactl offline`. It opens a scratch copy of the engine, so the store's directory
+ * is never modified.
+ */
 import { copyFileSync, existsSync, readdirSync, symlinkSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,7 +25,9 @@ import { lockStoppedStore } from "./stopped-store.js";
 
 /** One replica's data in a stopped store. */
 export interface StoppedReplica {
-  /** `region`: a current replica. `kept`: a removed replica's retained data, whose `id` is the one in `rheactl kept`. */
+  /**
+   * `region`: a current replica. `kept`: a removed replica's retained data, whose `id` is the one in `rheactl kept`.
+   */
   readonly kind: "region" | "kept";
   readonly id: number;
   readonly peerId: number;
@@ -41,7 +46,8 @@ export interface StoppedReplica {
 
 /**
  * Runs something on the replicas of the store in `storeDirectory`, with its lock held.
- * @throws RheaError LOCKED while a store process runs on it; NOT_FOUND where no store's data are; CORRUPTION where they cannot be read.
+ * @throws RheaError LOCKED while a store process runs on it; NOT_FOUND where no store's data are; CORRUPTION where they
+ *   cannot be read.
  */
 export function withStoppedData<T>(
   storeDirectory: string,
@@ -72,7 +78,8 @@ export async function checkStoppedData(storeDirectory: string, readGroups: ReadG
 }
 
 /**
- * Lists the regions of a stopped store, also those whose records are damaged. `findings` has what is wrong with records and log; no row is read.
+ * Lists the regions of a stopped store, also those whose records are damaged. `findings` has what is wrong with records
+ * and log; no row is read.
  * @throws RheaError LOCKED, NOT_FOUND; CORRUPTION where the engine does not open.
  */
 export function listStoppedRegions(storeDirectory: string, readGroups: ReadGroups) {

@@ -13,8 +13,8 @@ export interface HeldLock {
 }
 
 /**
- * Takes the lock that a running store holds on its directory, so that none starts meanwhile; changes nothing in it. Undefined where there is no lock
- * file: no store was ever started there.
+ * Takes the lock that a running store holds on its directory, so that none starts meanwhile; changes nothing in it.
+ * Undefined where there is no lock file: no store was ever started there.
  * @throws RheaError LOCKED while a store process holds it.
  */
 export async function lockStoppedStore(storeDirectory: string): Promise<HeldLock | undefined> {

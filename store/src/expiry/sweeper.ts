@@ -1,4 +1,7 @@
-/** Background TTL expiry for the regions that this store leads: advances each region's replicated clock and proposes the deletion of expired rows. */
+/**
+ * Background TTL expiry for the regions that this store leads: advances each region's replicated clock and proposes the
+ * deletion of expired rows.
+ */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { CommandKind, SNAPSHOT_LIMITS, Sweep, type SweepInit } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
@@ -14,8 +17,9 @@ import { isInGracePeriod } from "../region/expiry/expiry-group.js";
 import { STEP_BYTES } from "../region/expiry/sweep-step.js";
 
 /**
- * Time that no entry records is lost at a restart, so frequent restarts would prevent expiry. A no-op is therefore proposed when unrecorded time reaches
- * this share of the time to the next expiry, or of the uptime, within these bounds.
+ * Time that no entry records is lost at a restart, so frequent restarts would prevent expiry. A no-op is therefore
+ * proposed when unrecorded time reaches this share of the time to the next expiry, or of the uptime, within these
+ * bounds.
  */
 const UNRECORDED_TIME = { share: 1 / 4, leastMs: 2_000, mostMs: 300_000 } as const;
 /** Clock advances per tick. Each wakes a quiesced raft group. */

@@ -1,4 +1,7 @@
-/** The on-disk format of a changelog, the event history that watches read: chunks of changes and one metadata record (docs/internals/watch.md). */
+/**
+ * The on-disk format of a changelog, the event history that watches read: chunks of changes and one metadata record
+ * (docs/internals/watch.md).
+ */
 import { ChangeKind } from "@rhea/proto";
 import { withChecksum, encodeJsonRecord, verifyChecksum, decodeJsonRecord } from "./region-record.js";
 
@@ -23,7 +26,10 @@ export interface KeyChange extends LogPosition {
   readonly expiryGroup?: string | undefined;
 }
 
-/** All changes of a log from one position up to the next, which is exclusive. Each chunk begins where the one before it ends. */
+/**
+ * All changes of a log from one position up to the next, which is exclusive. Each chunk begins where the one before it
+ * ends.
+ */
 export interface Chunk {
   readonly from: LogPosition;
   readonly to: LogPosition;

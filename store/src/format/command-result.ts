@@ -1,4 +1,7 @@
-/** Encodes results of commands. Most are `{applied, revision}`: those bytes are written by hand, at a tenth of the general encoder's cost. */
+/**
+ * Encodes results of commands. Most are `{applied, revision}`: those bytes are written by hand, at a tenth of the
+ * general encoder's cost.
+ */
 import { CommandResult, toBytes, type CommandResultInit } from "@rhea/proto";
 
 const TAG_APPLIED = 0x18;

@@ -3,7 +3,10 @@ import { RheaError, fromLatin1, toLatin1, overlaps, type RegionDetail, type KeyR
 import { PeerRole, Region, type Peer } from "@rhea/proto";
 import type { PeerInfo } from "@rhea/raft";
 
-/** As in TiKV: `confVer` rises with each membership change, and `version` with each split and each committed or rolled-back merge. */
+/**
+ * As in TiKV: `confVer` rises with each membership change, and `version` with each split and each committed or
+ * rolled-back merge.
+ */
 export interface Epoch {
   readonly confVer: number;
   readonly version: number;

@@ -12,7 +12,10 @@ export function encodeEntry(payload: EntryPayloadInit): Buffer {
   return asBuffer(toBytes(EntryPayload, payload, version));
 }
 
-/** Decodes; throws VERSION_UNSUPPORTED, which takes the peer to `error`, on a version or feature level that this build does not know. */
+/**
+ * Decodes; throws VERSION_UNSUPPORTED, which takes the peer to `error`, on a version or feature level that this build
+ * does not know.
+ */
 export function decodeEntry(entry: Uint8Array, index: number): EntryPayload {
   if (entry[0] !== FIRST_VERSION && entry[0] !== LEVELLED_VERSION) {
     throw new RheaError(

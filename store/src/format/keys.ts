@@ -1,6 +1,6 @@
 /**
- * The key layout in the storage engine (docs/internals/formats.md): one namespace byte, then the user key. Keys carry no region id, so a split moves no
- * data. Store-local keys use big-endian ids.
+ * The key layout in the storage engine (docs/internals/formats.md): one namespace byte, then the user key. Keys carry
+ * no region id, so a split moves no data. Store-local keys use big-endian ids.
  */
 import type { KeyRange } from "@rhea/common";
 

@@ -43,7 +43,9 @@ export function decodeLock(bytes: Buffer): LockRecord {
   };
 }
 
-/** What others may know of a lock at region time `timestamp`. Never the acquirer: who knows that can release the lock. */
+/**
+ * What others may know of a lock at region time `timestamp`. Never the acquirer: who knows that can release the lock.
+ */
 export function ownerOf({ fencingToken, context, endsAt }: LockRecord, timestamp: number): LockOwnerInit {
   return { fencingToken, context, remainingMs: endsAt - timestamp };
 }

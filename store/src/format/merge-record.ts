@@ -1,4 +1,6 @@
-/** Codecs for region merges: the source's tombstone and the wire form of a merge attempt (docs/internals/regions.md). */
+/**
+ * Codecs for region merges: the source's tombstone and the wire form of a merge attempt (docs/internals/regions.md).
+ */
 import { RheaError } from "@rhea/common";
 import type { MergeAttempt as WireAttempt, MergeAttemptInit } from "@rhea/proto";
 import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "./descriptor.js";

@@ -1,6 +1,6 @@
 /**
- * A region's role in a merge in progress, like TiKV's MergeState. Replicated, and stored as `bond` in its record and snapshots
- * (docs/internals/regions.md).
+ * A region's role in a merge in progress, like TiKV's MergeState. Replicated, and stored as `bond` in its record and
+ * snapshots (docs/internals/regions.md).
  */
 import type { RegionDescriptor } from "./descriptor.js";
 
@@ -17,8 +17,8 @@ export interface MergeAttempt {
 /** While a region has one, it neither splits, nor changes its members, nor joins another merge. */
 export interface MergeState extends MergeAttempt {
   /**
-   * `reserved`: a target that has neither committed nor aborted. `refused`: a target that has aborted and waits for the source to roll back.
-   * `frozen`: a source, which serves no requests and changes only its applied index.
+   * `reserved`: a target that has neither committed nor aborted. `refused`: a target that has aborted and waits for the
+   * source to roll back. `frozen`: a source, which serves no requests and changes only its applied index.
    */
   readonly state: "reserved" | "refused" | "frozen";
 }

@@ -1,4 +1,7 @@
-/** A region's two metadata records, like TiKV's RegionLocalState (JSON, rarely written) and RaftApplyState (binary, written with every batch). */
+/**
+ * A region's two metadata records, like TiKV's RegionLocalState (JSON, rarely written) and RaftApplyState (binary,
+ * written with every batch).
+ */
 import { RheaError, crc32, type KeyRange } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "./descriptor.js";
@@ -54,11 +57,17 @@ export interface Segment {
 
 /** Where a watched region's changes are on this store. */
 export interface Recording extends RecordingLease {
-  /** Oldest first. The last is the region's own log; the others are of the regions that it split off from, or was merged of. */
+  /**
+   * Oldest first. The last is the region's own log; the others are of the regions that it split off from, or was merged
+   * of.
+   */
   readonly segments: readonly Segment[];
 }
 
-/** The error bound of a region's size: `rows` were written or deleted since the last scan, and no row exceeded `rowBytes`. */
+/**
+ * The error bound of a region's size: `rows` were written or deleted since the last scan, and no row exceeded
+ * `rowBytes`.
+ */
 export interface SizeError {
   readonly rows: number;
   readonly rowBytes: number;

@@ -1,6 +1,7 @@
 /**
- * One client's session as stored, after a checksum header: `floor | newest issuedAt | [oldest issuedAt | usedAt | lruRank | user] | (seq | length u32 | result)*`, all
- * f64. Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
+ * One client's session as stored, after a checksum header:
+ * `floor | newest issuedAt | [oldest issuedAt | usedAt | lruRank | user] | (seq | length u32 | result)*`, all f64.
+ * Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
  */
 import { withChecksum, verifyChecksum } from "./region-record.js";
 
@@ -18,8 +19,8 @@ export interface SessionRecord {
   /** The owning user's id; 0 for an administrator, or below feature level 3. */
   user: number;
   /**
-   * Results by seq in order of application, all at or above `floor`; undefined where it is not kept. Latin-1: a small Buffer would hold on to
-   * the 8 KiB that it was cut from.
+   * Results by seq in order of application, all at or above `floor`; undefined where it is not kept. Latin-1: a small
+   * Buffer would hold on to the 8 KiB that it was cut from.
    */
   readonly results: Map<number, string | undefined>;
 }

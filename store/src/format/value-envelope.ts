@@ -19,8 +19,8 @@ const KNOWN_FLAGS = FLAG_EXPIRY | FLAG_GROUP;
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * Wraps a value that was written by the region's `revision`-th write under the engine key `key`. From region time `expiresAt` on it counts as
- * absent. `group`: its expiry group, as 16 hex digits.
+ * Wraps a value that was written by the region's `revision`-th write under the engine key `key`. From region time
+ * `expiresAt` on it counts as absent. `group`: its expiry group, as 16 hex digits.
  */
 export function encodeEnvelope(
   key: string,
@@ -53,7 +53,10 @@ function writeU64(bytes: Buffer, value: number, at: number): void {
   bytes.writeUInt32LE(Math.floor(value / TWO_32), at + 4);
 }
 
-/** The region time from which a value counts as absent; Infinity: never. Only for an envelope that {@link decodeEnvelope} has taken. */
+/**
+ * The region time from which a value counts as absent; Infinity: never. Only for an envelope that
+ * {@link decodeEnvelope} has taken.
+ */
 export function expiryOf(envelope: Buffer): number {
   if (((envelope[FLAGS_AT] ?? 0) & FLAG_EXPIRY) === 0) return Infinity;
   return envelope.readUInt32LE(HEADER_BYTES) + envelope.readUInt32LE(HEADER_BYTES + 4) * TWO_32;
@@ -71,7 +74,10 @@ export function revisionOf(envelope: Buffer): number {
   return envelope.readUInt32LE(REVISION_AT) + envelope.readUInt32LE(REVISION_AT + 4) * TWO_32;
 }
 
-/** Unwraps; the value shares memory with the envelope. Throws CORRUPTION on a bad checksum, VERSION_UNSUPPORTED on an unknown form. */
+/**
+ * Unwraps; the value shares memory with the envelope. Throws CORRUPTION on a bad checksum, VERSION_UNSUPPORTED on an
+ * unknown form.
+ */
 export function decodeEnvelope(key: string, envelope: Buffer): Buffer {
   if (envelope.length < HEADER_BYTES) throw damaged(key, envelope, `only ${envelope.length} bytes long`);
   if (envelope[0] !== VERSION) {

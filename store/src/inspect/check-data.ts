@@ -1,4 +1,7 @@
-/** The integrity check behind `rheactl offline data verify`: decodes everything in a stopped store's engine, and continues past corruption. */
+/**
+ * The integrity check behind `rheactl offline data verify`: decodes everything in a stopped store's engine, and
+ * continues past corruption.
+ */
 import { overlaps, type Disk, type KeyRange } from "@rhea/common";
 import { TxnIntent, TxnRecord } from "@rhea/proto";
 import { readChunks } from "../changelog/change-log.js";

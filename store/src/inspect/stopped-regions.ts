@@ -18,7 +18,9 @@ export interface StoppedRegion {
   readonly regionId: number;
   /** 0 if neither the record nor the log has the ID. */
   readonly peerId: number;
-  /** `awaiting`: it has no data yet. `landing`: a snapshot was replacing its data, and the next start completes that. */
+  /**
+   * `awaiting`: it has no data yet. `landing`: a snapshot was replacing its data, and the next start completes that.
+   */
   readonly state: "live" | "awaiting" | "landing" | "removed" | "damaged";
   /** The cause, if the replica is damaged. */
   readonly why?: string;
@@ -29,7 +31,10 @@ export interface StoppedRegion {
 
 const STORE = { kind: "store" } as const;
 
-/** Lists all by id, and adds what is wrong with them to `findings`. `groups` undefined: the log is unavailable, and is assumed to match the data. */
+/**
+ * Lists all by id, and adds what is wrong with them to `findings`. `groups` undefined: the log is unavailable, and is
+ * assumed to match the data.
+ */
 export async function readRegions(
   kv: KvEngine,
   groups: readonly LoggedGroup[] | undefined,

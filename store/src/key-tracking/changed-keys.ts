@@ -1,6 +1,6 @@
 /**
- * Tracks in memory which engine keys each revision of a replica wrote, for incremental backups. A revision that skips `begin` discards the earlier
- * history, so merges and raised revisions need no hook: they only force a full copy.
+ * Tracks in memory which engine keys each revision of a replica wrote, for incremental backups. A revision that skips
+ * `begin` discards the earlier history, so merges and raised revisions need no hook: they only force a full copy.
  */
 import { firstWhere } from "@rhea/common";
 import { LOCKS } from "../format/keys.js";
@@ -21,9 +21,15 @@ export interface KeyHistory {
 
 export class ChangedKeys {
   readonly #budget: TrackingBudget;
-  /** Invariant: they cover the revisions in (fromRevision, revision]. Running backups share the array, so it is only appended to or replaced. */
+  /**
+   * Invariant: they cover the revisions in (fromRevision, revision]. Running backups share the array, so it is only
+   * appended to or replaced.
+   */
   #chunks: KeyChunk[] = [];
-  /** The last chunk while it takes keys. It joins the budget only when finished, so that eviction never takes a region's newest keys early. */
+  /**
+   * The last chunk while it takes keys. It joins the budget only when finished, so that eviction never takes a region's
+   * newest keys early.
+   */
   #open: KeyChunk | undefined;
   #fromRevision = 0;
   #revision = 0;
@@ -32,7 +38,10 @@ export class ChangedKeys {
     this.#budget = budget;
   }
 
-  /** Announces the region's next revision. All its keys must be added in the same event-loop iteration. Returns undefined while the store tracks nothing. */
+  /**
+   * Announces the region's next revision. All its keys must be added in the same event-loop iteration. Returns
+   * undefined while the store tracks nothing.
+   */
   begin(revision: number): Pick<ChangedKeys, "add" | "addRange"> | undefined {
     if (!this.#budget.isTracking) return undefined;
     this.#skipTo(revision - 1);

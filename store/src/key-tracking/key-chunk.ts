@@ -1,4 +1,7 @@
-/** The keys that some consecutive revisions wrote, packed outside the JavaScript heap so that they cost the garbage collector nothing. */
+/**
+ * The keys that some consecutive revisions wrote, packed outside the JavaScript heap so that they cost the garbage
+ * collector nothing.
+ */
 import type { KvRange } from "../kv/engine.js";
 
 /** An engine key, or a range in which any row may have changed. */

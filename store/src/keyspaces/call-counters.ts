@@ -1,4 +1,7 @@
-/** Latency and errors of etcd calls, for metrics. The series are fixed, and exist from the start so that `rate` sees the first event. */
+/**
+ * Latency and errors of etcd calls, for metrics. The series are fixed, and exist from the start so that `rate` sees the
+ * first event.
+ */
 import { Durations } from "@rhea/common";
 
 const PREFIX = "/etcdserverpb.";

@@ -1,12 +1,15 @@
 /**
- * Buffers the rows that an etcd keyspace writes during one raft entry. They must reach the engine atomically, or a replay would apply the entry on top
- * of a part of itself.
+ * Buffers the rows that an etcd keyspace writes during one raft entry. They must reach the engine atomically, or a
+ * replay would apply the entry on top of a part of itself.
  */
 import type { ChangedKeys } from "../key-tracking/changed-keys.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { PackedLayer } from "../overlay/packed-layer.js";
 
-/** Further rows are packed where they can be. One deletion has a row for each of its keys, and no follower can refuse it. */
+/**
+ * Further rows are packed where they can be. One deletion has a row for each of its keys, and no follower can refuse
+ * it.
+ */
 const MAX_UNPACKED_ROWS = 1_024;
 
 export class EntryRows {

@@ -1,6 +1,6 @@
 /**
- * Runs an etcd state machine (`@rhea/etcd`) for each healthy local region that holds a keyspace, a virtual etcd cluster, and passes it the committed
- * entries.
+ * Runs an etcd state machine (`@rhea/etcd`) for each healthy local region that holds a keyspace, a virtual etcd
+ * cluster, and passes it the committed entries.
  */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import type { AdmissionController } from "@rhea/common/admission";

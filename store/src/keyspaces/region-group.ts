@@ -152,7 +152,10 @@ export class RegionGroup implements Group, Rows {
     };
   }
 
-  /** Call it when an entry has been applied. Followers have watchers, so they cannot wait for a heartbeat to learn of the commit. */
+  /**
+   * Call it when an entry has been applied. Followers have watchers, so they cannot wait for a heartbeat to learn of
+   * the commit.
+   */
   announceCommit(): void {
     if (this.isLeader) this.#region.node?.announceCommit(this.appliedIndex);
   }

@@ -1,4 +1,6 @@
-/** The ordered map that regions live in. Keys are Latin-1 strings (one char per byte), so `<` is unsigned byte order. */
+/**
+ * The ordered map that regions live in. Keys are Latin-1 strings (one char per byte), so `<` is unsigned byte order.
+ */
 import type { KeyRange } from "@rhea/common";
 
 /** A key with its value, as iterators give them. */
@@ -44,8 +46,9 @@ export interface KvSnapshot {
 }
 
 /**
- * An ordered, durable key-value engine. Batches are atomic and durable in the order of the calls of {@link KvEngine.write}: after a
- * crash the state is that of a prefix of them which contains every resolved one. Every engine passes `../testing/engine-suite.ts`.
+ * An ordered, durable key-value engine. Batches are atomic and durable in the order of the calls of
+ * {@link KvEngine.write}: after a crash the state is that of a prefix of them which contains every resolved one. Every
+ * engine passes `../testing/engine-suite.ts`.
  */
 export interface KvEngine {
   /** Reads a key, blocking. Callers must not change the result. */
@@ -57,9 +60,15 @@ export interface KvEngine {
   iterate(range: KvRange): KvIterator;
   /** Pins the state of this moment. */
   snapshot(): KvSnapshot;
-  /** Deletes [start, end) in slices, each a batch of its own, so that other work can run in between; durable when resolved. */
+  /**
+   * Deletes [start, end) in slices, each a batch of its own, so that other work can run in between; durable when
+   * resolved.
+   */
   clearRange(start: string, end: string): Promise<void>;
-  /** Gives the disk space of what was deleted in [start, end) back now, in the background; without it that comes with later writes, or not at all. */
+  /**
+   * Gives the disk space of what was deleted in [start, end) back now, in the background; without it that comes with
+   * later writes, or not at all.
+   */
   reclaim(start: string, end: string): Promise<void>;
   /** Releases files; pending writes are finished. Idempotent. */
   close(): Promise<void>;

@@ -1,6 +1,7 @@
 /**
- * Frames of the memory engine's journal: `magic u32 | sequence u32 | length u32 | crc u32 | payload`, little-endian, CRC over sequence
- * and payload. Payload: `op u8 | key length u32 | key | (put: value length u32 | value)` repeated. See docs/internals/formats.md.
+ * Frames of the memory engine's journal: `magic u32 | sequence u32 | length u32 | crc u32 | payload`, little-endian,
+ * CRC over sequence and payload. Payload: `op u8 | key length u32 | key | (put: value length u32 | value)` repeated.
+ * See docs/internals/formats.md.
  */
 import { crc32, toLatin1 } from "@rhea/common";
 
@@ -56,7 +57,9 @@ export function decodeFrame(
   return { sequence: bytes.readUInt32LE(offset + 4), operations: decodeOperations(payload), next };
 }
 
-/** Whether any whole, valid frame stands at or after `offset`: then a bad frame before it is damage, not a torn tail. */
+/**
+ * Whether any whole, valid frame stands at or after `offset`: then a bad frame before it is damage, not a torn tail.
+ */
 export function hasFrameAfter(bytes: Buffer, offset: number): boolean {
   const magic = Buffer.alloc(4);
   magic.writeUInt32LE(MAGIC, 0);

@@ -1,6 +1,7 @@
 /**
- * The `memory` engine: everything in one ordered map, durable through a journal of checksummed batches that is rewritten as a base
- * (the whole map) once it is mostly dead. A batch counts only when its frame is fsynced, so the guarantees are those of the interface.
+ * The `memory` engine: everything in one ordered map, durable through a journal of checksummed batches that is
+ * rewritten as a base (the whole map) once it is mostly dead. A batch counts only when its frame is fsynced, so the
+ * guarantees are those of the interface.
  */
 import { createOrderedMap, RheaError, type Disk, type DiskFile, type OrderedMap } from "@rhea/common";
 import {
@@ -29,7 +30,10 @@ export interface MemoryKvOptions {
 /** Keys per batch of a range clear, and per frame of a base. */
 const SLICE = 2_000;
 
-/** Opens (and makes, if absent) the engine: reads the newest journal, cutting a torn tail. Throws CORRUPTION on any other damage. */
+/**
+ * Opens (and makes, if absent) the engine: reads the newest journal, cutting a torn tail. Throws CORRUPTION on any
+ * other damage.
+ */
 export async function openMemoryKv(options: MemoryKvOptions): Promise<KvEngine> {
   const { disk, directory } = options;
   await disk.mkdir(directory);
@@ -97,7 +101,8 @@ class MemoryKv implements KvEngine {
     // alone would do nothing.
     await this.#file.write(newest, [bytes.subarray(newest, this.#fileBytes)]);
     await this.#file.datasync();
-    // An earlier process may have been killed before the journal's name was durable. The older one would come back with the next power loss.
+    // An earlier process may have been killed before the journal's name was durable. The older one would come back with
+    // the next power loss.
     await this.#disk.syncDir(this.#directory);
     for (const generation of generations) {
       if (generation !== this.#generation) await this.#disk.remove(this.#path(generation));

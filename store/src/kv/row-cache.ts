@@ -1,6 +1,7 @@
 /**
- * Recently used rows. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory. Rows are packed into a ring of
- * buffers with a set-associative index, because a million objects would slow every garbage collection. The oldest buffer is evicted first.
+ * Recently used rows. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory.
+ * Rows are packed into a ring of buffers with a set-associative index, because a million objects would slow every
+ * garbage collection. The oldest buffer is evicted first.
  */
 
 const LARGEST_BYTES = 16 << 10;
@@ -13,7 +14,9 @@ const VALUE_LENGTH_AT = 6;
 const UNIT_BYTES = 8;
 const CHUNK_UNITS = CHUNK_BYTES / UNIT_BYTES;
 export const MAX_ROW_CACHE_BYTES = UNIT_BYTES * 2 ** 32;
-/** A slot is two words: the key's hash (0 if free) and the row's address. A bucket of eight fills one CPU cache line. */
+/**
+ * A slot is two words: the key's hash (0 if free) and the row's address. A bucket of eight fills one CPU cache line.
+ */
 const BUCKET_WORDS = 16;
 /** This gives the index one slot per 128 bytes of cache. */
 const BYTES_PER_BUCKET = 1_024;

@@ -1,10 +1,16 @@
-/** Tracks the regions that need the once-a-second maintenance tick, so that idle regions cost nothing, and proposes their session expiry. */
+/**
+ * Tracks the regions that need the once-a-second maintenance tick, so that idle regions cost nothing, and proposes
+ * their session expiry.
+ */
 import { CommandKind } from "@rhea/proto";
 import type { Region } from "../region/region.js";
 import { planExpiry } from "../sessions/expiry.js";
 import { execute } from "../region/region-handle.js";
 
-/** A region stays on the list while it has sessions, intents, rows or leases that expire, or a merge to finish, and comes back when anything of it changes. */
+/**
+ * A region stays on the list while it has sessions, intents, rows or leases that expire, or a merge to finish, and
+ * comes back when anything of it changes.
+ */
 export class ActiveRegions {
   readonly #regions = new Set<Region>();
 

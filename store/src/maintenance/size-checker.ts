@@ -1,4 +1,7 @@
-/** Schedules the throttled background scans that measure region sizes, which PD splits and merges by (docs/internals/regions.md). */
+/**
+ * Schedules the throttled background scans that measure region sizes, which PD splits and merges by
+ * (docs/internals/regions.md).
+ */
 import type { Extent } from "@rhea/proto";
 import { measureRegion, type SizeScan } from "../region/measure.js";
 import type { Region } from "../region/region.js";

@@ -1,4 +1,7 @@
-/** Drives a region merge to commit or rollback, on the target's leader. It has no durable state: a new leader resumes from the replicated merge state. */
+/**
+ * Drives a region merge to commit or rollback, on the target's leader. It has no durable state: a new leader resumes
+ * from the replicated merge state.
+ */
 import { RheaError, sleep } from "@rhea/common";
 import { CommandKind, MergeMethods, MergeOrder, type MergeStepResponse } from "@rhea/proto";
 import type { MergeAttempt } from "../format/merge-state.js";

@@ -1,6 +1,6 @@
 /**
- * The store-to-store RPCs of a region merge. `Step` freezes or unfreezes the source, and `Fates` (region status) reports whether regions are live or merged. Responses
- * reflect only applied state.
+ * The store-to-store RPCs of a region merge. `Step` freezes or unfreezes the source, and `Fates` (region status)
+ * reports whether regions are live or merged. Responses reflect only applied state.
  */
 import { RheaError, type RpcServer } from "@rhea/common";
 import {
@@ -80,7 +80,8 @@ async function executeOrder(store: MergeStore, merge: MergeAttempt, order: Merge
   if (isToFreeze && source.expiries.earliest !== undefined && bytes > MAX_EXPIRING_BYTES)
     return `the source has keys that expire and ${bytes} bytes; at most ${MAX_EXPIRING_BYTES} are allowed`;
   const proposed = propose(source, isToFreeze ? CommandKind.CMD_MERGE_PREPARE : CommandKind.CMD_MERGE_ROLLBACK, merge);
-  // The response reports the state whatever the outcome, and the order is retried. A source without quorum must not block the target's leader.
+  // The response reports the state whatever the outcome, and the order is retried. A source without quorum must not
+  // block the target's leader.
   await new Promise<void>((resolve) => {
     const timer = store.options.env.scheduler.setTimer(CALL_TIMEOUT.timeoutMs / 2, resolve);
     const end = (): void => {

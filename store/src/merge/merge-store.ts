@@ -23,7 +23,10 @@ export interface MergeStore {
   isClosing(): boolean;
 }
 
-/** Replicates a command of a merge through a peer that leads. Rejects with OPERATION_REFUSED where the log does not accept it, and as any write does. */
+/**
+ * Replicates a command of a merge through a peer that leads. Rejects with OPERATION_REFUSED where the log does not
+ * accept it, and as any write does.
+ */
 export async function propose(region: Region, kind: CommandKind, merge: MergeAttempt): Promise<void> {
   await execute(region, { kind, value: WireAttempt.encode(attemptToProto(merge)).finish() });
 }

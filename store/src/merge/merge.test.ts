@@ -31,7 +31,10 @@ const { CMD_MERGE_PREPARE, CMD_MERGE_COMMIT, CMD_MERGE_ROLLBACK, CMD_MERGE_REFUS
 const ALL = [1, 2, 3];
 const APART = "1[,m) 2[m,)";
 
-/** Regions 1 and 2, or more, led by store 1; each of the two has a key. Logs are cut soon, so that who is away needs a snapshot. */
+/**
+ * Regions 1 and 2, or more, led by store 1; each of the two has a key. Logs are cut soon, so that who is away needs a
+ * snapshot.
+ */
 async function twoRegions(seed = 1, ...more: string[]): Promise<VirtualStores> {
   const stores = await new VirtualStores(seed, { maxLogEntries: 8 }).begin("m", ...more);
   await stores.put(1, "a", "left");

@@ -1,4 +1,6 @@
-/** Coordinates region merges on one store: starts and resumes those whose target it leads, and cleans up merged sources. */
+/**
+ * Coordinates region merges on one store: starts and resumes those whose target it leads, and cleans up merged sources.
+ */
 import { RheaError, overlaps, type RegionDetail, type RpcServer } from "@rhea/common";
 import { CommandKind, MergeMethods } from "@rhea/proto";
 import type { RaftLog } from "@rhea/raft";
@@ -69,7 +71,10 @@ export class Merges implements RegionMerges {
     throw refusal(`the merge was taken back: ${why ?? "an earlier leader gave it up"}`);
   }
 
-  /** A new peer counts as caught up before its snapshot is installed, which may outlast the merge timeout. Unreachable stores are left to that timeout. */
+  /**
+   * A new peer counts as caught up before its snapshot is installed, which may outlast the merge timeout. Unreachable
+   * stores are left to that timeout.
+   */
   async #requireInitialized(target: RegionDescriptor, source: RegionDescriptor): Promise<void> {
     const { options } = this.#store;
     const calls = new StoreCalls(options);
@@ -96,7 +101,10 @@ export class Merges implements RegionMerges {
     return region?.state === "live" && region.fault === undefined ? region : undefined;
   }
 
-  /** Starts the merge driver if this store leads the target and none runs. Resolves like {@link drive}, but never rejects. */
+  /**
+   * Starts the merge driver if this store leads the target and none runs. Resolves like {@link drive}, but never
+   * rejects.
+   */
   reconcile(region: Region): Promise<string | undefined> | undefined {
     const { mergeState } = region;
     if (mergeState === undefined || mergeState.state === "frozen" || !region.isLeader) return this.#drives.get(region);
@@ -129,8 +137,8 @@ export class Merges implements RegionMerges {
   }
 
   /**
-   * Every merge needs this peer's acknowledgement while it is a member. So a snapshot that extends into the reserved source's range proves that this
-   * merge committed.
+   * Every merge needs this peer's acknowledgement while it is a member. So a snapshot that extends into the reserved
+   * source's range proves that this merge committed.
    */
   async freeRange({ mergeState, peerId, regionId }: Region, incoming: RegionDescriptor): Promise<void> {
     if (mergeState?.state !== "reserved" || !overlaps(incoming, mergeState.source)) return;
@@ -171,7 +179,10 @@ export class Merges implements RegionMerges {
   }
 }
 
-/** The tombstone that the raft log lacks if the process stopped right after a merge commit became durable. Throws CORRUPTION. */
+/**
+ * The tombstone that the raft log lacks if the process stopped right after a merge commit became durable. Throws
+ * CORRUPTION.
+ */
 export function missingMergeTombstone(kv: KvEngine, { groupId, lifecycle }: Pick<GroupLog, "groupId" | "lifecycle">) {
   if (lifecycle.state === "destroyed" || kv.get(regionKey(groupId)) !== undefined) return undefined;
   const tombstone = readMergeTombstone(kv, groupId);

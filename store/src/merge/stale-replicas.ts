@@ -1,7 +1,8 @@
 /**
- * Garbage-collects stale replicas of regions that were merged away. One remains if the local target skipped the commit through a snapshot or was
- * removed, or if the replica missed its own removal. Its region has no quorum left to tell it, and it blocks its range. Only another store's merge
- * tombstone counts as proof, so a rolled-back source is never collected.
+ * Garbage-collects stale replicas of regions that were merged away. One remains if the local target skipped the commit
+ * through a snapshot or was removed, or if the replica missed its own removal. Its region has no quorum left to tell
+ * it, and it blocks its range. Only another store's merge tombstone counts as proof, so a rolled-back source is never
+ * collected.
  */
 import { overlaps } from "@rhea/common";
 import { MERGE_LEVEL, MergeMethods, type RegionFatesResponse } from "@rhea/proto";
@@ -49,7 +50,10 @@ export class StaleReplicas {
     this.#overlapping.add(regionId);
   }
 
-  /** Called once a second. Checks the `changed` regions and a few more round-robin, because losing a leader raises no event. */
+  /**
+   * Called once a second. Checks the `changed` regions and a few more round-robin, because losing a leader raises no
+   * event.
+   */
   tick(changed: readonly Region[]): void {
     const { options, orphans, level, destroyer } = this.#store;
     if (level.level < MERGE_LEVEL || options.knownStores === undefined) return;
@@ -114,7 +118,10 @@ export class StaleReplicas {
     for (const [region, now] of moved) await destroyer.destroyIfRemovedFrom(region, now);
   }
 
-  /** Whether the target's replica here has yet to apply the commit. It had the reservation on disk before that was proposed. */
+  /**
+   * Whether the target's replica here has yet to apply the commit. It had the reservation on disk before that was
+   * proposed.
+   */
   #isAwaited({ source, into }: MergeTombstone): boolean {
     const target = this.#store.regions.get(into);
     return target?.state === "live" && target.mergeState?.source.regionId === source.regionId;

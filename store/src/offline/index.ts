@@ -1,5 +1,6 @@
 /**
- * offline: what tools need to look into the directory of a store that does not run. Called by `rheactl offline`; it changes nothing there.
+ * offline: what tools need to look into the directory of a store that does not run. Called by `rheactl offline`; it
+ * changes nothing there.
  */
 export { readProcedures } from "../env-node/read-procedures.js";
 export { lockStoppedStore } from "../env-node/stopped-store.js";

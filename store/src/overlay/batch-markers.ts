@@ -1,6 +1,6 @@
 /**
- * Detects write batches that the storage engine lost silently. Batch n carries a marker that lists the regions of batches n and n - 1, so a lost batch
- * shows at startup as a gap, along with the affected regions.
+ * Detects write batches that the storage engine lost silently. Batch n carries a marker that lists the regions of
+ * batches n and n - 1, so a lost batch shows at startup as a gap, along with the affected regions.
  */
 import { BATCH_MARKER_RANGE, sequenceOfKey, batchMarkerKey } from "../format/keys.js";
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
@@ -119,7 +119,10 @@ export class BatchMarkers {
   }
 }
 
-/** Reads the markers and checks them for gaps, one by one: there may be very many. Throws CORRUPTION where one is unreadable. */
+/**
+ * Reads the markers and checks them for gaps, one by one: there may be very many. Throws CORRUPTION where one is
+ * unreadable.
+ */
 export async function openBatchMarkers(kv: KvEngine): Promise<{ markers: BatchMarkers; check: MarkerCheck }> {
   let newest: FoundMarker | undefined;
   for await (const found of read(kv, { ...BATCH_MARKER_RANGE, reverse: true }, 1)) {

@@ -1,4 +1,7 @@
-/** One layer of the overlay, the write-back buffer over the storage engine. Like a memtable, it is immutable once sealed. */
+/**
+ * One layer of the overlay, the write-back buffer over the storage engine. Like a memtable, it is immutable once
+ * sealed.
+ */
 
 export interface Layer {
   /** Keys that it writes or deletes. */

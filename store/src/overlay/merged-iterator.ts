@@ -13,7 +13,9 @@ interface LayerCursor {
 /** A slice ends here, whatever the number of its rows: the engine's slices are bounded likewise. */
 const SLICE_BYTES = 256 << 10;
 
-/** `layers`: oldest first, none of them changing any more. `engine`: a scan of the same range, begun in the same moment. */
+/**
+ * `layers`: oldest first, none of them changing any more. `engine`: a scan of the same range, begun in the same moment.
+ */
 export function mergeIterator(layers: readonly Layer[], engine: KvIterator, range: KvRange): KvIterator {
   const isReverse = range.reverse === true;
   const step = isReverse ? -1 : 1;

@@ -1,6 +1,7 @@
 /**
- * A write-back buffer over the storage engine. Applied writes are readable at once, and are flushed in the background, one atomic batch at a time,
- * together with each region's apply state. After a crash, the raft log replays what was not flushed.
+ * A write-back buffer over the storage engine. Applied writes are readable at once, and are flushed in the background,
+ * one atomic batch at a time, together with each region's apply state. After a crash, the raft log replays what was not
+ * flushed.
  *
  * For example, with `-` for a deletion:
  *
@@ -34,8 +35,8 @@ export type LocalRecord = Buffer | (() => Buffer) | undefined;
 export interface OverlayParticipant {
   readonly regionId: number;
   /**
-   * Gives the local records (apply state, sessions, descriptor) as they are now, between two entries. Called once per batch that has
-   * writes of this participant; the returned function is called when that batch is durable.
+   * Gives the local records (apply state, sessions, descriptor) as they are now, between two entries. Called once per
+   * batch that has writes of this participant; the returned function is called when that batch is durable.
    */
   collect(put: (key: string, value: LocalRecord) => void): () => void;
 }
@@ -45,7 +46,10 @@ export interface OverlayOptions {
   readonly markers: BatchMarkers;
   /** Over this many bytes {@link Overlay.isFull}; over twice as many apply has to wait. */
   readonly maxBytes: number;
-  /** How long writes gather for a batch; 0: for one event-loop iteration. The log has them meanwhile, and each batch costs an fsync. */
+  /**
+   * How long writes gather for a batch; 0: for one event-loop iteration. The log has them meanwhile, and each batch
+   * costs an fsync.
+   */
   readonly batchMs: number;
   readonly scheduler: Scheduler;
   /** Awaited between the slices in which a large batch is made. */
@@ -168,7 +172,10 @@ export class Overlay {
     this.#dirty.add(participant);
   }
 
-  /** Attributes the next batch to a region without rewriting its metadata, so that losing the batch marks the region corrupt. */
+  /**
+   * Attributes the next batch to a region without rewriting its metadata, so that losing the batch marks the region
+   * corrupt.
+   */
   attributeTo(regionId: number): void {
     this.markDirty({ regionId, collect: () => () => undefined });
   }
@@ -181,7 +188,10 @@ export class Overlay {
     this.#markers.markSplit(child, parent);
   }
 
-  /** Deletes a region's rows in a range, a slice at a time; durable when resolved. What `onSlice` puts goes into the batch of those deletions. */
+  /**
+   * Deletes a region's rows in a range, a slice at a time; durable when resolved. What `onSlice` puts goes into the
+   * batch of those deletions.
+   */
   async clearRange(regionId: number, range: KvRange, onSlice?: (rows: readonly KvEntry[]) => void): Promise<Cleared> {
     const cleared = { keys: 0, keyBytes: 0 };
     let deleted = 0;
@@ -266,7 +276,10 @@ export class Overlay {
     return done;
   }
 
-  /** Backpressure on apply: runs `apply` at once, or queues it while the buffer exceeds twice its limit or others are queued. */
+  /**
+   * Backpressure on apply: runs `apply` at once, or queues it while the buffer exceeds twice its limit or others are
+   * queued.
+   */
   whenWritable(apply: () => void | Promise<void>): void | Promise<void> {
     if (this.#waitingApplies.length === 0 && this.bytes <= 2 * this.#maxBytes) return apply();
     const run = async (): Promise<void> => {

@@ -1,4 +1,7 @@
-/** Caches the store addresses received from PD on disk, so that a store finds its peers after a restart while PD is down. */
+/**
+ * Caches the store addresses received from PD on disk, so that a store finds its peers after a restart while PD is
+ * down.
+ */
 import type { Disk, Logger } from "@rhea/common";
 import { Store, StoreState, type StoreInit } from "@rhea/proto";
 import { CacheFile } from "./cache-file.js";
@@ -56,8 +59,8 @@ export class AddressCache {
   }
 
   /**
-   * Applies updates from a PD that has lost its metadata and only relays what stores claim, possibly under reused ids. They may change a known store's
-   * addresses, but never its identity or incarnation.
+   * Applies updates from a PD that has lost its metadata and only relays what stores claim, possibly under reused ids.
+   * They may change a known store's addresses, but never its identity or incarnation.
    */
   updateUnverified(stores: readonly Store[]): void {
     const known = stores.flatMap(({ storeId, uuid, address, raftAddress, statusAddress, etcdUrl }) => {

@@ -17,7 +17,10 @@ export class CacheFile {
     this.#logger = logger;
   }
 
-  /** Hands the file's JSON to `take`. A missing file, or one at which `take` throws, only means that PD has to send the content again. */
+  /**
+   * Hands the file's JSON to `take`. A missing file, or one at which `take` throws, only means that PD has to send the
+   * content again.
+   */
   async load(take: (content: unknown) => void): Promise<void> {
     const path = `${this.#directory}/${this.#file}`;
     if ((await this.#disk.stat(path)) === undefined) return;

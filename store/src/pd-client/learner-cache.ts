@@ -1,4 +1,7 @@
-/** Caches PD's learner placement settings on disk. The store does not use them: it returns them to a PD that has lost its metadata. */
+/**
+ * Caches PD's learner placement settings on disk. The store does not use them: it returns them to a PD that has lost
+ * its metadata.
+ */
 import type { Disk, Logger } from "@rhea/common";
 import { StoreLearners } from "@rhea/proto";
 import { CacheFile } from "./cache-file.js";

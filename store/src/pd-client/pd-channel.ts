@@ -36,7 +36,10 @@ export class PdChannel {
     this.#options = options;
   }
 
-  /** Retries until PD's leader responds or `timeoutMs` passes. Throws PD's own errors at once; on timeout, UNAVAILABLE or a foreign endpoint's error. */
+  /**
+   * Retries until PD's leader responds or `timeoutMs` passes. Throws PD's own errors at once; on timeout, UNAVAILABLE
+   * or a foreign endpoint's error.
+   */
   async call<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,
@@ -63,8 +66,8 @@ export class PdChannel {
   }
 
   /**
-   * Fails over to another member if the error means that this one cannot serve, or that the address now belongs to something else. Returns false for an
-   * application error. `at` is the failover count when the call began.
+   * Fails over to another member if the error means that this one cannot serve, or that the address now belongs to
+   * something else. Returns false for an application error. `at` is the failover count when the call began.
    */
   failOver(error: RheaError, at = this.#at): boolean {
     const isElsewhere = error.code === "PD_NOT_LEADER" || error.code === "NOT_LEADER";

@@ -1,4 +1,7 @@
-/** The store's heartbeat stream to the placement driver (PD): registers, reports statistics, executes scheduling steps, and reconnects indefinitely. */
+/**
+ * The store's heartbeat stream to the placement driver (PD): registers, reports statistics, executes scheduling steps,
+ * and reconnects indefinitely.
+ */
 import {
   RheaError,
   isUnknownCall,
@@ -180,7 +183,10 @@ export class PdClient {
     return !this.#isClosed;
   }
 
-  /** Runs one stream until it ends; rejects with what ended it. A PD that has lost its metadata is also sent the stores known here. */
+  /**
+   * Runs one stream until it ends; rejects with what ended it. A PD that has lost its metadata is also sent the stores
+   * known here.
+   */
   #serve(pdHasMetadata: boolean): Promise<void> {
     const { pd, store, addresses, learners, timestamps, engine } = this.#options;
     const stream = pd.heartbeats();
@@ -311,8 +317,8 @@ export class PdClient {
   }
 
   /**
-   * Sends regions in chunks. The first carries the full-report flag, which resets PD's view. The last carries the step results, which PD checks against
-   * the regions.
+   * Sends regions in chunks. The first carries the full-report flag, which resets PD's view. The last carries the step
+   * results, which PD checks against the regions.
    */
   #send({ regions = [], stepResults = [], ...more }: Heartbeat): void {
     const header = { clusterId: this.#options.clusterId };
@@ -328,7 +334,10 @@ export class PdClient {
   }
 }
 
-/** Joins; false where PD has lost its metadata: it cannot accept the store, but must receive its reports to rebuild the metadata. */
+/**
+ * Joins; false where PD has lost its metadata: it cannot accept the store, but must receive its reports to rebuild the
+ * metadata.
+ */
 async function tryJoin(join: () => Promise<void>): Promise<boolean> {
   try {
     await join();

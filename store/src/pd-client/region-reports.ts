@@ -1,4 +1,7 @@
-/** Builds region heartbeats for the regions that this store leads: immediately on changes, often while a peer catches up, and periodically for load. */
+/**
+ * Builds region heartbeats for the regions that this store leads: immediately on changes, often while a peer catches
+ * up, and periodically for load.
+ */
 import type { Clock } from "@rhea/common";
 import { PeerRole, type Extent, type RegionStatsInit } from "@rhea/proto";
 import type { PeerStatus } from "@rhea/raft";
@@ -159,7 +162,10 @@ function sizeOf(load: RegionLoad, limit: Extent): RegionStatsInit {
   };
 }
 
-/** Which peers are silent and which lack data, as their leader sees them. `sinceMs`: how long it could have learned of them. */
+/**
+ * Which peers are silent and which lack data, as their leader sees them. `sinceMs`: how long it could have learned of
+ * them.
+ */
 function peersOf(
   progress: readonly PeerStatus[],
   self: number,

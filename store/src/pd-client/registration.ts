@@ -17,8 +17,9 @@ const PREPARING = "preparing.json";
 const BOOTSTRAP_MARKER = "cluster-has-begun";
 
 /**
- * Gets a store id for a store that has none and writes its identity. Without a cluster id it joins the cluster that answers. Throws DISK_LOST if PD knows a store of this name: then this disk
- * was lost, and continuing would mean a second vote.
+ * Gets a store id for a store that has none and writes its identity. Without a cluster id it joins the cluster that
+ * answers. Throws DISK_LOST if PD knows a store of this name: then this disk was lost, and continuing would mean a
+ * second vote.
  */
 export async function registerStore(
   pd: PdCalls,
@@ -55,7 +56,10 @@ export async function registerStore(
   });
 }
 
-/** Repeats `attempt` for as long as PD has lost its metadata: an administrator rebuilds it, and nothing is wrong with this store. */
+/**
+ * Repeats `attempt` for as long as PD has lost its metadata: an administrator rebuilds it, and nothing is wrong with
+ * this store.
+ */
 export async function whenPdHasRecords(
   pd: Pick<PdChannel, "pause">,
   attempt: () => Promise<void>,
@@ -86,8 +90,9 @@ export interface JoinOptions {
 /**
  * Registers the store and bootstraps the cluster if needed. Idempotent.
  *
- * The first region is created only after PD has recorded it, so a store that loses the race has nothing to undo. A store that has ever held or seen a
- * region never bootstraps, whatever PD says, because a second first region would overlap existing data.
+ * The first region is created only after PD has recorded it, so a store that loses the race has nothing to undo. A
+ * store that has ever held or seen a region never bootstraps, whatever PD says, because a second first region would
+ * overlap existing data.
  */
 export async function joinCluster(options: JoinOptions): Promise<void> {
   const { pd, store, clusterId, engine } = options;

@@ -1,4 +1,6 @@
-/** Carries out the steps that PD sends for regions led here. PD repeats a step until the region's report shows it done. */
+/**
+ * Carries out the steps that PD sends for regions led here. PD repeats a step until the region's report shows it done.
+ */
 import { RheaError, fromLatin1, type Logger, errorToWire } from "@rhea/common";
 import { StepKind, childrenFor, type OperationStep, type SplitChild, type StepResultInit } from "@rhea/proto";
 import type { RegionHandle } from "../base/api.js";
@@ -90,7 +92,10 @@ export class StepExecutor {
     }
   }
 
-  /** A split's children with their keys. Where the store chooses those, it makes no more children than the rows call for now. */
+  /**
+   * A split's children with their keys. Where the store chooses those, it makes no more children than the rows call for
+   * now.
+   */
   async #childrenOf(step: OperationStep): Promise<SplitChild[]> {
     const children: SplitChild[] = [step, ...step.furtherChildren];
     const region = this.#engine.internal(step.regionId);

@@ -9,7 +9,10 @@ const MIN_INDEX_BYTES = 256 << 10;
 
 const wireBytes = (bytes: number): number => (bytes <= Number.MAX_SAFE_INTEGER ? Math.max(0, Math.round(bytes)) : 0);
 
-/** Returns a function that takes a sample, given the time since the last one. `activeMs` is the event loop's total busy time. */
+/**
+ * Returns a function that takes a sample, given the time since the last one. `activeMs` is the event loop's total busy
+ * time.
+ */
 export function createPressureMeasure(
   engine: StoreEngineCore,
   activeMs: () => number = () => 0,

@@ -1,4 +1,7 @@
-/** Caches the high-water mark of PD's timestamp oracle on disk. The store does not use it: it returns it to a PD whose metadata is lost or stale. */
+/**
+ * Caches the high-water mark of PD's timestamp oracle on disk. The store does not use it: it returns it to a PD whose
+ * metadata is lost or stale.
+ */
 import type { Disk, Logger } from "@rhea/common";
 import { CacheFile } from "./cache-file.js";
 

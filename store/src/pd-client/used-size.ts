@@ -8,8 +8,8 @@ const DELAY_MS_PER_FILE = 5;
 const MAX_DEPTH = 6;
 
 /**
- * Makes the function that says how many bytes the data directory and the log have. It never waits for the disk, as a heartbeat must not: it gives what
- * the last scan found, and begins the next.
+ * Makes the function that says how many bytes the data directory and the log have. It never waits for the disk, as a
+ * heartbeat must not: it gives what the last scan found, and begins the next.
  */
 export function watchUsedSize(
   { disk, clock }: { readonly disk: Disk; readonly clock: Clock },

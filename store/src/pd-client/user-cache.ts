@@ -25,7 +25,10 @@ export class UserCache {
     return this.#file.load((users) => this.#take(users as User[]));
   }
 
-  /** The users' tenants. The controller holds tenants weakly, so this keeps their weights and counters between connections. */
+  /**
+   * The users' tenants. The controller holds tenants weakly, so this keeps their weights and counters between
+   * connections.
+   */
   get tenants(): readonly Tenant[] {
     return this.#tenants;
   }

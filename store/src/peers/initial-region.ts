@@ -1,4 +1,6 @@
-/** Builds the initial state of a bootstrap region, which is identical on all its stores, and of an uninitialized peer. */
+/**
+ * Builds the initial state of a bootstrap region, which is identical on all its stores, and of an uninitialized peer.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import { EMPTY_CONF_STATE } from "@rhea/raft/core";

@@ -1,6 +1,6 @@
 /**
- * Destroys local peers (region replicas) safely: confirms the removal with a quorum, writes the tombstone, deletes the metadata, and retains the data
- * (docs/internals/data-safety.md).
+ * Destroys local peers (region replicas) safely: confirms the removal with a quorum, writes the tombstone, deletes the
+ * metadata, and retains the data (docs/internals/data-safety.md).
  */
 import { RheaError, sleep } from "@rhea/common";
 import type { RaftHost, RaftLog } from "@rhea/raft";
@@ -51,8 +51,8 @@ export class PeerDestroyer {
   }
 
   /**
-   * Handles a peer that overlaps a newer region. If it was removed while this store was down, it never learns of the split and blocks the new region's
-   * replica. So its quorum is queried now, without waiting for PD.
+   * Handles a peer that overlaps a newer region. If it was removed while this store was down, it never learns of the
+   * split and blocks the new region's replica. So its quorum is queried now, without waiting for PD.
    */
   async destroyIfOutdated(region: Region): Promise<void> {
     if (this.#checking.has(region)) return;
@@ -66,7 +66,10 @@ export class PeerDestroyer {
     this.#checking.delete(region);
   }
 
-  /** Destroys a peer that was reported as removed, once a quorum confirms it. An uninitialized peer needs no confirmation. */
+  /**
+   * Destroys a peer that was reported as removed, once a quorum confirms it. An uninitialized peer needs no
+   * confirmation.
+   */
   async destroyIfRemoved(region: Region, epoch: Epoch, stores: readonly number[]): Promise<boolean> {
     const confirmed = this.isUninitialized(region) ? epoch : await this.#store.retention.confirmRemoval(region, stores);
     if (confirmed === undefined) return false;
@@ -74,7 +77,10 @@ export class PeerDestroyer {
     return true;
   }
 
-  /** Destroys a peer if a quorum confirms its removal. `now`: its region as another store has it, with other keys than it knows of. */
+  /**
+   * Destroys a peer if a quorum confirms its removal. `now`: its region as another store has it, with other keys than
+   * it knows of.
+   */
   async destroyIfRemovedFrom(region: Region, { start, end, peers }: RegionDescriptor): Promise<void> {
     const { regionId, peerId, hasLeft, state } = region;
     const descriptor = { ...region.descriptor, start, end, peers };
@@ -97,11 +103,15 @@ export class PeerDestroyer {
   /** Destroys a replica that a forced recovery did not choose. `epoch`: of the region that takes its keys. */
   async discard(region: Region, { confVer }: Epoch): Promise<void> {
     const epoch = { ...region.descriptor.epoch, confVer };
-    // Data from before a reset is retained until it is dropped. With the new confVer it expires once a quorum holds the range.
+    // Data from before a reset is retained until it is dropped. With the new confVer it expires once a quorum holds the
+    // range.
     await this.#destroy(region, epoch, epoch);
   }
 
-  /** Destroys the group of a source that its target has taken over, once that is durable: until then a restart needs it. `finishMerges` does it after a crash. */
+  /**
+   * Destroys the group of a source that its target has taken over, once that is durable: until then a restart needs it.
+   * `finishMerges` does it after a crash.
+   */
   async destroyMergeSource({ regionId, descriptor }: Region): Promise<void> {
     const { overlay, options } = this.#store;
     const sessions = sessionRange(regionId);
@@ -123,8 +133,8 @@ export class PeerDestroyer {
   }
 
   /**
-   * Handles a peer that has applied its own removal. It keeps voting for a while, because other members may still use the old configuration. PD's
-   * embedded engine knows no other stores to query, and destroys it at once.
+   * Handles a peer that has applied its own removal. It keeps voting for a while, because other members may still use
+   * the old configuration. PD's embedded engine knows no other stores to query, and destroys it at once.
    */
   leave(region: Region): void {
     const { env, knownStores } = this.#store.options;
@@ -153,7 +163,10 @@ export class PeerDestroyer {
     work.catch((error: unknown) => this.#store.fatal(RheaError.from(error)));
   }
 
-  /** etcd's clients cannot repeat a write, and only the replica that has proposed it will know its outcome. A confirmed removal holds permanently. */
+  /**
+   * etcd's clients cannot repeat a write, and only the replica that has proposed it will know its outcome. A confirmed
+   * removal holds permanently.
+   */
   async #destroyAfterDrain(region: Region, epoch: Epoch): Promise<void> {
     const { limitMs, pollMs } = DRAIN;
     for (let ms = 0; ms < limitMs && region.context.keyspaces.hasPinnedCalls(region); ms += pollMs)
@@ -195,7 +208,10 @@ export class PeerDestroyer {
     await this.#store.log.append([{ kind: "destroyed", groupId: regionId, peerId, confVer, version }]);
   }
 
-  /** Deletes the peer's metadata. `data` says what its range holds: data that it served, a snapshot that was just installed, or nothing. */
+  /**
+   * Deletes the peer's metadata. `data` says what its range holds: data that it served, a snapshot that was just
+   * installed, or nothing.
+   */
   async forget(region: Region, data: "own" | "installed" | "none"): Promise<void> {
     const { overlay, options } = this.#store;
     const { regionId } = region;

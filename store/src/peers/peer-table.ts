@@ -1,4 +1,7 @@
-/** The peers (region replicas) on one store, by region id and by key range. The engine and its background tasks share one table. */
+/**
+ * The peers (region replicas) on one store, by region id and by key range. The engine and its background tasks share
+ * one table.
+ */
 import type { RegionFault, RegionHandle } from "../base/api.js";
 import { RangeIndex } from "../base/range-index.js";
 import type { LoadCounts } from "../region/load.js";

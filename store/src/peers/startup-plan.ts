@@ -1,4 +1,7 @@
-/** Crash recovery at startup: compares the region records with the raft log and decides what to do with each group. Pure. */
+/**
+ * Crash recovery at startup: compares the region records with the raft log and decides what to do with each group.
+ * Pure.
+ */
 import { RheaError } from "@rhea/common";
 import { Command, CommandKind } from "@rhea/proto";
 import type { GroupLog as WholeLog } from "@rhea/raft";
@@ -96,7 +99,10 @@ function planStored(stored: StoredRegion, log: GroupLog | undefined, markers: Ma
   return { kind: "start", stored, unfinished: unfinishedWork(stored.applied.index, log) };
 }
 
-/** A snapshot that was being installed, or a deletion that is the next entry: both change the engine step by step, before the applied index moves. */
+/**
+ * A snapshot that was being installed, or a deletion that is the next entry: both change the engine step by step,
+ * before the applied index moves.
+ */
 function unfinishedWork(applied: number, log: GroupLog): Region["unfinished"] {
   if (log.pendingInstall !== undefined && applied < log.pendingInstall.index) return "snapshot";
   if (applied < log.truncatedIndex || applied >= log.lastIndex) return undefined;

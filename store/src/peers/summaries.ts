@@ -18,7 +18,10 @@ export function sumLoads(base: LoadCounts, regions: Iterable<Region | undefined>
   return sum;
 }
 
-/** Why a store is busy: it is short of disk space, its log's disk does not answer, or its key-value engine cannot keep up. */
+/**
+ * Why a store is busy: it is short of disk space, its log's disk does not answer, or its key-value engine cannot keep
+ * up.
+ */
 export const BUSY_REASONS = ["disk_space", "disk_stalled", "engine_behind"] as const;
 export type BusyReason = (typeof BUSY_REASONS)[number];
 

@@ -1,6 +1,7 @@
 /**
- * The allowlist of JavaScript built-ins for stored procedures, and their cost in steps. It has only what the language specifies exactly and Node 20
- * supports: no clock, randomness, locale, Unicode tables or approximated math. Changing the list or a cost needs a feature level.
+ * The allowlist of JavaScript built-ins for stored procedures, and their cost in steps. It has only what the language
+ * specifies exactly and Node 20 supports: no clock, randomness, locale, Unicode tables or approximated math. Changing
+ * the list or a cost needs a feature level.
  */
 import { CHAR, ITEM, PLAIN_CHAR, isObject, lengthOf, type Meter } from "./meter.js";
 
@@ -40,7 +41,10 @@ const listing: Cost = (meter, call, self, args) => {
   return linear(meter, call, self, args);
 };
 
-/** A search for a short string is charged afterwards, by the distance scanned, so that a loop over the lines of a value stays cheap. */
+/**
+ * A search for a short string is charged afterwards, by the distance scanned, so that a loop over the lines of a value
+ * stays cheap.
+ */
 const indexOf: Cost = (meter, call, self, args) => {
   const [wanted, from = 0] = args;
   if (typeof self !== "string" || typeof wanted !== "string" || wanted.length > SHORT_TEXT || typeof from !== "number")

@@ -1,8 +1,9 @@
 /**
- * Compiles a stored procedure: instruments its JavaScript to count steps, and rejects known nondeterministic constructs.
+ * Compiles a stored procedure: instruments its JavaScript to count steps, and rejects known nondeterministic
+ * constructs.
  *
- * Warning: every replica runs the code, and the sandbox does not guarantee determinism. A procedure that escapes it can make replicas diverge
- * (docs/internals/procedures.md#known-limits).
+ * Warning: every replica runs the code, and the sandbox does not guarantee determinism. A procedure that escapes it can
+ * make replicas diverge (docs/internals/procedures.md#known-limits).
  */
 import { createHash } from "node:crypto";
 import { createRequire } from "node:module";

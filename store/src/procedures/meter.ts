@@ -1,4 +1,7 @@
-/** Meters a stored procedure's work in steps instead of time, so that replicas abort it at the same point. Changing a constant needs a feature level. */
+/**
+ * Meters a stored procedure's work in steps instead of time, so that replicas abort it at the same point. Changing a
+ * constant needs a feature level.
+ */
 import { types } from "node:util";
 import { PROCEDURE_LIMITS } from "@rhea/proto";
 
@@ -77,7 +80,10 @@ export class Meter {
     this.spend(lengthOf(value) * (typeof value === "string" ? CHAR : ITEM));
   }
 
-  /** Charges for all that is in a value. Built-in functions recurse, and where their stack ends differs between machines. */
+  /**
+   * Charges for all that is in a value. Built-in functions recurse, and where their stack ends differs between
+   * machines.
+   */
   chargeDeepScan(value: unknown, depth = 0): void {
     this.spend(1 + (typeof value === "string" ? value.length * CHAR : 0));
     if (!isObject(value)) return;

@@ -1,13 +1,17 @@
 /**
- * The registry of this store's stored procedures. Before a call is proposed, it checks that the region's other stores have the same code, so that a name
- * and version mean the same under every leader. Apply does not use it, because entries carry their code.
+ * The registry of this store's stored procedures. Before a call is proposed, it checks that the region's other stores
+ * have the same code, so that a name and version mean the same under every leader. Apply does not use it, because
+ * entries carry their code.
  */
 import { RheaError, callOnce, type RpcServer } from "@rhea/common";
 import { PeerRole, VerifyMethods, type Command, type ProcedureDigest, type ProcedureName } from "@rhea/proto";
 import type { StoreEngineOptions, Procedure } from "../base/api.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 
-/** While calls come, a store is asked again after this long. They wait for its response if the last one is older than {@link FRESH_MS}. */
+/**
+ * While calls come, a store is asked again after this long. They wait for its response if the last one is older than
+ * {@link FRESH_MS}.
+ */
 const REFRESH_MS = 2_000;
 const FRESH_MS = 3_000;
 const RESPONSE_TIMEOUT_MS = 1_000;
@@ -60,8 +64,9 @@ export class Procedures {
   }
 
   /**
-   * Why a call may not enter the region's log: PROCEDURE_NOT_FOUND, or SERVER_BUSY while stores are asked. A store that is down counts with its last response.
-   * One that has never responded blocks nothing, provided that most voters have the same code.
+   * Why a call may not enter the region's log: PROCEDURE_NOT_FOUND, or SERVER_BUSY while stores are asked. A store that
+   * is down counts with its last response. One that has never responded blocks nothing, provided that most voters have
+   * the same code.
    */
   refusal(called: ProcedureName, { regionId, peers }: RegionDescriptor): RheaError | undefined {
     const notFound = (storeId: number, what: string, advice: string): RheaError => {

@@ -1,6 +1,6 @@
 /**
- * The sandbox for stored procedures: a `node:vm` context with a few frozen built-ins, so that calls share no state. It is no security boundary, and code
- * that escapes its limits can make replicas diverge.
+ * The sandbox for stored procedures: a `node:vm` context with a few frozen built-ins, so that calls share no state. It
+ * is no security boundary, and code that escapes its limits can make replicas diverge.
  */
 import { createContext, runInContext } from "node:vm";
 import { CONSTRUCTORS, PROPERTIES, type Cost } from "./built-ins.js";

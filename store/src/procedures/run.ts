@@ -1,6 +1,6 @@
 /**
- * Runs one stored procedure call: maps code, rows and arguments to writes and a result. Error messages are cached in client sessions, so their wording
- * is replicated state.
+ * Runs one stored procedure call: maps code, rows and arguments to writes and a result. Error messages are cached in
+ * client sessions, so their wording is replicated state.
  */
 import { isUtf8 } from "node:buffer";
 import { asBuffer, fromLatin1 } from "@rhea/common";

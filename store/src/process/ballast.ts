@@ -1,13 +1,16 @@
 /**
- * A ballast file, as in CockroachDB, reserves disk space for the next start. LevelDB must write before it can serve or delete anything, so a store on a
- * full volume could otherwise never restart.
+ * A ballast file, as in CockroachDB, reserves disk space for the next start. LevelDB must write before it can serve or
+ * delete anything, so a store on a full volume could otherwise never restart.
  */
 import type { Disk, Rng, Scheduler, TimerHandle } from "@rhea/common";
 
 const NAME = "room-to-start";
 /** The largest fraction of the volume that the ballast takes. */
 const VOLUME_RATIO = 1 / 16;
-/** Enough for one start. A store that is low on space rewrites the ballast before serving, so it must not grow with the reserve. */
+/**
+ * Enough for one start. A store that is low on space rewrites the ballast before serving, so it must not grow with the
+ * reserve.
+ */
 const MAX_BYTES = 128 << 20;
 /** Written and made durable piece by piece, so that the log's own syncs do not wait long. */
 const PIECE_BYTES = 1 << 20;
@@ -57,8 +60,8 @@ export class Ballast {
   }
 
   /**
-   * Grows the file towards its target, never beyond the space left free, and by at most `maxBytes` if space is ample. Returns whether it is still too
-   * small.
+   * Grows the file towards its target, never beyond the space left free, and by at most `maxBytes` if space is ample.
+   * Returns whether it is still too small.
    */
   grow(maxBytes = Infinity): Promise<boolean> {
     // A failure is harmless: the next poll retries.

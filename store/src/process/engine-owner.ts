@@ -1,4 +1,7 @@
-/** Marks the engine's directory with its store's UUID. Similar clusters have the same ids, so a swapped directory would otherwise go unnoticed. */
+/**
+ * Marks the engine's directory with its store's UUID. Similar clusters have the same ids, so a swapped directory would
+ * otherwise go unnoticed.
+ */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 
 const FILE = "OWNER";

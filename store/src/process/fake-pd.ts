@@ -1,4 +1,7 @@
-/** Parses the `fakePd` file: a static list of stores and regions that replaces the placement driver, for embedding and tests. Nothing is scheduled. */
+/**
+ * Parses the `fakePd` file: a static list of stores and regions that replaces the placement driver, for embedding and
+ * tests. Nothing is scheduled.
+ */
 import { RheaError } from "@rhea/common";
 import type { InitialRegion } from "../base/api.js";
 
@@ -15,7 +18,10 @@ export interface FakePd {
   readonly regions: readonly InitialRegion[];
   /** `new`: a store without identity makes it and writes the first state. `existing`: such a store lost its disk. */
   readonly initialState: "new" | "existing";
-  /** A level that every store is known to support: it is in effect before a port opens. Not in the file. Default: the stores are asked. */
+  /**
+   * A level that every store is known to support: it is in effect before a port opens. Not in the file. Default: the
+   * stores are asked.
+   */
   readonly featureLevel?: number;
 }
 

@@ -1,4 +1,7 @@
-/** Raises the feature level (the cluster version) in a static cluster without PD, by polling the other stores for the level that they support. */
+/**
+ * Raises the feature level (the cluster version) in a static cluster without PD, by polling the other stores for the
+ * level that they support.
+ */
 import { callOnce, type Net, type Scheduler } from "@rhea/common";
 import { FEATURE_LEVEL, KvMethods } from "@rhea/proto";
 import type { StoreEngine } from "../base/api.js";
@@ -17,8 +20,9 @@ const ROUND_MS = 1_000;
 const CALL_MS = 1_000;
 
 /**
- * Asks every other store until all that are listed run and support this build's level, then raises the engine's. One that is down or older
- * holds it back: a rolling upgrade writes nothing new before its last store is up. Returns how to stop.
+ * Asks every other store until all that are listed run and support this build's level, then raises the engine's. One
+ * that is down or older holds it back: a rolling upgrade writes nothing new before its last store is up. Returns how to
+ * stop.
  */
 export function startFeatureLevelPoll(options: FeatureLevelPollOptions): () => void {
   const { scheduler, engine, stores } = options;

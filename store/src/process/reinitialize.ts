@@ -1,4 +1,7 @@
-/** Handles a stale disk, such as a restored volume snapshot: asks PD for permission to reinitialize as an empty store with a new id. */
+/**
+ * Handles a stale disk, such as a restored volume snapshot: asks PD for permission to reinitialize as an empty store
+ * with a new id.
+ */
 import { ERROR_CODES, RheaError, rateLimitedLogger } from "@rhea/common";
 import { PdMethods, type StoreInit } from "@rhea/proto";
 import type { Identity, IdentityDirectories } from "@rhea/raft";

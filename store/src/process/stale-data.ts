@@ -1,6 +1,6 @@
 /**
- * Moves a stale (rolled-back) disk's data into subdirectories when a store reinitializes, and deletes it after a delay. A progress file makes the move
- * resumable after a crash.
+ * Moves a stale (rolled-back) disk's data into subdirectories when a store reinitializes, and deletes it after a delay.
+ * A progress file makes the move resumable after a crash.
  */
 import { readWholeFile, RheaError, replaceFile, type Disk, type Logger, type Scheduler } from "@rhea/common";
 import { verifyIdentity, type Identity, type IdentityDirectories } from "@rhea/raft";
@@ -24,8 +24,8 @@ interface Progress {
 }
 
 /**
- * Moves everything in a store's directories aside: its next start finds them empty. Nothing may be open there. Throws DISK_LOST where the directories are not
- * those of `identity` any more: another process has taken them.
+ * Moves everything in a store's directories aside: its next start finds them empty. Nothing may be open there. Throws
+ * DISK_LOST where the directories are not those of `identity` any more: another process has taken them.
  */
 export async function setAside(directories: IdentityDirectories, identity: Identity, isPinned: boolean): Promise<void> {
   const mismatch = await verifyIdentity(directories, identity);
@@ -65,7 +65,8 @@ export async function removeProgressFile({ disk, dataDirectory }: IdentityDirect
 }
 
 /**
- * Deletes what was set aside once this process has run for `keepMs`, or as soon as the disk is short of space. Closing cancels the timer.
+ * Deletes what was set aside once this process has run for `keepMs`, or as soon as the disk is short of space. Closing
+ * cancels the timer.
  */
 export async function deleteStaleDataLater(options: {
   readonly directories: IdentityDirectories;

@@ -1,4 +1,7 @@
-/** Starts a store in order (identity, engine, services, PD client) and closes it in reverse. The Node entry point and the simulator call it. */
+/**
+ * Starts a store in order (identity, engine, services, PD client) and closes it in reverse. The Node entry point and
+ * the simulator call it.
+ */
 import { RheaError, openMemberPorts, rateLimitedLogger, withClosers, type Closers, type Disk } from "@rhea/common";
 import { FEATURE_LEVEL, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
@@ -62,7 +65,9 @@ export interface StoreDependencies {
   readonly onPhase?: (phase: string) => void;
   /** The process must stop with this error's exit code, at once. */
   readonly onFatal: (error: RheaError) => void;
-  /** The store entered or left recovery mode, and must be abandoned and started again. Absent: it cannot be recovered. */
+  /**
+   * The store entered or left recovery mode, and must be abandoned and started again. Absent: it cannot be recovered.
+   */
   readonly onRestart?: () => void;
   /** What the configuration has no key for; for the simulator. */
   readonly engine?: Pick<StoreEngineOptions, "observer" | "raft">;

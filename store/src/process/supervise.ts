@@ -12,7 +12,10 @@ interface SupervisorDependencies extends Omit<StoreDependencies, "onRestart"> {
   readonly onRunning: (store: RunningStore | undefined) => void;
 }
 
-/** Resolves after an orderly shutdown. Throws what `startStore` throws, and STALE_IDENTITY if somebody else must replace the store. */
+/**
+ * Resolves after an orderly shutdown. Throws what `startStore` throws, and STALE_IDENTITY if somebody else must replace
+ * the store.
+ */
 export async function superviseStore(initial: StoreConfig, dependencies: SupervisorDependencies): Promise<void> {
   const { env, shutdown, fakePd, onRunning, onFatal } = dependencies;
   const signal = { isStopped: false };

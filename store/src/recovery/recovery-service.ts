@@ -1,6 +1,6 @@
 /**
- * The RPCs behind `rheactl recover`, the unsafe recovery after quorum loss. They work while the store serves, was rejected as stale, or is in recovery
- * mode.
+ * The RPCs behind `rheactl recover`, the unsafe recovery after quorum loss. They work while the store serves, was
+ * rejected as stale, or is in recovery mode.
  */
 import { RheaError, type RpcServer } from "@rhea/common";
 import {

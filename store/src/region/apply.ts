@@ -43,7 +43,10 @@ import { writeRevision, type Row } from "./write-revision.js";
 import { applyQuarantine, applyVerify } from "./verify/apply-verify.js";
 import { deferOrReject, unlockedRows } from "./transactions/apply-guards.js";
 
-/** From this feature level on, apply rejects a command whose key is outside the region. Older entries are checked by epoch version only. */
+/**
+ * From this feature level on, apply rejects a command whose key is outside the region. Older entries are checked by
+ * epoch version only.
+ */
 const KEY_CHECK_LEVEL = 2;
 /** Limit on the bytes of cached results that one entry returns for duplicate commands. */
 const REPEATED_BYTES = 2 << 20;
@@ -69,8 +72,9 @@ interface ReadEntry {
 }
 
 /**
- * Applies entries in order. Returns a promise if an entry is slow or the time slice is used up; later entries wait for it. If apply stops early (an
- * error, or the peer was destroyed), local proposers of the remaining entries get an unknown outcome, because other replicas may apply them.
+ * Applies entries in order. Returns a promise if an entry is slow or the time slice is used up; later entries wait for
+ * it. If apply stops early (an error, or the peer was destroyed), local proposers of the remaining entries get an
+ * unknown outcome, because other replicas may apply them.
  */
 export function applyEntries(region: Region, entries: readonly CommittedEntry[], from = 0): void | Promise<void> {
   const { clock, scheduler } = region.context.env;
@@ -120,7 +124,8 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   const { epoch, timestamp, applications: entryCommands } = readEntry(region, entry, proposed);
   if (proposed !== undefined) region.proposals.settle(proposed, true);
   const first = entryCommands[0];
-  // A frozen merge source must not change, not even its clock: its replicas are at different applied indexes when the merge commits.
+  // A frozen merge source must not change, not even its clock: its replicas are at different applied indexes when the
+  // merge commits.
   if (!region.isFrozen) region.time.advance(timestamp, proposed !== undefined);
   else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK) {
     proposed?.fail(frozenError(region));
@@ -152,7 +157,10 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   done();
 }
 
-/** Prefetches the values that the commands read, then calls `then`. Throws VERSION_UNSUPPORTED or CORRUPTION before anything has changed. */
+/**
+ * Prefetches the values that the commands read, then calls `then`. Throws VERSION_UNSUPPORTED or CORRUPTION before
+ * anything has changed.
+ */
 function withView(
   region: Region,
   entry: CommittedEntry,
@@ -296,7 +304,9 @@ function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
   return entries.length > ENTRY_KEYS || data.length > LONG_STEP_BYTES;
 }
 
-/** Encodes a large command's rows in chunks, yielding to the event loop between them, then publishes them atomically. */
+/**
+ * Encodes a large command's rows in chunks, yielding to the event loop between them, then publishes them atomically.
+ */
 async function applyInSteps(
   region: Region,
   entry: CommittedEntry,
@@ -326,7 +336,10 @@ async function applyInSteps(
   region.advance(entry.index, entry.term);
 }
 
-/** Responds to a retry with the cached result. `repeated` counts the bytes returned this way; it is leader-local and affects no state. */
+/**
+ * Responds to a retry with the cached result. `repeated` counts the bytes returned this way; it is leader-local and
+ * affects no state.
+ */
 function respondFromSession(
   region: Region,
   { command, user, pending }: EntryCommand,

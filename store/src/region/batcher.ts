@@ -1,12 +1,15 @@
 /**
- * Adaptive batching of raft proposals and ReadIndex requests. A raft round costs as much as dozens of operations, so the next batch accumulates while
- * one is in flight. The wait is capped at the estimated CPU time of the batch in flight, so batches overlap if the network, a disk or a region is slow.
- * A single small round delays nothing.
+ * Adaptive batching of raft proposals and ReadIndex requests. A raft round costs as much as dozens of operations, so
+ * the next batch accumulates while one is in flight. The wait is capped at the estimated CPU time of the batch in
+ * flight, so batches overlap if the network, a disk or a region is slow. A single small round delays nothing.
  */
 import type { Scheduler, TimerHandle } from "@rhea/common";
 
 const COST_MS = { round: 0.5, operation: 0.05, max: 10 } as const;
-/** etcd clients do not batch, so their writes trickle in, and only a longer wait makes large entries. One write stays below `MIN_WAIT_MS`, so nothing waits behind it. */
+/**
+ * etcd clients do not batch, so their writes trickle in, and only a longer wait makes large entries. One write stays
+ * below `MIN_WAIT_MS`, so nothing waits behind it.
+ */
 const KEYSPACE_COST_MS = { round: 0, operation: 0.9, max: 20 } as const;
 /** Timers cannot wait less than 1 ms. */
 const MIN_WAIT_MS = 1;
@@ -40,12 +43,18 @@ export class Batcher {
     this.#parent = parent;
   }
 
-  /** Separate batching for one keyspace, so that it waits for no other tenant's batch and delays none. A pause of this object applies to it too. */
+  /**
+   * Separate batching for one keyspace, so that it waits for no other tenant's batch and delays none. A pause of this
+   * object applies to it too.
+   */
   forKeyspace(): Batcher {
     return new Batcher(this.#scheduler, this);
   }
 
-  /** Runs the task with the next batch, once however often it is asked for; at the end of this event-loop iteration at the earliest. */
+  /**
+   * Runs the task with the next batch, once however often it is asked for; at the end of this event-loop iteration at
+   * the earliest.
+   */
   schedule(task: BatchTask): void {
     this.#tasks.add(task);
     if (this.#timer === undefined) this.#runSoon();

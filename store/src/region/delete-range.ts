@@ -1,4 +1,7 @@
-/** Applies a range deletion. A small range is an ordinary write; a large one is deleted in batches while the region's other work waits. */
+/**
+ * Applies a range deletion. A small range is an ordinary write; a large one is deleted in batches while the region's
+ * other work waits.
+ */
 import { toLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { DATA, namespaceRange } from "../format/keys.js";
@@ -12,7 +15,10 @@ const FEW_BYTES = 256 << 10;
 /** A scan that takes this long is charged to its user. */
 const SLOW_MS = 50;
 
-/** Resolves to a function that publishes the deletion as the next revision. Call it synchronously with advancing the applied index. Throws CORRUPTION. */
+/**
+ * Resolves to a function that publishes the deletion as the next revision. Call it synchronously with advancing the
+ * applied index. Throws CORRUPTION.
+ */
 export async function deleteRange(
   region: Region,
   { key, endKey }: Command,
@@ -36,7 +42,8 @@ export async function deleteRange(
     for (const row of few) before?.add(row);
     const rows = few.map((row) => ({ key: row.key, envelope: undefined }));
     return () => {
-      // A state loaded from disk or a snapshot may already lack rows that its next entry deletes, so backups need the whole range.
+      // A state loaded from disk or a snapshot may already lack rows that its next entry deletes, so backups need the
+      // whole range.
       const { changedKeys, revision } = region;
       const isFirstTracked = changedKeys.history(revision).fromRevision === revision;
       writeRevision(region, rows);

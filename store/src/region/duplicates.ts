@@ -36,7 +36,10 @@ export function responseToDuplicate(
   }
 }
 
-/** Rejects a command dated far in the future before it is proposed. Evicting its session would raise the user's watermark past all valid commands. */
+/**
+ * Rejects a command dated far in the future before it is proposed. Evicting its session would raise the user's
+ * watermark past all valid commands.
+ */
 export function checkIssuedAt(region: RegionView, command: Command, user: number): RheaError | undefined {
   if (command.issuedAt <= region.time.timestamp + MAX_AHEAD_MS) return undefined;
   const issueAt = timeToIssueAt(region, user);

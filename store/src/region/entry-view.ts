@@ -1,4 +1,7 @@
-/** Prefetches and caches the values that one raft entry's commands read, and limits their total size. Deterministic across replicas. */
+/**
+ * Prefetches and caches the values that one raft entry's commands read, and limits their total size. Deterministic
+ * across replicas.
+ */
 import { TRANSACTION_LIMITS, type Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { eachInSlices } from "../base/time-slices.js";
@@ -8,7 +11,10 @@ import type { View } from "./commands/decision.js";
 import { ruleOf } from "./commands/table.js";
 import { isRevisionCheck } from "./transactions/operations.js";
 
-/** From this feature level on, an entry stops reading after MAX_BYTES read or returned: a thousand small commands could each read 6 MiB. */
+/**
+ * From this feature level on, an entry stops reading after MAX_BYTES read or returned: a thousand small commands could
+ * each read 6 MiB.
+ */
 const BOUNDS_READS = 3;
 const MAX_BYTES = 2 << 20;
 
@@ -38,8 +44,8 @@ export class EntryView {
   }
 
   /**
-   * Prefetches the commands' keys in key order, yielding if that is slow. Undefined commands were already rejected. All reads precede all writes, so a
-   * read error never leaves an entry half applied. Throws CORRUPTION.
+   * Prefetches the commands' keys in key order, yielding if that is slow. Undefined commands were already rejected. All
+   * reads precede all writes, so a read error never leaves an entry half applied. Throws CORRUPTION.
    */
   readAhead(
     env: StoreEnvironment,

@@ -1,4 +1,7 @@
-/** Routing errors, like TiKV's region errors. They carry the current regions or leader so that the client can update its route cache. */
+/**
+ * Routing errors, like TiKV's region errors. They carry the current regions or leader so that the client can update its
+ * route cache.
+ */
 import { RheaError, fromLatin1, type RegionDetail } from "@rhea/common";
 import { descriptorToProto, type Epoch } from "../format/descriptor.js";
 import type { MergeState } from "../format/merge-state.js";
@@ -33,7 +36,10 @@ export function notServedError({ regionId, context }: RegionView): RheaError {
   return new RheaError("REGION_NOT_FOUND", message, { details: { regionId } });
 }
 
-/** The error that a frozen merge source returns. Clients try its other replicas, of which one may know the merged region already. */
+/**
+ * The error that a frozen merge source returns. Clients try its other replicas, of which one may know the merged region
+ * already.
+ */
 export function frozenError({ regionId }: RegionView): RheaError {
   return new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId} is being merged into its neighbour; retry`, {
     details: { regionId },
@@ -56,7 +62,10 @@ export function notLeaderError(region: RegionView): RheaError {
   });
 }
 
-/** Turns a failure of this peer into a retryable error, because another replica may be able to serve. Errors that clients already handle pass through. */
+/**
+ * Turns a failure of this peer into a retryable error, because another replica may be able to serve. Errors that
+ * clients already handle pass through.
+ */
 export function peerError(region: RegionView, failure: RheaError): RheaError {
   if (failure.code === "NOT_LEADER") return withHint(region, failure);
   if (failure.retryable || failure.code === "CORRUPTION" || failure.code === "DISK_FAILED") return failure;

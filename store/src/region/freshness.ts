@@ -1,12 +1,14 @@
 /**
  * How old a replica's state is at most, for reads with `maxStalenessMs`.
  *
- * When a ReadIndex round that began at time T has been served, the replica holds every write to its keys that was acknowledged before T, and it only
- * moves forward from there, by entries or by a snapshot. A read that arrives at most `maxStalenessMs` after T was called no later than that, so it
- * may be answered at once. Both times are of this process's monotonic clock.
+ * When a ReadIndex round that began at time T has been served, the replica holds every write to its keys that was
+ * acknowledged before T, and it only moves forward from there, by entries or by a snapshot. A read that arrives at most
+ * `maxStalenessMs` after T was called no later than that, so it may be answered at once. Both times are of this
+ * process's monotonic clock.
  *
- * A split before T is applied by then, so its keys are refused here; writes to the child of a later one come after T. The child begins without a
- * round, as does every replica after a restart. A merge brings all of its source's writes with it, and later ones are in this region's log.
+ * A split before T is applied by then, so its keys are refused here; writes to the child of a later one come after T.
+ * The child begins without a round, as does every replica after a restart. A merge brings all of its source's writes
+ * with it, and later ones are in this region's log.
  */
 import type { Clock } from "@rhea/common";
 

@@ -1,6 +1,6 @@
 /**
- * Load-based splitting: finds replicas that stay hot and the key that halves their load (docs/internals/regions.md). One store-wide countdown picks the
- * samples, so an operation costs a subtraction and an idle region costs nothing.
+ * Load-based splitting: finds replicas that stay hot and the key that halves their load (docs/internals/regions.md).
+ * One store-wide countdown picks the samples, so an operation costs a subtraction and an idle region costs nothing.
  */
 import { fromLatin1, type Clock } from "@rhea/common";
 import { loadOf, type HotRangeInit } from "@rhea/proto";
@@ -60,7 +60,9 @@ export class HotRanges {
     if ((this.#untilSample -= loadOf(1, bytes)) <= 0) this.#sample(region, key);
   }
 
-  /** Ends the window if its time is over, and gives the ranges that a split would help. Call it a few times a second. */
+  /**
+   * Ends the window if its time is over, and gives the ranges that a split would help. Call it a few times a second.
+   */
   take(): HotRangeInit[] {
     const tookMs = this.#clock.monotonicMs() - this.#beganMs;
     if (this.#hotPerSecond === 0 || tookMs < this.#windowMs) return [];

@@ -53,7 +53,10 @@ describe("the size of a region", () => {
   });
 
   describe("with many keys", () => {
-    /** Repeats a pattern of writes, each given by the row's bytes before and after, and counts the rounds until a scan is due. */
+    /**
+     * Repeats a pattern of writes, each given by the row's bytes before and after, and counts the rounds until a scan
+     * is due.
+     */
     function roundsUntilDue(...pattern: (readonly [before: number, after: number])[]): number {
       const load = measured(160_000, 100);
       let rounds = 0;

@@ -26,7 +26,10 @@ const GROWTH_RATIO = 1 / 4;
 const LARGE_KEYS = 50_000;
 /** A large region looks up the replaced row for one in this many writes. */
 const SAMPLE_EVERY = 64;
-/** Samples are used only while no row exceeds this fraction of the region, since they would miss or exaggerate such a row. */
+/**
+ * Samples are used only while no row exceeds this fraction of the region, since they would miss or exaggerate such a
+ * row.
+ */
 const MAX_SAMPLED_ROW_RATIO = 1 / 2048;
 /** Sampling errors add up, so a large region is scanned anyway after this many writes per key. */
 const MAX_WRITES_PER_KEY = 8;
@@ -34,9 +37,11 @@ const MAX_WRITES_PER_KEY = 8;
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 /**
- * One region's traffic counters and approximate size. The size comes from the last scan. A write does not know what it replaces, so it only widens the
- * error bound. A large region also samples what its writes replace, so that overwrites cause few scans.
- * Invariant, unless the size is a guess: the key count is off by at most `sizeError.rows`, and the bytes by at most that times `sizeError.rowBytes`.
+ * One region's traffic counters and approximate size. The size comes from the last scan. A write does not know what it
+ * replaces, so it only widens the error bound. A large region also samples what its writes replace, so that overwrites
+ * cause few scans.
+ * Invariant, unless the size is a guess: the key count is off by at most `sizeError.rows`, and the bytes by at most
+ * that times `sizeError.rowBytes`.
  */
 export class RegionLoad {
   readonly #total = { bytesRead: 0, keysRead: 0, bytesWritten: 0, keysWritten: 0 };
@@ -86,7 +91,10 @@ export class RegionLoad {
     return this.#keys >= LARGE_KEYS;
   }
 
-  /** Whether the size may be off by more than the tolerance. For the error bound, checking bytes is enough, because no row exceeds `rowBytes`. */
+  /**
+   * Whether the size may be off by more than the tolerance. For the error bound, checking bytes is enough, because no
+   * row exceeds `rowBytes`.
+   */
   get isDue(): boolean {
     if (this.#isGuess) return true;
     const rows = this.#puts + this.#deletes;
@@ -111,7 +119,10 @@ export class RegionLoad {
     return this.#putBytes - this.#replacedBytes;
   }
 
-  /** Whether a split or a merge may be waiting for the scan: the size is a guess, the region may have been emptied or be empty no longer, or `limit` may be passed. */
+  /**
+   * Whether a split or a merge may be waiting for the scan: the size is a guess, the region may have been emptied or be
+   * empty no longer, or `limit` may be passed.
+   */
   isUrgent(limit: Extent): boolean {
     const mayHavePassed = (found: number, added: number, max: number): boolean =>
       found <= max && added > Math.max(max - found, max * GROWTH_RATIO);
@@ -129,7 +140,10 @@ export class RegionLoad {
     this.#total.bytesRead += bytes;
   }
 
-  /** Whether the row that the next put or delete replaces should be passed to {@link RegionLoad.sampleReplaced}, if there is one. */
+  /**
+   * Whether the row that the next put or delete replaces should be passed to {@link RegionLoad.sampleReplaced}, if
+   * there is one.
+   */
   get wantsSample(): boolean {
     return this.#isSampled && (this.#total.keysWritten * GOLDEN_RATIO) % 1 < 1 / SAMPLE_EVERY;
   }
@@ -167,7 +181,10 @@ export class RegionLoad {
     this.#unsampled += this.#keys + this.#puts;
   }
 
-  /** Call it synchronously with opening the scan's iterators. The returned function stores the result, or returns false if it is outdated. */
+  /**
+   * Call it synchronously with opening the scan's iterators. The returned function stores the result, or returns false
+   * if it is outdated.
+   */
   beginScan(): (found: Measurement) => boolean {
     const [generation, puts, putBytes, deletes] = [this.#generation, this.#puts, this.#putBytes, this.#deletes];
     const [replacedKeys, replacedBytes, unsampled] = [this.#replacedKeys, this.#replacedBytes, this.#unsampled];

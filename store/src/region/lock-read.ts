@@ -9,7 +9,10 @@ import { notLeaderError } from "./epoch-errors.js";
 import type { ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 
-/** For a key that the region owns. Undefined: the read waits, and is answered later. Throws NOT_LEADER, SERVER_BUSY, CORRUPTION. */
+/**
+ * For a key that the region owns. Undefined: the read waits, and is answered later. Throws NOT_LEADER, SERVER_BUSY,
+ * CORRUPTION.
+ */
 export function readLock(
   region: RegionView,
   { key, lockWait }: Pick<Read, "key" | "lockWait">,
@@ -23,7 +26,8 @@ export function readLock(
   const envelope = region.context.overlay.get(engineKey);
   region.load.read(1, envelope === undefined ? 0 : key.length + valueIn(envelope).length);
   if (lockWait === null) {
-    // Only a log entry can expire a lease: this leader's local time may be lost, or it may have been deposed during a pause.
+    // Only a log entry can expire a lease: this leader's local time may be lost, or it may have been deposed during a
+    // pause.
     const value = envelope && expiryFilter.open(engineKey, envelope);
     if (value === undefined) return { exists: false };
     const record = decodeLock(value);

@@ -1,4 +1,7 @@
-/** The leader's wait queues for a region's locks. Waking a waiter is only a hint to retry; the lock command decides. Nothing here is replicated. */
+/**
+ * The leader's wait queues for a region's locks. Waking a waiter is only a hint to retry; the lock command decides.
+ * Nothing here is replicated.
+ */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 import { LIMITS, LOCK_LIMITS, type LockWait } from "@rhea/proto";
 import { expiryOf } from "../format/value-envelope.js";

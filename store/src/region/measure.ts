@@ -6,7 +6,10 @@ import type { Measurement } from "./load.js";
 import type { RegionView } from "./view.js";
 
 const SLICE_ROWS = 512;
-/** A run of several rows holds at most this share of the bytes and of the keys up to its end. So a million rows make about 2,500 runs. */
+/**
+ * A run of several rows holds at most this share of the bytes and of the keys up to its end. So a million rows make
+ * about 2,500 runs.
+ */
 const RUN_RATIO = 1 / 256;
 
 /** Neighbouring rows of one namespace, from the user key `key` on. */
@@ -21,7 +24,10 @@ export interface SizeScan extends Measurement {
   readonly runs: readonly Readonly<Run>[];
 }
 
-/** Scans the values, locks and sequences that the region has at the moment of the call. `maybeYield` is awaited between slices. */
+/**
+ * Scans the values, locks and sequences that the region has at the moment of the call. `maybeYield` is awaited between
+ * slices.
+ */
 export async function measureRegion(
   { context, descriptor }: Pick<RegionView, "context" | "descriptor">,
   maybeYield: () => Promise<void>,
@@ -55,8 +61,8 @@ export async function measureRegion(
 }
 
 /**
- * Up to `count` ascending keys that divide the rows into even parts, none of them empty: by bytes or by keys, whichever fills more of `limit`.
- * Fewer where single rows outweigh a part; none where all rows have one key.
+ * Up to `count` ascending keys that divide the rows into even parts, none of them empty: by bytes or by keys, whichever
+ * fills more of `limit`. Fewer where single rows outweigh a part; none where all rows have one key.
  */
 export function chooseSplitKeys(sizeScan: SizeScan, count: number, limit: Extent): string[] {
   const by = sizeScan.keys / limit.keys > sizeScan.bytes / limit.bytes ? "keys" : "bytes";

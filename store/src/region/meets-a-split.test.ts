@@ -28,7 +28,8 @@ const put = (key: string): CommandInit => ({
 async function meet<T>(env: VirtualEnv, early: () => Promise<void>, late: () => Promise<T>): Promise<T | RheaError> {
   const first = early();
   const second = new Promise<T>((resolve, reject) => {
-    // `early` is proposed at the end of this turn and applied in the next one, before what is submitted now is proposed.
+    // `early` is proposed at the end of this turn and applied in the next one, before what is submitted now is
+    // proposed.
     env.scheduler.nextTurn(() => void late().then(resolve, reject));
   });
   const answer = outcome(second);
@@ -100,7 +101,10 @@ describe("a split that meets a membership change", () => {
 });
 
 describe("an entry with a key that its region does not own", () => {
-  /** Applies `commands` in a region that ends at "m", as an entry of this level that a faulty proposer made; gives the values there are. */
+  /**
+   * Applies `commands` in a region that ends at "m", as an entry of this level that a faulty proposer made; gives the
+   * values there are.
+   */
   async function apply(entryLevel: number, knownLevel: number, commands: readonly CommandInit[]): Promise<string[]> {
     const { env, kv, engine, region, internal } = await open(knownLevel);
     for (const key of ["a", "x"]) await settled(env, region.execute({ ...put(key), clientId: undefined }));

@@ -43,7 +43,10 @@ interface PinnedRegion {
   readonly context: { readonly kv: KvEngine };
 }
 
-/** Pins a region's state as it is in the engine at the call, after a flush: then it is what was applied. Nothing may be working on the engine itself. */
+/**
+ * Pins a region's state as it is in the engine at the call, after a flush: then it is what was applied. Nothing may be
+ * working on the engine itself.
+ */
 export async function pinState({ context, regionId }: PinnedRegion): Promise<PinnedState> {
   const snapshot = context.kv.snapshot();
   try {

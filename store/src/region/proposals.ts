@@ -21,8 +21,8 @@ const HELD_POLL_MS = 100;
 /** Keys in an entry, so that applying it takes a few ms. A longer list has an entry of its own. */
 export const ENTRY_KEYS = 1_024;
 /**
- * Limit on one user's unapplied writes in a region, in keys, because all other writes queue behind them. Single small writes may use twice as much. One
- * KiB counts as a key, and a range deletion as RANGE_WEIGHT keys.
+ * Limit on one user's unapplied writes in a region, in keys, because all other writes queue behind them. Single small
+ * writes may use twice as much. One KiB counts as a key, and a range deletion as RANGE_WEIGHT keys.
  */
 const BACKLOG = 16_384;
 const RANGE_WEIGHT = BACKLOG / 4;
@@ -32,8 +32,8 @@ const CALL_KEYS = 16;
 const LINGER_MS = { resolve: 3, forget: 20 } as const;
 
 /**
- * One region's commands that wait for the next batch. A split or membership change may be applied meanwhile, so a command is logged with the epoch that
- * it was validated for, and every replica rechecks that epoch at apply.
+ * One region's commands that wait for the next batch. A split or membership change may be applied meanwhile, so a
+ * command is logged with the epoch that it was validated for, and every replica rechecks that epoch at apply.
  */
 export class ProposalQueue implements BatchTask {
   readonly #region: RegionView;
@@ -76,7 +76,9 @@ export class ProposalQueue implements BatchTask {
     return this.#keyspaceBatcher ?? this.#region.context.writeBatcher;
   }
 
-  /** Queues a command, or rejects it through its sink. `epoch` is the client's, or undefined for an internal command. */
+  /**
+   * Queues a command, or rejects it through its sink. `epoch` is the client's, or undefined for an internal command.
+   */
   submit(pending: PendingCommand, epoch: Epoch | undefined): void {
     const refusal = this.refusal(pending, epoch);
     if (refusal !== undefined) {
@@ -213,7 +215,10 @@ export class ProposalQueue implements BatchTask {
     }
   }
 
-  /** If an intent or a read lock blocks the command, queues it to be submitted again under the current epoch, and returns true. */
+  /**
+   * If an intent or a read lock blocks the command, queues it to be submitted again under the current epoch, and
+   * returns true.
+   */
   #waitsForIntents(pending: PendingCommand): boolean {
     const { intentWaits, descriptor } = this.#region;
     return intentWaits.holds(pending, commandAccess(pending.command), () => this.submit(pending, descriptor.epoch));
@@ -339,7 +344,10 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   return entries;
 }
 
-/** Whether a command validated for epoch `requested` is valid in `present`. A split lists peers by position, so it also needs the same confVer. */
+/**
+ * Whether a command validated for epoch `requested` is valid in `present`. A split lists peers by position, so it also
+ * needs the same confVer.
+ */
 export function isCheckedFor(command: Command, requested: Epoch, present: Epoch): boolean {
   return (
     requested.version === present.version &&

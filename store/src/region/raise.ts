@@ -1,4 +1,7 @@
-/** Applies CMD_RAISE, which moves a region's counters past numbers that lost writes may have used (docs/internals/counters.md). */
+/**
+ * Applies CMD_RAISE, which moves a region's counters past numbers that lost writes may have used
+ * (docs/internals/counters.md).
+ */
 import { yieldBeforeLongStep } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { SEQUENCES, namespaceRange } from "../format/keys.js";
@@ -14,7 +17,10 @@ const SLICE_ROWS = 512;
 
 const saturatingAdd = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
 
-/** Only reads. Call the returned function in the event-loop iteration in which the entry counts as applied. Throws CORRUPTION. */
+/**
+ * Only reads. Call the returned function in the event-loop iteration in which the entry counts as applied. Throws
+ * CORRUPTION.
+ */
 export async function prepareRaise(region: Region, command: Command): Promise<() => void> {
   const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = decodeRaise(command);
   if (revision <= region.revision) {

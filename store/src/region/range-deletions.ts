@@ -1,6 +1,6 @@
 /**
- * Serializes each user's range deletions across all regions. Even an empty range can occupy an engine thread for long, because LevelDB skips over
- * tombstones, so one user must not get more than one thread.
+ * Serializes each user's range deletions across all regions. Even an empty range can occupy an engine thread for long,
+ * because LevelDB skips over tombstones, so one user must not get more than one thread.
  */
 export class RangeDeletions {
   /** The tail of each user's queue. */

@@ -15,7 +15,10 @@ import type { RegionView } from "./view.js";
 
 /** Rows asked of an iterator at a time. */
 const SLICE_ROWS = 256;
-/** Small values delay other work less, so they are discounted: by `ofPage` in a keys-only page, and by `ofWork` when charging the user. */
+/**
+ * Small values delay other work less, so they are discounted: by `ofPage` in a keys-only page, and by `ofWork` when
+ * charging the user.
+ */
 const SMALL_VALUE = { bytes: 256 << 10, ofPage: 1 / 16, ofWork: 1 / 3 } as const;
 /** The minimum that an expired row counts against a page, which bounds the rows skipped per page. */
 const EXPIRED_ROW_BYTES = 64;
@@ -167,7 +170,10 @@ interface Page {
   readonly workBytes: number;
 }
 
-/** Reads a page as applied here at the moment of the call; yields while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
+/**
+ * Reads a page as applied here at the moment of the call; yields while it is long. Throws KEY_NOT_IN_REGION,
+ * CORRUPTION.
+ */
 export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
   const { namespace = DATA, expiryFilter = new ExpiryFilter(region.time) } = request;
   const { start, end } = request.state ? request : clampToRegion(region, request);

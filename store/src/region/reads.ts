@@ -1,4 +1,7 @@
-/** Serves a region's reads. Each batch shares one ReadIndex round, after which range and epoch are rechecked and the state is read. */
+/**
+ * Serves a region's reads. Each batch shares one ReadIndex round, after which range and epoch are rechecked and the
+ * state is read.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { ReadKind, SNAPSHOTS_LEVEL, type ReadResultInit } from "@rhea/proto";
 import { readChanges } from "./watch/watch-read.js";
@@ -27,7 +30,9 @@ export class ReadQueue implements BatchTask {
     this.#freshness = new Freshness(region.context.env.clock);
   }
 
-  /** Queues a read. Stale reads, and bounded-staleness reads whose bound is met, are served at once from local state. */
+  /**
+   * Queues a read. Stale reads, and bounded-staleness reads whose bound is met, are served at once from local state.
+   */
   submit(pending: PendingRead): void {
     this.#region.proposals.stopLingering();
     if (pending.read.stale || this.#freshness.allows(pending.read.maxStalenessMs)) {
@@ -129,7 +134,10 @@ function respondLater(
   );
 }
 
-/** If the result contains a key whose TTL has elapsed locally, advances region time through the log and repeats the read. */
+/**
+ * If the result contains a key whose TTL has elapsed locally, advances region time through the log and repeats the
+ * read.
+ */
 function respondOrWait(
   region: RegionView,
   pending: PendingRead,
@@ -145,7 +153,9 @@ function respondOrWait(
     );
 }
 
-/** Adds leader and membership hints. Followers serve reads, so a read-only client would never learn them from an error. */
+/**
+ * Adds leader and membership hints. Followers serve reads, so a read-only client would never learn them from an error.
+ */
 function withRoutingHints(region: RegionView, { read, epoch }: PendingRead, result: ReadResultInit): ReadResultInit {
   const membersChanged = epoch !== undefined && epoch.confVer < region.descriptor.epoch.confVer;
   // A replica that has not asked its leader may name one that is long gone.

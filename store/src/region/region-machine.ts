@@ -43,8 +43,8 @@ export function createRegionMachine(region: Region): StateMachine {
 }
 
 /**
- * Validates a committed membership change, identically on every replica: peer ids are unique, a store has one peer per region, and membership is fixed
- * during a merge. A rejected change is applied as a no-op.
+ * Validates a committed membership change, identically on every replica: peer ids are unique, a store has one peer per
+ * region, and membership is fixed during a merge. A rejected change is applied as a no-op.
  */
 function validateConfChange(region: Region, change: CommittedConfChange): boolean {
   // A source that was taken over applies nothing in the moments until its group ends.

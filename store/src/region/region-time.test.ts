@@ -10,7 +10,9 @@ const PUT = { kind: CommandKind.CMD_PUT, key: bytes("k"), value: bytes("v") };
 const stamped = ({ region }: Subject, stamp: number) =>
   encodeEntry({ stamp, ...region.descriptor.epoch, commands: [] });
 
-/** Has the peer win an election, and write before it has applied what the last leader left. Gives the stamp after that. */
+/**
+ * Has the peer win an election, and write before it has applied what the last leader left. Gives the stamp after that.
+ */
 async function writeAtElection(subject: Subject, inheritedStamp: number): Promise<number> {
   const write = subject.region.execute(PUT);
   subject.raft.elect(REGION, [stamped(subject, inheritedStamp)]);

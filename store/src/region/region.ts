@@ -1,6 +1,6 @@
 /**
- * One replica (peer) of a region, a key range replicated by one raft group. Holds its in-memory state and request queues, and persists its metadata
- * atomically with its writes.
+ * One replica (peer) of a region, a key range replicated by one raft group. Holds its in-memory state and request
+ * queues, and persists its metadata atomically with its writes.
  */
 import { InvariantError, type RheaError, type KeyRange } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
@@ -62,7 +62,10 @@ export interface RegionMerges {
   merge(target: Region, source: RegionDescriptor, epoch: Epoch): Promise<void>;
   /** Called when a merge commit is applied, to clean up the source's raft group. */
   onMerged(source: Region): void;
-  /** Destroys the merge source if the target skips the commit through a snapshot. Call it before installing that snapshot. */
+  /**
+   * Destroys the merge source if the target skips the commit through a snapshot. Call it before installing that
+   * snapshot.
+   */
   freeRange(target: Region, incoming: RegionDescriptor): Promise<void>;
 }
 
@@ -101,7 +104,10 @@ export interface RegionContext extends StoreView {
   mayCreateChild(plan: ChildPlan): boolean;
   /** Registers and starts a child whose records are durable. */
   startChild(child: Region, campaign: boolean): void;
-  /** Retains data that no local region owns any more. Persisted with the next batch. `reason` is a clause for `rheactl kept`. */
+  /**
+   * Retains data that no local region owns any more. Persisted with the next batch. `reason` is a clause for
+   * `rheactl kept`.
+   */
   retain(stored: StoredRegion, reason: string): void;
   /** Resolves when the range has no data of former regions. Call it before writing there. */
   evacuateRange(range: KeyRange): Promise<void>;
@@ -152,7 +158,9 @@ export class Region implements RegionView, OverlayParticipant {
   fault: RheaError | undefined;
   /** Direct engine work on the range is in progress: apply, reads and snapshots wait for it. */
   exclusive: Promise<void> | undefined;
-  /** Set if a snapshot install or range deletion was interrupted. Data is partly missing until that operation is redone. */
+  /**
+   * Set if a snapshot install or range deletion was interrupted. Data is partly missing until that operation is redone.
+   */
   unfinished: "snapshot" | "deletion" | undefined;
   leaderId = 0;
   /** When this peer began to lead or its members changed last, monotonic ms. */
@@ -393,7 +401,9 @@ export class Region implements RegionView, OverlayParticipant {
     };
   }
 
-  /** Runs direct engine work on the range with the overlay flushed before it and everything else of the region waiting. */
+  /**
+   * Runs direct engine work on the range with the overlay flushed before it and everything else of the region waiting.
+   */
   async runExclusive(work: () => Promise<void>): Promise<void> {
     const done = (async () => {
       await this.context.overlay.flush();
@@ -415,7 +425,8 @@ export class Region implements RegionView, OverlayParticipant {
     this.context.onFault(this, error);
     if (!leads) return;
     try {
-      // Applying anything now throws the fault, and the host ends a group whose state machine throws: others elect a leader.
+      // Applying anything now throws the fault, and the host ends a group whose state machine throws: others elect a
+      // leader.
       const { epoch } = this.#descriptor;
       this.requireNode().apply({ data: encodeEntry({ stamp: this.time.timestamp, ...epoch, commands: [] }) });
     } catch {

@@ -1,4 +1,7 @@
-/** Types for requests in flight and for the sink that receives their responses: a client stream or an in-process promise. */
+/**
+ * Types for requests in flight and for the sink that receives their responses: a client stream or an in-process
+ * promise.
+ */
 import type { RheaError } from "@rhea/common";
 import type { Command, ProcedureCode, Read, ReadResultInit } from "@rhea/proto";
 import type { Batch } from "./batcher.js";
@@ -14,11 +17,13 @@ export interface ReplySink {
   onValuesRead?(bytes: number): void;
   /** Charges the operation for time that its size does not show. Called before the response. */
   onSlowWork?(ms: number): void;
-  /** Schedules a read under admission control, and drops it if the client is gone. If absent, reads are served at once. */
+  /**
+   * Schedules a read under admission control, and drops it if the client is gone. If absent, reads are served at once.
+   */
   whenReady?(read: ReadyRead): void;
   /**
-   * Parks a long-poll read, which then counts only as `bytes` of memory. `onGone` is called if the client disconnects. Throws SERVER_BUSY. If absent,
-   * reads cannot be parked.
+   * Parks a long-poll read, which then counts only as `bytes` of memory. `onGone` is called if the client disconnects.
+   * Throws SERVER_BUSY. If absent, reads cannot be parked.
    */
   park?(id: number, bytes: number, onGone: () => void): ParkedRead;
 }
@@ -27,7 +32,10 @@ export interface ReplySink {
 export interface ParkedRead {
   /** For a response that is short and shows no data. */
   readonly respond: (result: ReadResultInit) => void;
-  /** Resumes it as `read` and returns its sink. Undefined if the client is gone, or has lost permission and was sent an error. */
+  /**
+   * Resumes it as `read` and returns its sink. Undefined if the client is gone, or has lost permission and was sent an
+   * error.
+   */
   readonly resume: (read: Read) => ReplySink | undefined;
 }
 
@@ -41,7 +49,10 @@ export interface PendingRead {
   readonly user?: number;
   /** Monotonic. It is not served later than this. */
   readonly deadlineMs?: number;
-  /** The region's replicated clock at the first attempt. Set if the read had to wait for a log entry to advance that clock past a key's expiry. */
+  /**
+   * The region's replicated clock at the first attempt. Set if the read had to wait for a log entry to advance that
+   * clock past a key's expiry.
+   */
   readonly requestedAt?: number;
 }
 

@@ -1,4 +1,6 @@
-/** Proposes an internal command on behalf of readers. Concurrent callers share the proposal in flight (singleflight). */
+/**
+ * Proposes an internal command on behalf of readers. Concurrent callers share the proposal in flight (singleflight).
+ */
 import { Command, type CommandInit } from "@rhea/proto";
 import type { PendingCommand, ReplySink } from "./reply-sink.js";
 
@@ -14,7 +16,10 @@ export class SharedProposal {
     this.#proposals = proposals;
   }
 
-  /** Resolves when a command is applied: this one, or one that was proposed before the call. Rejects as a write does: NOT_LEADER, ... */
+  /**
+   * Resolves when a command is applied: this one, or one that was proposed before the call. Rejects as a write does:
+   * NOT_LEADER, ...
+   */
   run(command: CommandInit): Promise<void> {
     return (this.#inFlight ??= new Promise<void>((resolve, reject) => {
       const bytes = Command.encode(command).finish();

@@ -1,4 +1,7 @@
-/** Installs a received raft snapshot in place of a region's state. Every step is idempotent, so it can be redone after a crash. */
+/**
+ * Installs a received raft snapshot in place of a region's state. Every step is idempotent, so it can be redone after a
+ * crash.
+ */
 import { RheaError, crc32, readWholeFile, type DiskFile } from "@rhea/common";
 import { keyspaceAt } from "@rhea/proto";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
@@ -22,10 +25,16 @@ import {
 } from "./snapshot-format.js";
 import { IntentIndex } from "./transactions/intent-index.js";
 
-/** LevelDB writes data twice, to its log and to its tables. The snapshot's receiver has already checked for more free space than that. */
+/**
+ * LevelDB writes data twice, to its log and to its tables. The snapshot's receiver has already checked for more free
+ * space than that.
+ */
 const ENGINE_COPIES = 2;
 
-/** Loads the staged files; resolves when the new state is durable in the engine. Throws CORRUPTION before anything was changed. */
+/**
+ * Loads the staged files; resolves when the new state is durable in the engine. Throws CORRUPTION before anything was
+ * changed.
+ */
 export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: SavedSnapshot): Promise<void> {
   const { context, regionId } = region;
   const { disk } = context.env;
@@ -126,7 +135,10 @@ function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
   );
 }
 
-/** Loading an etcd keyspace can take long, and the peer must not count as electable meanwhile. The keyspace clears the flag when it serves. */
+/**
+ * Loading an etcd keyspace can take long, and the peer must not count as electable meanwhile. The keyspace clears the
+ * flag when it serves.
+ */
 function reportLoading({ node }: Region, { descriptor: { start, end } }: SnapshotManifest): void {
   node?.setLoading(keyspaceAt(start, end) !== undefined);
 }
@@ -190,7 +202,9 @@ async function ingest(
   return { sessions, intents };
 }
 
-/** The rows of a snapshot's data file, in key order, then sessions and changes. Throws CORRUPTION at a damaged frame. */
+/**
+ * The rows of a snapshot's data file, in key order, then sessions and changes. Throws CORRUPTION at a damaged frame.
+ */
 export async function* readRows(
   { descriptor, frames }: SnapshotManifest,
   file: DiskFile,

@@ -56,8 +56,8 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
 }
 
 /**
- * Writes the files of a region's state into `directory`, which is there; durable when resolved. Yields for the event loop. `spend` is called
- * before this many bytes more are written, and may reject.
+ * Writes the files of a region's state into `directory`, which is there; durable when resolved. Yields for the event
+ * loop. `spend` is called before this many bytes more are written, and may reject.
  */
 export async function writeSnapshot(
   env: StoreEnvironment,

@@ -1,4 +1,6 @@
-/** Applies a split: parent and children change in one engine batch, which is durable before a child's first log record. */
+/**
+ * Applies a split: parent and children change in one engine batch, which is durable before a child's first log record.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandResult, MAX_SPLIT_CHILDREN, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
@@ -65,7 +67,8 @@ function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undef
     intents: parent.intents.slice(descriptor),
   };
   if (own === undefined || !context.mayCreateChild({ descriptor, peerId: own.peerId })) {
-    // A peer of the child was here and is gone, or waits for its own snapshot: what is left of the range belongs to nobody.
+    // A peer of the child was here and is gone, or waits for its own snapshot: what is left of the range belongs to
+    // nobody.
     context.retain(stored, `it split off from region ${parent.regionId} when its own peer here had ended`);
     return undefined;
   }

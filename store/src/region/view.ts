@@ -1,4 +1,7 @@
-/** The interfaces through which the request path (proposals and reads) sees a region and its store. `Region` implements `RegionView`. */
+/**
+ * The interfaces through which the request path (proposals and reads) sees a region and its store. `Region` implements
+ * `RegionView`.
+ */
 import type { RheaError, KeyRange } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
 import type { RegionChanges } from "./watch/region-changes.js";

@@ -36,6 +36,7 @@ function sampleReplaced({ context, load }: Region, key: string): void {
     const replaced = context.overlay.get(key);
     if (replaced !== undefined) load.sampleReplaced(key.length + replaced.length);
   } catch {
-    // A read error must not leave the entry half applied. The write counts as growth, and the next scan or read meets the error again.
+    // A read error must not leave the entry half applied. The write counts as growth, and the next scan or read meets
+    // the error again.
   }
 }

@@ -3,7 +3,10 @@ import { RheaError, type RpcChannel, type Scheduler } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import { PROTOCOL_VERSION } from "../base/protocol.js";
 
-/** Sends a client hello, to which every version responds with its store id. Rejects with the stream's error or DEADLINE_EXCEEDED. */
+/**
+ * Sends a client hello, to which every version responds with its store id. Rejects with the stream's error or
+ * DEADLINE_EXCEEDED.
+ */
 export function identifyStore(
   channel: RpcChannel,
   clusterId: number,

@@ -1,6 +1,6 @@
 /**
- * Decides when to destroy a peer that has applied its own removal, or that was created by a message and never got a snapshot. Its vote may still be
- * needed, so it waits for a quorum that no longer lists it.
+ * Decides when to destroy a peer that has applied its own removal, or that was created by a message and never got a
+ * snapshot. Its vote may still be needed, so it waits for a quorum that no longer lists it.
  */
 import { sleep, type Clock, type Scheduler } from "@rhea/common";
 import type { Epoch } from "../format/descriptor.js";
@@ -32,7 +32,10 @@ export interface IdleWait {
   onUnknown(): void;
 }
 
-/** Resolves to the epoch at which an idle peer may be destroyed, or to undefined when it participates in Raft or has ended otherwise. */
+/**
+ * Resolves to the epoch at which an idle peer may be destroyed, or to undefined when it participates in Raft or has
+ * ended otherwise.
+ */
 export async function waitUntilDestroyable(peer: SuspectPeer, wait: IdleWait): Promise<Epoch | undefined> {
   let sinceMs = wait.clock.monotonicMs();
   for (

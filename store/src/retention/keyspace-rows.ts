@@ -1,4 +1,6 @@
-/** The rows of a keyspace's replica without their prefix and envelopes, in key order. A damaged row throws CORRUPTION. */
+/**
+ * The rows of a keyspace's replica without their prefix and envelopes, in key order. A damaged row throws CORRUPTION.
+ */
 import { readWholeFile, type Disk, type KeyRange } from "@rhea/common";
 import type { Row } from "@rhea/etcd";
 import { KEYSPACES, namespaceRange } from "../format/keys.js";

@@ -1,4 +1,7 @@
-/** Queries other stores for the regions that they hold, as evidence before a peer or its data is deleted. A timeout or error is no evidence. */
+/**
+ * Queries other stores for the regions that they hold, as evidence before a peer or its data is deleted. A timeout or
+ * error is no evidence.
+ */
 import { fromLatin1, type RpcChannel, type KeyRange } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
@@ -40,8 +43,8 @@ export class OtherStores {
   }
 
   /**
-   * What `stores`, and the stores that their responses name, hold of a range. `onRegion` is called for every region in a response, including those that
-   * prove nothing.
+   * What `stores`, and the stores that their responses name, hold of a range. `onRegion` is called for every region in
+   * a response, including those that prove nothing.
    */
   async queryRegions(
     range: KeyRange,

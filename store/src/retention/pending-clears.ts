@@ -1,6 +1,6 @@
 /**
- * A durable queue of key ranges to delete in the background after their region is gone. Keys carry no region id, so a range must be cleared before a
- * snapshot is installed on it.
+ * A durable queue of key ranges to delete in the background after their region is gone. Keys carry no region id, so a
+ * range must be cleared before a snapshot is installed on it.
  */
 import { deferred, RheaError, overlaps, type Deferred, type Logger, type KeyRange } from "@rhea/common";
 import { subtractRanges } from "../format/descriptor.js";
@@ -81,7 +81,9 @@ export class PendingClears {
     this.#running = this.#work().catch((error: unknown) => this.#options.onFailed(RheaError.from(error)));
   }
 
-  /** Resolves when nothing is left to be cleared in the range. Rejects with SHUTTING_DOWN when the store stops before. */
+  /**
+   * Resolves when nothing is left to be cleared in the range. Rejects with SHUTTING_DOWN when the store stops before.
+   */
   async finish(range: KeyRange): Promise<void> {
     this.#run();
     const awaited = this.#clears.filter((clear) => overlaps(clear, range));

@@ -1,6 +1,6 @@
 /**
- * Decides from other stores' reports whether a peer was removed, and whether its range is safely replicated elsewhere. Reports contain only applied
- * memberships, and a missing report proves nothing. Pure.
+ * Decides from other stores' reports whether a peer was removed, and whether its range is safely replicated elsewhere.
+ * Reports contain only applied memberships, and a missing report proves nothing. Pure.
  */
 import type { KeyRange } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
@@ -10,8 +10,8 @@ import { FORCED_CONF_VERSIONS, subtractRanges, type RegionDescriptor } from "../
 export type RegionsByStore = ReadonlyMap<number, readonly RegionDescriptor[]>;
 
 /**
- * The newest membership of a region that a majority of its own voters holds; undefined where the responses prove none. `withRange`: all of them hold
- * its whole range too, and none has split since.
+ * The newest membership of a region that a majority of its own voters holds; undefined where the responses prove none.
+ * `withRange`: all of them hold its whole range too, and none has split since.
  */
 export function heldMembership(
   regionId: number,

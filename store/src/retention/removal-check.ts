@@ -1,6 +1,6 @@
 /**
- * Verifies a report that a local peer was removed, which comes from PD or from a message for a newer peer. One wrong or forged report must not cost a
- * replica, so a quorum of the region has to confirm it.
+ * Verifies a report that a local peer was removed, which comes from PD or from a message for a newer peer. One wrong or
+ * forged report must not cost a replica, so a quorum of the region has to confirm it.
  */
 import { sleep, type Logger, type Scheduler } from "@rhea/common";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
@@ -42,8 +42,8 @@ export class RemovalChecks {
   }
 
   /**
-   * Resolves to the epoch at which a quorum confirms the removal, or to undefined when it contradicts or the peer ends otherwise. As long as nobody
-   * knows, it retries with backoff. `stores`: the reported locations of its members.
+   * Resolves to the epoch at which a quorum confirms the removal, or to undefined when it contradicts or the peer ends
+   * otherwise. As long as nobody knows, it retries with backoff. `stores`: the reported locations of its members.
    */
   confirm(peer: SuspectPeer, stores: readonly number[]): Promise<Epoch | undefined> {
     const { regionId } = peer;

@@ -1,7 +1,8 @@
 /**
- * Retains a removed replica's data. The rows stay in place, described by a durable record, until the retention period is over and quorums elsewhere hold
- * the whole range. If a new peer needs the range earlier, they move to snapshot files. Only {@link RetainedData.rows} reads them. The CLI and logs call
- * this "kept" data. See docs/internals/data-safety.md.
+ * Retains a removed replica's data. The rows stay in place, described by a durable record, until the retention period
+ * is over and quorums elsewhere hold the whole range. If a new peer needs the range earlier, they move to snapshot
+ * files. Only {@link RetainedData.rows} reads them. The CLI and logs call this "kept" data. See
+ * docs/internals/data-safety.md.
  */
 import { RheaError, overlaps, type KeyRange } from "@rhea/common";
 import type { StoreEnvironment } from "../base/api.js";
@@ -96,7 +97,9 @@ export class RetainedData {
     await this.#removeStrayFiles();
   }
 
-  /** Retains the data of a destroyed peer. The records go with the overlay's next batch, the one that ends the region. */
+  /**
+   * Retains the data of a destroyed peer. The records go with the overlay's next batch, the one that ends the region.
+   */
   retain({ record, applied, sessions }: StoredRegion, reason: string, untilDropped = false): void {
     const { env, keepMs, overlay } = this.#options;
     const { descriptor, confState, peerId } = record;
@@ -136,8 +139,8 @@ export class RetainedData {
   }
 
   /**
-   * Deletes expired data that is replicated elsewhere. Called every second. `isShort`: disk space is low, so the retention period is ignored.
-   * `isFilling`: cleared ranges are compacted now.
+   * Deletes expired data that is replicated elsewhere. Called every second. `isShort`: disk space is low, so the
+   * retention period is ignored. `isFilling`: cleared ranges are compacted now.
    */
   tick(isShort: boolean, isFilling = false): void {
     this.#isShort = isShort;
@@ -262,7 +265,9 @@ export class RetainedData {
     retained.pauseMs = Math.min(retained.pauseMs * 2, MAX_BACKOFF_MS);
   }
 
-  /** Deletes retained data. Call it synchronously with the decision, so that no extension is acknowledged in between. */
+  /**
+   * Deletes retained data. Call it synchronously with the decision, so that no extension is acknowledged in between.
+   */
   async #release(retained: Retained): Promise<void> {
     retained.isDeleting = true;
     const { overlay, clears, kv } = this.#options;
@@ -303,7 +308,9 @@ export class RetainedData {
     }
   }
 
-  /** Moves the rows to files. If the disk is too full, deletes them instead, provided that other stores hold the range. */
+  /**
+   * Moves the rows to files. If the disk is too full, deletes them instead, provided that other stores hold the range.
+   */
   async #freeRange(retained: Retained): Promise<void> {
     const canDelete = async (): Promise<boolean> => {
       const { descriptor, dueMs } = retained.record;

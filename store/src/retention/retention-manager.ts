@@ -1,6 +1,6 @@
 /**
- * Protects data when a peer is removed: confirms the removal with other stores, retains the data, and clears it once quorums elsewhere hold the range.
- * Called by the engine; see docs/internals/data-safety.md.
+ * Protects data when a peer is removed: confirms the removal with other stores, retains the data, and clears it once
+ * quorums elsewhere hold the range. Called by the engine; see docs/internals/data-safety.md.
  */
 import type { KeyRange } from "@rhea/common";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
@@ -46,7 +46,10 @@ export class RetentionManager {
     await this.retained.load();
   }
 
-  /** Asks a live peer's region whether it was removed: the epoch that a quorum confirms, or undefined. See {@link RemovalChecks.confirm}. */
+  /**
+   * Asks a live peer's region whether it was removed: the epoch that a quorum confirms, or undefined. See
+   * {@link RemovalChecks.confirm}.
+   */
   confirmRemoval(peer: SuspectPeer, stores: readonly number[]): Promise<Epoch | undefined> {
     return this.#removalChecks.confirm(peer, stores);
   }

@@ -1,6 +1,6 @@
 /**
- * A store's cumulative uptime across restarts, in which data retention is measured. Neither a wall-clock jump nor downtime can shorten a retention
- * period.
+ * A store's cumulative uptime across restarts, in which data retention is measured. Neither a wall-clock jump nor
+ * downtime can shorten a retention period.
  */
 import type { Clock } from "@rhea/common";
 

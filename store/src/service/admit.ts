@@ -90,7 +90,10 @@ export function tooManyKeys(max: number): RheaError {
   return new RheaError("BATCH_TOO_LARGE", `a request has more than the ${max} keys that are allowed: split the list`);
 }
 
-/** The caller's permissions, an error if it has none, or undefined if it is unrestricted. Other stores only send the handshake. */
+/**
+ * The caller's permissions, an error if it has none, or undefined if it is unrestricted. Other stores only send the
+ * handshake.
+ */
 function permissionsOf(caller: Caller | undefined, options: StoreEngineOptions): Permissions | RheaError | undefined {
   if (caller === undefined || caller.role === "admin" || caller.role === "operator") return undefined;
   const permissions = caller.role === "client" ? options.permissionsOf?.(caller.name) : undefined;

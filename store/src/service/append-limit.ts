@@ -1,4 +1,7 @@
-/** Limits write amplification from CMD_MERGE (append to a value) before it is proposed: a few bytes make every replica rewrite the whole value. */
+/**
+ * Limits write amplification from CMD_MERGE (append to a value) before it is proposed: a few bytes make every replica
+ * rewrite the whole value.
+ */
 import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
@@ -6,7 +9,9 @@ import type { Region } from "../region/region.js";
 import { afterEachResponse, type ReplySink } from "../region/reply-sink.js";
 import type { User } from "./users.js";
 
-/** Soft limits on the bytes that one user's commands in flight rewrite. Small and large values have separate budgets. */
+/**
+ * Soft limits on the bytes that one user's commands in flight rewrite. Small and large values have separate budgets.
+ */
 const MAX_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
 const SMALL_BYTES = 64 << 10;
 /** With this many unapplied bytes, any value of the region may become large before the append is applied. */

@@ -1,6 +1,7 @@
 /**
- * One client's stream. Its work is done in small steps: taking one operation from a message, or serving one read. It reads ahead of its work, so that
- * queueing delay and deadlines count from a message's arrival. Beyond its user's budget, the rest waits at the client.
+ * One client's stream. Its work is done in small steps: taking one operation from a message, or serving one read. It
+ * reads ahead of its work, so that queueing delay and deadlines count from a message's arrival. Beyond its user's
+ * budget, the rest waits at the client.
  */
 import { RheaError, asBuffer, type RpcStream, type TimerHandle, EMPTY_BYTES } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";
@@ -37,7 +38,10 @@ const READ_AHEAD_HEADROOM_BYTES = 8 << 20;
 const GUARANTEED_BYTES = 1 << 20;
 /** Renewals and streams with few short operations may exceed the user's limit by this much. */
 const LIGHT = { extraBytes: 16 << 20, open: 4, messageBytes: 256 } as const;
-/** This part of an operation's timeout does not count as queueing delay. A bulk load would only send it again, and lose its place. */
+/**
+ * This part of an operation's timeout does not count as queueing delay. A bulk load would only send it again, and lose
+ * its place.
+ */
 const TOLERATED_TIMEOUT_RATIO = 1 / 4;
 /** Shared, because a stack trace costs more than an operation. */
 const OVERLOADED = new RheaError(
@@ -405,7 +409,10 @@ export class ClientStream {
     return engine.merges.errorFor(regionId) ?? new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
   }
 
-  /** The returned function releases in a later event-loop iteration, because responses are produced in the middle of applying an entry. */
+  /**
+   * The returned function releases in a later event-loop iteration, because responses are produced in the middle of
+   * applying an entry.
+   */
   #releaserOfLarge(bytes: number): () => void {
     const { scheduler } = this.#store.options.env;
     let isHeld = true;

@@ -28,7 +28,10 @@ export function mayWrite({ readable, writable }: Permissions, command: Command):
   }
 }
 
-/** Whether all keys that the read may show can be read. A scan is refused, never truncated, since a partial result would look complete. */
+/**
+ * Whether all keys that the read may show can be read. A scan is refused, never truncated, since a partial result would
+ * look complete.
+ */
 export function mayRead({ readable, writable }: Permissions, read: Read): boolean {
   switch (read.kind) {
     case ReadKind.READ_LOCK:

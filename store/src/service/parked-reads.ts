@@ -1,4 +1,7 @@
-/** One stream's long-poll reads, which wait for a lock or a watch event. They use no CPU, so they have their own memory budget. */
+/**
+ * One stream's long-poll reads, which wait for a lock or a watch event. They use no CPU, so they have their own memory
+ * budget.
+ */
 import { RheaError } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
 import type { ParkedRead, ReplySink } from "../region/reply-sink.js";

@@ -1,6 +1,6 @@
 /**
- * Measures request latency from a message's arrival to the flush of its responses. To avoid a clock read and an allocation per operation, those of one
- * message and kind share a counting sink, which is recorded at the flush.
+ * Measures request latency from a message's arrival to the flush of its responses. To avoid a clock read and an
+ * allocation per operation, those of one message and kind share a counting sink, which is recorded at the flush.
  */
 import type { Durations, Clock, RheaError } from "@rhea/common";
 import type { ReadResultInit } from "@rhea/proto";

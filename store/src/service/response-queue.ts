@@ -1,4 +1,6 @@
-/** Batches one client stream's responses per event-loop iteration, and bounds the memory that a slow client can hold. */
+/**
+ * Batches one client stream's responses per event-loop iteration, and bounds the memory that a slow client can hold.
+ */
 import {
   LONG_STEP_BYTES,
   RheaError,
@@ -18,8 +20,8 @@ const MESSAGE_BYTES = 256 << 10;
 /** Every stream may queue this much without accounting. */
 const LITTLE_BYTES = 64 << 10;
 /**
- * Above this many queued bytes per user, its backlogged streams are paused. Large read responses are dropped at twice as much, and write responses at
- * four times.
+ * Above this many queued bytes per user, its backlogged streams are paused. Large read responses are dropped at twice
+ * as much, and write responses at four times.
  */
 const USER_BYTES = 32 << 20;
 /** What a result or a row costs beside its bytes. */
@@ -136,7 +138,10 @@ export class ResponseQueue implements Flushable {
     return (this.#reservedBytes = bytes);
   }
 
-  /** Whether to drop a large response. Its own size does not count, so that the largest fits a small heap. A write's may not be repeatable, so it may exceed the budget. */
+  /**
+   * Whether to drop a large response. Its own size does not count, so that the largest fits a small heap. A write's may
+   * not be repeatable, so it may exceed the budget.
+   */
   #isTooMuch(bytes: number, isOfWrite = false): boolean {
     if (bytes <= 1_024 || this.unsentBytes + bytes <= LITTLE_BYTES) return false;
     this.#account();

@@ -1,4 +1,7 @@
-/** The RPCs behind `rheactl kept`: list, extend, drop and export the retained data of removed replicas. They work without PD. */
+/**
+ * The RPCs behind `rheactl kept`: list, extend, drop and export the retained data of removed replicas. They work
+ * without PD.
+ */
 import { RheaError, errorToWire, type RpcServer, type RpcStream } from "@rhea/common";
 import { KvMethods, type KeptRangeInit, type KeptRowInit, type KeptRowsInit, type KeptRowsRequest } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";

@@ -1,4 +1,7 @@
-/** A weighted FIFO semaphore. While any permit is free, the first waiter gets all that it asks for, so no request is too large. */
+/**
+ * A weighted FIFO semaphore. While any permit is free, the first waiter gets all that it asks for, so no request is too
+ * large.
+ */
 export class Semaphore {
   #permits: number;
   readonly #waiters = new Set<() => void>();

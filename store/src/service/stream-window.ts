@@ -1,8 +1,14 @@
-/** Applies a write window to a native stream: while other tenants are active, its writes start in batches, each when the last has been answered. */
+/**
+ * Applies a write window to a native stream: while other tenants are active, its writes start in batches, each when the
+ * last has been answered.
+ */
 import type { Environment, TimerHandle } from "@rhea/common";
 import { WriteWindow, type Tenant } from "@rhea/common/admission";
 
-/** So that an unavailable region does not block the stream. If it were shorter, batches would pile up whenever the store is briefly slow. */
+/**
+ * So that an unavailable region does not block the stream. If it were shorter, batches would pile up whenever the store
+ * is briefly slow.
+ */
 const MAX_WAIT_MS = 50;
 
 export class StreamWindow {

@@ -1,10 +1,12 @@
 /**
- * Plans when leaders propose to expire idle client sessions, which deduplicate retries. Pure. The decision is replicated, so it may use local memory
- * pressure.
+ * Plans when leaders propose to expire idle client sessions, which deduplicate retries. Pure. The decision is
+ * replicated, so it may use local memory pressure.
  */
 import type { SessionTable } from "./session-table.js";
 
-/** Shorter idle timeouts as the store's session tables grow, largest first. The first tier also evicts active sessions. */
+/**
+ * Shorter idle timeouts as the store's session tables grow, largest first. The first tier also evicts active sessions.
+ */
 const UNDER_PRESSURE = [
   { aboveBytes: 128 << 20, idleMs: 0, ignoresClocks: true },
   { aboveBytes: 64 << 20, idleMs: 1_000, ignoresClocks: true },
@@ -30,7 +32,10 @@ interface Expiry<R> {
   readonly issuedBefore: number | undefined;
 }
 
-/** The expirations due at `wallMs`. `usualMs` is the idle timeout without memory pressure, and for regions with small tables. */
+/**
+ * The expirations due at `wallMs`. `usualMs` is the idle timeout without memory pressure, and for regions with small
+ * tables.
+ */
 export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: number, wallMs: number): Expiry<R>[] {
   const holders = regions.filter(({ sessions }) => sessions.bytes > 0);
   const bytes = holders.reduce((sum, { sessions }) => sum + sessions.bytes, 0);

@@ -1,6 +1,7 @@
 /**
- * A short-lived, process-local cache of command results that are too large for the replicated session table. Every replica fills it at apply, so a new
- * leader can respond to retries. A retry whose result is lost is still not applied twice.
+ * A short-lived, process-local cache of command results that are too large for the replicated session table. Every
+ * replica fills it at apply, so a new leader can respond to retries. A retry whose result is lost is still not applied
+ * twice.
  */
 import { toLatin1, type Clock } from "@rhea/common";
 import type { CommandIdentity } from "./session-table.js";

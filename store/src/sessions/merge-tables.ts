@@ -1,4 +1,6 @@
-/** Merges the client session tables (retry deduplication) of two regions after a region merge. Pure and deterministic. */
+/**
+ * Merges the client session tables (retry deduplication) of two regions after a region merge. Pure and deterministic.
+ */
 import type { SessionRecord } from "../format/session-record.js";
 import { SessionTable, isClientId } from "./session-table.js";
 
@@ -10,7 +12,10 @@ export function shifted(table: SessionTable, shiftMs: number): SessionTable {
   return result;
 }
 
-/** The result has every command of either table, and the higher of their floors (the lowest retained sequence number) and watermarks (a user's eviction cutoff). */
+/**
+ * The result has every command of either table, and the higher of their floors (the lowest retained sequence number)
+ * and watermarks (a user's eviction cutoff).
+ */
 export function mergeTables(a: SessionTable, b: SessionTable): SessionTable {
   const [ofA, ofB] = [a.records(), b.records()];
   const united = [...new Set([...ofA.keys(), ...ofB.keys()])].flatMap((id) => {

@@ -1,9 +1,10 @@
 /**
  * A region's client session tables, by key range. They are replicated, and deduplicate retried commands.
  *
- * A client that divides a batch between regions uses one seq for all parts, and after a merge those parts meet in one region. So merged regions keep
- * separate tables, and a command is a duplicate only for the keys of a table that has it. Old tables are eventually merged. A merged table stores a
- * checksum of each part's keys, and reports an unknown outcome for any other part with that seq.
+ * A client that divides a batch between regions uses one seq for all parts, and after a merge those parts meet in one
+ * region. So merged regions keep separate tables, and a command is a duplicate only for the keys of a table that has
+ * it. Old tables are eventually merged. A merged table stores a checksum of each part's keys, and reports an unknown
+ * outcome for any other part with that seq.
  */
 import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import { CommandKind, TRANSACTIONS_LEVEL, type Command } from "@rhea/proto";
@@ -15,7 +16,10 @@ import { shifted, mergeTables } from "./merge-tables.js";
 const MAX_TABLES = 16;
 /** Estimated memory overhead of each boundary between two tables. */
 const BOUNDARY_BYTES = 512;
-/** A merged region's records have ids that are longer than any client's: the table's position in this many digits, a colon, then the id within the table. */
+/**
+ * A merged region's records have ids that are longer than any client's: the table's position in this many digits, a
+ * colon, then the id within the table.
+ */
 const POSITION_DIGITS = 16;
 
 /** Comparisons are divided too, with `perRegion`. */
@@ -88,7 +92,10 @@ export class RegionSessions {
     return this.#partsOf(command).some(({ table }) => table.wouldExceedCredit(command));
   }
 
-  /** Checks a command before it is applied. It was applied to all its keys or to none, so one table that has it is enough. */
+  /**
+   * Checks a command before it is applied. It was applied to all its keys or to none, so one table that has it is
+   * enough.
+   */
   lookup(command: Command, user = 0): SessionLookup {
     if (this.#plain !== undefined) return this.#plain.lookup(command, user);
     const found = this.#partsOf(command).map((part) => lookupIn(part, command, user));
@@ -201,7 +208,8 @@ export class RegionSessions {
     const { kind, entries } = command;
     if (kind === CommandKind.CMD_DELETE_RANGE)
       return this.#within({ start: toLatin1(command.key), end: toLatin1(command.endKey) });
-    // After a split, the retry of an atomic command goes to the region of its highest key, so each of its keys' tables needs it.
+    // After a split, the retry of an atomic command goes to the region of its highest key, so each of its keys' tables
+    // needs it.
     const isAtomic = maySpanRegions && (kind === CommandKind.CMD_EXECUTE || kind === CommandKind.CMD_TRANSACTION);
     const keyed = isAtomic || isDivisible(command) ? entries : [entries[0] ?? command];
     const touched = new Set<Part | undefined>();

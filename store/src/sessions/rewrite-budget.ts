@@ -1,6 +1,7 @@
 /**
- * Rate-limits the write amplification of client sessions, per user. A session is one record, so each command rewrites all of its client's unacknowledged
- * results. Rewrites beyond the session's own credit are charged here. Process-local: it only affects what a leader accepts.
+ * Rate-limits the write amplification of client sessions, per user. A session is one record, so each command rewrites
+ * all of its client's unacknowledged results. Rewrites beyond the session's own credit are charged here. Process-local:
+ * it only affects what a leader accepts.
  */
 import { TokenBucket, type Clock } from "@rhea/common";
 

@@ -1,9 +1,9 @@
 /**
- * Client sessions for exactly-once writes (raft thesis, section 6.3): which commands a region has applied, and their results while a retry is possible.
- * This is replicated state, so changing any constant here needs a new feature level.
+ * Client sessions for exactly-once writes (raft thesis, section 6.3): which commands a region has applied, and their
+ * results while a retry is possible. This is replicated state, so changing any constant here needs a new feature level.
  *
- * Invariant: an applied command is in its client's session, is below that session's floor, or was issued before its user's watermark. Only these
- * comparisons decide, so clock errors cannot apply a command twice.
+ * Invariant: an applied command is in its client's session, is below that session's floor, or was issued before its
+ * user's watermark. Only these comparisons decide, so clock errors cannot apply a command twice.
  *
  * For example, for one client:
  *
@@ -45,8 +45,8 @@ const MAX_ISSUED_AT = 2 ** 52;
 const OLD_CLIENT_BYTES = 16 << 20;
 const OLD_SMALL_RESULT_BYTES = 1_024;
 /**
- * Each user's watermark is stored like a session, so that it is included in splits, snapshots and digests: under the user's number in
- * digits, which is shorter than a client's id.
+ * Each user's watermark is stored like a session, so that it is included in splits, snapshots and digests: under the
+ * user's number in digits, which is shorter than a client's id.
  */
 const CLIENT_ID_BYTES = 16;
 
@@ -62,7 +62,9 @@ export type SessionLookup =
   | { readonly kind: "applied" }
   /** Below the floor: its client has said that it needs no response. */
   | { readonly kind: "acknowledged" }
-  /** Another part of the same list was applied, or the whole of it: a merged table cannot tell (`region-sessions.ts`). */
+  /**
+   * Another part of the same list was applied, or the whole of it: a merged table cannot tell (`region-sessions.ts`).
+   */
   | { readonly kind: "divided" }
   /** Issued before the watermark: whether it was applied is unknown. */
   | { readonly kind: "expired" };
@@ -155,8 +157,8 @@ export class SessionTable {
   }
 
   /**
-   * Remembers an applied command and forgets what its client has acknowledged with it. Returns whether the result is kept too.
-   * `timestamp`: region time at its entry.
+   * Remembers an applied command and forgets what its client has acknowledged with it. Returns whether the result is
+   * kept too. `timestamp`: region time at its entry.
    */
   record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, timestamp: number): boolean {
     const isBounded =

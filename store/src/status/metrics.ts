@@ -1,4 +1,7 @@
-/** Prometheus metrics of a store: `rhea_store_*`, base units, bounded labels. Values are taken from the engine when they are asked for. */
+/**
+ * Prometheus metrics of a store: `rhea_store_*`, base units, bounded labels. Values are taken from the engine when they
+ * are asked for.
+ */
 import { AggregatorRegistry, Counter, Gauge, Registry } from "prom-client";
 import { histogramFamily, type Clock, type Disk, type Durations, type AuditCounts } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";

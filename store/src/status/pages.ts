@@ -15,7 +15,9 @@ export interface Page {
 /** Pages by path. */
 export type Pages = Readonly<Record<string, (query: string) => Promise<Page>>>;
 
-/** Makes the pages. `store` gives undefined until the store serves: alive, not ready; `phase` returns the startup phase. */
+/**
+ * Makes the pages. `store` gives undefined until the store serves: alive, not ready; `phase` returns the startup phase.
+ */
 export function createPages(
   store: () => RunningStore | undefined,
   env: { readonly clock: Clock; readonly disk: Disk },

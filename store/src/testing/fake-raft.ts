@@ -1,6 +1,6 @@
 /**
- * A log and a host of one replica for tests: every proposal is committed and applied in the next event-loop iteration. The entries outlive a close, so an
- * engine that opens again replays what it had not made durable. Tests only.
+ * A log and a host of one replica for tests: every proposal is committed and applied in the next event-loop iteration.
+ * The entries outlive a close, so an engine that opens again replays what it had not made durable. Tests only.
  */
 import { RheaError, type Scheduler } from "@rhea/common";
 import type {

@@ -10,7 +10,10 @@ export interface Others {
   readonly unsureRegions?: readonly number[];
 }
 
-/** A network of stores at `store-<id>:1`, each with the regions that it says to hold; those without a response are silent. */
+/**
+ * A network of stores at `store-<id>:1`, each with the regions that it says to hold; those without a response are
+ * silent.
+ */
 export function storesThatHold(
   answers: ReadonlyMap<number, readonly RegionDescriptor[]>,
   { clusterId = 1, unsureRegions = [] }: Others = {},

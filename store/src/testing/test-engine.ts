@@ -59,7 +59,8 @@ export async function openStore(parts: Parts = {}, initialRegions: readonly Init
     snapshotDirectory: "snapshots",
     initialRegions,
     procedures: parts.procedures,
-    // What has settled is in the key-value engine, where tests examine it and damage it. Range deletions take the way on which more can go wrong.
+    // What has settled is in the key-value engine, where tests examine it and damage it. Range deletions take the way
+    // on which more can go wrong.
     limits: { batchMs: 0, rangeRows: 0, ...parts.limits },
     resolveStore: (storeId) => `store-${storeId}:1`,
     ...(stores && { knownStores: () => stores.map((storeId) => ({ storeId })) }),

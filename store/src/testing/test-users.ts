@@ -7,7 +7,10 @@ import { permissionsOf } from "../service/grants.js";
 import { Users } from "../service/users.js";
 import { REGION, type Subject } from "./test-engine.js";
 
-/** All users have `grants`: at first, to write the keys that begin with "x". `show` puts a response that is no error into words. */
+/**
+ * All users have `grants`: at first, to write the keys that begin with "x". `show` puts a response that is no error
+ * into words.
+ */
 export function serveUsers({ env, engine, region }: Subject, show: (result: KvResultInit) => string) {
   const grants: Grant[] = [{ prefix: "x", access: "write" }];
   const options = {

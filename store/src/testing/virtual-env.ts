@@ -1,4 +1,7 @@
-/** An environment whose time a test moves by hand. Its disk is in memory; it has no network unless one is given. Tests only. */
+/**
+ * An environment whose time a test moves by hand. Its disk is in memory; it has no network unless one is given. Tests
+ * only.
+ */
 import { RheaError, silentLogger } from "@rhea/common";
 import { createRandom, TestDisk, VirtualTime } from "@rhea/testkit";
 import type { StoreEnvironment } from "../base/api.js";

@@ -1,4 +1,7 @@
-/** Real engines on real raft, in virtual time, with disks that lose what was not synced and a network that can be cut. Tests only. */
+/**
+ * Real engines on real raft, in virtual time, with disks that lose what was not synced and a network that can be cut.
+ * Tests only.
+ */
 import assert from "node:assert/strict";
 import { RheaError, silentLogger, toLatin1, fromLatin1 } from "@rhea/common";
 import { CommandKind, FEATURE_LEVEL, ReadKind, type CommandInit, type CommandResult, type ReadInit } from "@rhea/proto";
@@ -13,7 +16,9 @@ import type { Region } from "../region/region.js";
 
 const FIRST_STORES = [1, 2, 3];
 
-/** Stores 1 to 3 begin with region 1 over all keys. A region's first peer on a store has the id `10 * region + store`. */
+/**
+ * Stores 1 to 3 begin with region 1 over all keys. A region's first peer on a store has the id `10 * region + store`.
+ */
 export class VirtualStores {
   readonly time = new VirtualTime();
   readonly net = new TestNet(this.time, 1);

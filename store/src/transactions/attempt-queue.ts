@@ -90,8 +90,8 @@ export class AttemptQueue {
   }
 
   /**
-   * Fails the waiters that have the same check. It was false at some instant after the attempt started, which lies within
-   * their calls only if they had arrived by then.
+   * Fails the waiters that have the same check. It was false at some instant after the attempt started, which lies
+   * within their calls only if they had arrived by then.
    */
   #shareFailure({ startedAfter = 0 }: Entry, failed: KeyValue): void {
     // From the back, so that removing one of them does not start the next.

@@ -1,6 +1,7 @@
 /**
- * Runs two-phase commit with presumed abort for client commands that span regions, on the leader of their primary (highest) key. It
- * prepares the other regions in key order, so attempts cannot deadlock, and then commits in its own. It stores nothing before the commit.
+ * Runs two-phase commit with presumed abort for client commands that span regions, on the leader of their primary
+ * (highest) key. It prepares the other regions in key order, so attempts cannot deadlock, and then commits in its own.
+ * It stores nothing before the commit.
  */
 import { EMPTY_BYTES, RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import {
@@ -118,7 +119,10 @@ export class TransactionCoordinator {
     else await this.resolver.commit(attempt, outcome);
   }
 
-  /** Returns the commit step's input. A failed check is committed too: the session table must give all retries one result. */
+  /**
+   * Returns the commit step's input. A failed check is committed too: the session table must give all retries one
+   * result.
+   */
   async #prepare(attempt: Attempt & TxnStepInit, operations: readonly KeyValue[]): Promise<TxnStepInit> {
     const tokens: number[] = [];
     const values: TxnValue[] = [];
@@ -217,7 +221,10 @@ function proposeCommit(
   });
 }
 
-/** Only the transaction record is authoritative: a successful result may be that of an earlier attempt, from the session table. */
+/**
+ * Only the transaction record is authoritative: a successful result may be that of an earlier attempt, from the session
+ * table.
+ */
 function outcomeAtApply(region: Region, { id, primaryKey }: Attempt): Outcome {
   try {
     const record = readRecord(region, toLatin1(primaryKey));

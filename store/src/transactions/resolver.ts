@@ -1,4 +1,7 @@
-/** Resolves intents and deletes transaction records: right after an attempt, and periodically for those that a failure has left behind. */
+/**
+ * Resolves intents and deletes transaction records: right after an attempt, and periodically for those that a failure
+ * has left behind.
+ */
 import { RheaError, fromLatin1, toLatin1, type Environment } from "@rhea/common";
 import { TxnIntent, TxnRecord, TxnStepKind } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../format/keys.js";
@@ -45,7 +48,9 @@ export class IntentResolver {
     this.#router = router;
   }
 
-  /** Resolves all intents of a committed attempt. Only then may its record go, because a missing record means aborted. */
+  /**
+   * Resolves all intents of a committed attempt. Only then may its record go, because a missing record means aborted.
+   */
   async commit(attempt: Attempt, record: TxnRecord): Promise<void> {
     await this.#resolve(attempt, committedEntries(record));
     await this.#router.inParallel({ ...attempt, kind: TxnStepKind.TXN_FORGET }, [{ key: attempt.primaryKey }]);
@@ -57,7 +62,9 @@ export class IntentResolver {
     return this.#resolve(attempt, entries);
   }
 
-  /** Learns an attempt's outcome through the log of its primary key's region, and resolves these intents accordingly. */
+  /**
+   * Learns an attempt's outcome through the log of its primary key's region, and resolves these intents accordingly.
+   */
   async recover(attempt: Attempt, keys: ReadonlySet<string>): Promise<void> {
     const query = { ...attempt, kind: TxnStepKind.TXN_QUERY };
     const [result] = await this.#router.inParallel(query, [{ key: attempt.primaryKey }]);

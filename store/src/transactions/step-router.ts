@@ -1,4 +1,7 @@
-/** Delivers the steps of two-phase commit to the leaders of their keys, on this store or another. It does not depend on PD. */
+/**
+ * Delivers the steps of two-phase commit to the leaders of their keys, on this store or another. It does not depend on
+ * PD.
+ */
 import {
   RheaError,
   errorFromWire,

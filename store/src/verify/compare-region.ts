@@ -1,6 +1,6 @@
 /**
- * One replica consistency check, run by the region's leader. A log entry pins the state on every replica, the leader collects their digests, and a
- * second entry quarantines replicas that differ from a quorum.
+ * One replica consistency check, run by the region's leader. A log entry pins the state on every replica, the leader
+ * collects their digests, and a second entry quarantines replicas that differ from a quorum.
  */
 import { RheaError, sleep } from "@rhea/common";
 import {

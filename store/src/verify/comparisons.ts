@@ -1,4 +1,7 @@
-/** Runs replica consistency checks for the regions that this store leads, on a schedule or on request, and serves digests for other leaders' checks. */
+/**
+ * Runs replica consistency checks for the regions that this store leads, on a schedule or on request, and serves
+ * digests for other leaders' checks.
+ */
 import { RheaError, type TimerHandle } from "@rhea/common";
 import { DigestStatus, type DigestRequest, type DigestResponse } from "@rhea/proto";
 import { execute } from "../region/region-handle.js";
@@ -30,7 +33,10 @@ export interface Dispute {
 const MAX_RUNNING = 2;
 /** The interval at which the schedule is polled. */
 const POLL_MS = 1_000;
-/** A poll visits every region, so the interval grows by this much per region led here, as long as all are still checked in time. */
+/**
+ * A poll visits every region, so the interval grows by this much per region led here, as long as all are still checked
+ * in time.
+ */
 const DELAY_MS_PER_REGION = 5;
 
 export class Comparisons {
@@ -44,7 +50,9 @@ export class Comparisons {
   #throttledUntilMs = 0;
   #timer: TimerHandle | undefined;
   #isClosed = false;
-  /** Counts since startup: completed comparisons, and divergent or damaged replicas (the `odd_replicas_total` metric). */
+  /**
+   * Counts since startup: completed comparisons, and divergent or damaged replicas (the `odd_replicas_total` metric).
+   */
   readonly counts = { compared: 0, divergent: 0 };
 
   constructor(options: ComparisonsOptions) {

@@ -1,4 +1,6 @@
-/** The RPCs for replica consistency checks: digests for a region's leader, and whole comparisons for `rheactl verify`. */
+/**
+ * The RPCs for replica consistency checks: digests for a region's leader, and whole comparisons for `rheactl verify`.
+ */
 import type { RpcServer } from "@rhea/common";
 import { VerifyMethods } from "@rhea/proto";
 import type { Comparisons } from "./comparisons.js";

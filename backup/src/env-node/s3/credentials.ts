@@ -125,7 +125,9 @@ function cached(source: CredentialsSource): () => Promise<Credentials> {
   };
 }
 
-/** Checks the variables at once (INVALID_CONFIG), and makes no request until the result is called. The caller retries. */
+/**
+ * Checks the variables at once (INVALID_CONFIG), and makes no request until the result is called. The caller retries.
+ */
 export function credentialsProvider(env: Variables, region: string, options: Options): () => Promise<Credentials> {
   const keys = variablePair(env, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY");
   if (keys) {

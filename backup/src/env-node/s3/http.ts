@@ -1,4 +1,7 @@
-/** HTTP requests and their retries. Not `fetch`, which cannot tell a stalled upload from a slow one. Redirects are not followed. */
+/**
+ * HTTP requests and their retries. Not `fetch`, which cannot tell a stalled upload from a slow one. Redirects are not
+ * followed.
+ */
 import { request as httpRequest, type IncomingHttpHeaders } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { setTimeout } from "node:timers/promises";

@@ -22,7 +22,9 @@ function operationRow(operation: Operation, command: CommandBuilder): OperationR
   };
 }
 
-/** What PD and the operator are doing, and what blocks them. The operator's part also works if PD has never responded. */
+/**
+ * What PD and the operator are doing, and what blocks them. The operator's part also works if PD has never responded.
+ */
 export function activityView(monitor: Monitor, command: CommandBuilder): Activity {
   const { operator } = monitor;
   const { info, regions = [], operations = [] } = monitor.snapshot() ?? {};

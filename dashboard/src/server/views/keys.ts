@@ -1,4 +1,7 @@
-/** The key browser. It reads nothing outside the requested prefix, so the stores authorize it for a user with narrow grants. */
+/**
+ * The key browser. It reads nothing outside the requested prefix, so the stores authorize it for a user with narrow
+ * grants.
+ */
 import type { RheaClient, User } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import type { KeyDetail, KeyPage } from "../../api.js";

@@ -7,7 +7,10 @@ import type { Monitor, Snapshot } from "../monitor.js";
 import { choiceParam, paginate } from "../query.js";
 
 const PAGE_SIZE = 20;
-/** Describing a keyspace is a call to its leader, so only the visible rows are described, at about this interval per row. */
+/**
+ * Describing a keyspace is a call to its leader, so only the visible rows are described, at about this interval per
+ * row.
+ */
 const DESCRIBE_MS = { perRow: 1_500, min: 5_000 };
 /** Shorter queueing is normal on a busy store. */
 const THROTTLED_DELAY_MS = 100;

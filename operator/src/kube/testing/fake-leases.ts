@@ -1,4 +1,7 @@
-/** A Lease behind an API server, for tests: resource versions, conflicts, and calls that fail, hang or lose their answer. */
+/**
+ * A Lease behind an API server, for tests: resource versions, conflicts, and calls that fail, hang or lose their
+ * answer.
+ */
 import { RheaError, type Scheduler } from "@rhea/common";
 import { delay, type CallOptions, type KubeClient, type Lease } from "../index.js";
 

@@ -30,7 +30,10 @@ export function endpointAt(server: string, tokens: readonly string[] = ["t"]): K
   };
 }
 
-/** For each test of the calling suite: only nock and this machine answer, and nothing that nock was told outlasts the test. */
+/**
+ * For each test of the calling suite: only nock and this machine answer, and nothing that nock was told outlasts the
+ * test.
+ */
 export function useNock(): void {
   beforeEach(() => nock.enableNetConnect("127.0.0.1"));
   afterEach(() => {

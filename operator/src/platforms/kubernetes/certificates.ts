@@ -1,4 +1,7 @@
-/** Reconciles a cluster's certificate Secrets: runs the planner of ../../certificates and writes the result to the API server. */
+/**
+ * Reconciles a cluster's certificate Secrets: runs the planner of ../../certificates and writes the result to the API
+ * server.
+ */
 import { RheaError } from "@rhea/common";
 import { DEFAULT_CERTIFICATE_POLICY, makeSecret, planCertificates, validateUserCa } from "../../certificates/index.js";
 import type {
@@ -45,8 +48,8 @@ const ROUNDS = 3;
 const USER_CA_POLL_MS = 30_000;
 
 /**
- * Reconciles the Secrets of the CA, the members and the clients. Without TLS there is only the client Secret, with addresses. Modes other than Reconcile
- * only report the state.
+ * Reconciles the Secrets of the CA, the members and the clients. Without TLS there is only the client Secret, with
+ * addresses. Modes other than Reconcile only report the state.
  */
 export async function syncCertificates(context: ReconcileContext): Promise<CertificatesOutcome> {
   const { deps, objects, writer } = context;
@@ -184,7 +187,9 @@ async function syncClientFiles(
   await ensureObject(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
 }
 
-/** Relabels a CA Secret that lost its labels and so left the cache. It must not be mistaken for missing and replaced. */
+/**
+ * Relabels a CA Secret that lost its labels and so left the cache. It must not be mistaken for missing and replaced.
+ */
 async function relabelIfUncached(
   { deps: { kube }, objects: { identity }, writer }: ReconcileContext,
   name: string,

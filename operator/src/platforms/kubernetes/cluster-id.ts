@@ -12,12 +12,12 @@ import {
 import type { RheaClusterObject } from "./deps.js";
 
 /**
- * The id is recorded in the status and on every volume claim, so a recreated RheaCluster resumes its retained volumes. Users who restore volumes by
- * hand annotate the RheaCluster. Unannotated claims date from versions that hashed `namespace/name`. A new cluster hashes its uid, so the id is stable
- * even before it is recorded.
+ * The id is recorded in the status and on every volume claim, so a recreated RheaCluster resumes its retained volumes.
+ * Users who restore volumes by hand annotate the RheaCluster. Unannotated claims date from versions that hashed
+ * `namespace/name`. A new cluster hashes its uid, so the id is stable even before it is recorded.
  *
- * Claims restored into another namespace are copies, and still hold the original's addresses. Such a cluster gets a new id, and `copyOf` lists the old
- * ones.
+ * Claims restored into another namespace are copies, and still hold the original's addresses. Such a cluster gets a new
+ * id, and `copyOf` lists the old ones.
  *
  * @param claims the cluster's claims, except those awaiting garbage collection
  */

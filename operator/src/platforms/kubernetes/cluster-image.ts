@@ -1,11 +1,17 @@
-/** The image of a cluster. Once the cluster has served, only its spec changes that, and the operator's default image does not. */
+/**
+ * The image of a cluster. Once the cluster has served, only its spec changes that, and the operator's default image
+ * does not.
+ */
 import { rheaContainer, type Pod } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import { INITIALISED_ANNOTATION, POD_SETTINGS_ANNOTATION, parsePodSettings } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import { isRheaReady } from "./readiness.js";
 
-/** The image for a new pod. A new cluster on a shared PD starts with that PD's image, since stores must not be newer than PD. */
+/**
+ * The image for a new pod. A new cluster on a shared PD starts with that PD's image, since stores must not be newer
+ * than PD.
+ */
 export function imageForPods(objects: ClusterObjects): string {
   const { desired, claims, object, pdPods, defaultImage } = objects;
   if (desired.image !== undefined) return desired.image;
@@ -20,8 +26,8 @@ export function imageForPods(objects: ClusterObjects): string {
 }
 
 /**
- * The value of `status.image`, which keeps it while there are no pods. A rollout changes it once no pod has the previous image. Without a status,
- * or if the spec no longer names an image, PD's image takes precedence.
+ * The value of `status.image`, which keeps it while there are no pods. A rollout changes it once no pod has the
+ * previous image. Without a status, or if the spec no longer names an image, PD's image takes precedence.
  */
 export function currentImage(objects: ClusterObjects): string | undefined {
   const pds = [...objects.pods.pd.values()];

@@ -25,7 +25,10 @@ export interface ClusterObjects {
   readonly defaultImage: string;
   /** By component, the settings whose change restarts pods. See specs/pod-settings.ts. */
   readonly podSettings: Readonly<Record<Component, PodSettings>>;
-  /** Present while no pod may restart for changed settings. By component, the settings whose template new pods get meanwhile. */
+  /**
+   * Present while no pod may restart for changed settings. By component, the settings whose template new pods get
+   * meanwhile.
+   */
   readonly pausedRollout?: Readonly<Partial<Record<Component, PodSettings | undefined>>>;
   /** By name. */
   readonly pods: Readonly<Record<Component, ReadonlyMap<string, Pod>>>;
@@ -35,7 +38,10 @@ export interface ClusterObjects {
   /** The clusters that use its PD. */
   readonly guests: readonly RheaClusterObject[];
   readonly records: ReadonlyMap<string, RheaStoreObject>;
-  /** Claims and RheaStores of a deleted cluster of the same name, which await garbage collection. They are in none of the maps. */
+  /**
+   * Claims and RheaStores of a deleted cluster of the same name, which await garbage collection. They are in none of
+   * the maps.
+   */
   readonly awaitingGc: readonly string[];
 }
 

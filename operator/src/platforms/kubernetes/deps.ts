@@ -1,4 +1,6 @@
-/** The Kubernetes platform's injected dependencies. Nothing in this folder reads a clock, a file or a socket directly. */
+/**
+ * The Kubernetes platform's injected dependencies. Nothing in this folder reads a clock, a file or a socket directly.
+ */
 import type { Admin } from "@rhea/client";
 import type { Environment } from "@rhea/common";
 import type { DataStore, KeyspaceTarget } from "@rhea/resources/data";

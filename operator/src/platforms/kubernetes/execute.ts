@@ -1,4 +1,7 @@
-/** Executes one action of the plan on Kubernetes or the placement driver (PD). Object names are deterministic, so every action is idempotent. */
+/**
+ * Executes one action of the plan on Kubernetes or the placement driver (PD). Object names are deterministic, so every
+ * action is idempotent.
+ */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { startsClosed } from "../../backup/index.js";
@@ -56,8 +59,8 @@ export async function execute(context: ExecuteContext, action: Action): Promise<
 }
 
 /**
- * Whether an action must wait until ordinals and "initialised" marks are persisted, because it may delete their last evidence. Leader eviction for a
- * restart waits too, since the restart could not follow.
+ * Whether an action must wait until ordinals and "initialised" marks are persisted, because it may delete their last
+ * evidence. Leader eviction for a restart waits too, since the restart could not follow.
  */
 export function needsPersistedState({ kind, ...action }: Action, { stores }: Observed): boolean {
   if (kind !== "evictLeaders")
@@ -71,7 +74,10 @@ async function ensureRecord({ objects, writer }: ExecuteContext, name: string, o
   await writer.create(STORES, buildRheaStore(objects.identity, name, ordinal));
 }
 
-/** Ensures that the pod exists. A terminated pod, or one stuck on outdated settings, is deleted for the next reconcile to recreate. */
+/**
+ * Ensures that the pod exists. A terminated pod, or one stuck on outdated settings, is deleted for the next reconcile
+ * to recreate.
+ */
 async function start(
   context: ExecuteContext,
   component: Component,
@@ -145,7 +151,8 @@ async function stop(context: ExecuteContext, name: string): Promise<void> {
 }
 
 /**
- * Rereads the claims from the API server. The cache may lag by minutes, and deleting the pod would destroy a claim that was deleted meanwhile.
+ * Rereads the claims from the API server. The cache may lag by minutes, and deleting the pod would destroy a claim that
+ * was deleted meanwhile.
  *
  * @throws {RheaError} OPERATION_REFUSED if one was deleted
  */

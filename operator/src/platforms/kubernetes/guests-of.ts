@@ -1,4 +1,7 @@
-/** Finds the RheaClusters that share a placement driver (PD). A guest cluster uses the PD of the host cluster named in its `spec.pd.cluster`. */
+/**
+ * Finds the RheaClusters that share a placement driver (PD). A guest cluster uses the PD of the host cluster named in
+ * its `spec.pd.cluster`.
+ */
 import type { Caches, RheaClusterObject } from "./deps.js";
 
 const hasTls = ({ spec }: RheaClusterObject): boolean => spec.tls?.enabled ?? true;

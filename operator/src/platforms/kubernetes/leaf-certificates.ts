@@ -20,7 +20,10 @@ import type { ClusterObjects } from "./cluster-objects.js";
 /** Names for tools that connect from inside the pod or through a port-forward. */
 const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
 
-/** Lists the leaf certificates that a cluster needs: for its members, including those about to be added but not removed ones, and for its clients. */
+/**
+ * Lists the leaf certificates that a cluster needs: for its members, including those about to be added but not removed
+ * ones, and for its clients.
+ */
 export function desiredLeaves(
   { identity, desired, pausedRollout }: ClusterObjects,
   { pds, stores, view }: Observed,
@@ -36,7 +39,8 @@ export function desiredLeaves(
     actions.flatMap((action) => (action.kind === kind && "name" in action ? [action.name] : []));
   const namesOf = (records: readonly { readonly name: string }[], kind: Action["kind"]) =>
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
-  // A version without users treats any certificate as an administrator's, so a user's first one waits until PD has the user and no rollout is pending.
+  // A version without users treats any certificate as an administrator's, so a user's first one waits until PD has the
+  // user and no rollout is pending.
   const isRolledOut =
     pausedRollout === undefined && [...pds, ...stores].every(({ process }) => !("outdated" in process));
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);

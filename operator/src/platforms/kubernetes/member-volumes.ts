@@ -51,12 +51,18 @@ export function claimsOf(
   );
 }
 
-/** Whether a bound claim lacks the requested class, as one from an earlier release or a restore does. It is taken to match the spec. */
+/**
+ * Whether a bound claim lacks the requested class, as one from an earlier release or a restore does. It is taken to
+ * match the spec.
+ */
 export function lacksRequestedClass({ status, metadata }: PersistentVolumeClaim): boolean {
   return status?.phase === "Bound" && metadata?.annotations?.[REQUESTED_CLASS_ANNOTATION] === undefined;
 }
 
-/** Whether a claim has this class, or was requested with it before a webhook mapped it to another. Any class satisfies undefined. */
+/**
+ * Whether a claim has this class, or was requested with it before a webhook mapped it to another. Any class satisfies
+ * undefined.
+ */
 export function hasClass({ spec, metadata }: PersistentVolumeClaim, className: string | undefined): boolean {
   return [undefined, spec?.storageClassName, metadata?.annotations?.[REQUESTED_CLASS_ANNOTATION]].includes(className);
 }

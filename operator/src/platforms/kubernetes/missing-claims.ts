@@ -8,8 +8,8 @@ import { isSubset } from "./subset.js";
 import type { Writer } from "./writer.js";
 
 /**
- * Checks with the API server that claims missing from the cache are really gone, before the plan treats them as lost disks. The cache selects by label,
- * so a claim may only have lost its labels, which this restores.
+ * Checks with the API server that claims missing from the cache are really gone, before the plan treats them as lost
+ * disks. The cache selects by label, so a claim may only have lost its labels, which this restores.
  *
  * @returns whether a claim was found; the caller must then discard its plan and requeue
  */

@@ -1,4 +1,7 @@
-/** Claims of members that have not served yet. A mistyped size or class must neither block a replacement nor outlast its correction. */
+/**
+ * Claims of members that have not served yet. A mistyped size or class must neither block a replacement nor outlast its
+ * correction.
+ */
 import { RheaError } from "@rhea/common";
 import { quantityBytes } from "@rhea/resources";
 import type { DesiredStorage } from "../../api/index.js";
@@ -30,7 +33,10 @@ interface Member {
   readonly name: string;
 }
 
-/** Creates a claim. If a quota or LimitRange refuses its size, it gets that of the existing claims, and is expanded like them. */
+/**
+ * Creates a claim. If a quota or LimitRange refuses its size, it gets that of the existing claims, and is expanded like
+ * them.
+ */
 export async function createClaim(context: Context, member: Member, wanted: MemberVolume): Promise<void> {
   const { identity, desired } = context.objects;
   const { storage, fallbackSize } = storageToRequest(context, member, wanted);
@@ -50,8 +56,8 @@ export async function createClaim(context: Context, member: Member, wanted: Memb
 }
 
 /**
- * Deletes unbound claims whose size or class is no longer wanted, since they cannot be edited, and the pods that wait for them.
- * A pod that waits for a deleted claim goes too: claims are created with the pod.
+ * Deletes unbound claims whose size or class is no longer wanted, since they cannot be edited, and the pods that wait
+ * for them. A pod that waits for a deleted claim goes too: claims are created with the pod.
  *
  * @returns the members concerned, which must not be started in this reconcile, and the refused deletions
  */
@@ -88,7 +94,9 @@ function awaitsMissingClaim({ objects }: Context, { component, name }: Member, p
   );
 }
 
-/** Whether the operator created the claim empty and it was never bound. Any other claim may be a restore in progress. */
+/**
+ * Whether the operator created the claim empty and it was never bound. Any other claim may be a restore in progress.
+ */
 function isUnused({ metadata, spec, status }: PersistentVolumeClaim): boolean {
   const { annotations = {} } = metadata ?? {};
   const sources = [
@@ -151,7 +159,10 @@ function deadStoreBytes({ objects, observed }: Context): number {
   );
 }
 
-/** Since when a repair has waited for this member. A new PD member has no object that outlasts its claim, so that claim's time is remembered. */
+/**
+ * Since when a repair has waited for this member. A new PD member has no object that outlasts its claim, so that
+ * claim's time is remembered.
+ */
 function awaitedSince(
   { objects: { object, records, claims }, reconcilerState }: Context,
   { component, name }: Member,

@@ -35,7 +35,10 @@ export interface Operator {
   close(): Promise<void>;
 }
 
-/** Starts leader election, and runs the controllers while this process leads. Called by `rhea-operator` and the simulator. */
+/**
+ * Starts leader election, and runs the controllers while this process leads. Called by `rhea-operator` and the
+ * simulator.
+ */
 export function startOperator(options: OperatorOptions): Operator {
   const { client, clock, scheduler, rng, logger, identity, metrics } = options;
   const events = new EventRecorder({

@@ -14,7 +14,10 @@ import { isRheaReady } from "./readiness.js";
 /** A view is reused for this long, because watch events come in bursts. */
 const REUSE_MS = 400;
 const TIMEOUT_MS = 1_500;
-/** A reported error is replaced only after it has not recurred for this long. Polls rotate over members, which may fail differently. */
+/**
+ * A reported error is replaced only after it has not recurred for this long. Polls rotate over members, which may fail
+ * differently.
+ */
 const ERROR_HOLD_MS = 15_000;
 const MAX_ERROR_LENGTH = 200;
 
@@ -57,7 +60,10 @@ export async function pollPd(
   return { ...reconcilerState.view.value, ageMs };
 }
 
-/** Whether a pod has disappeared since the last call. It may have registered just before, so an earlier view cannot prove its volume unused. */
+/**
+ * Whether a pod has disappeared since the last call. It may have registered just before, so an earlier view cannot
+ * prove its volume unused.
+ */
 export function detectDeletedPods({ pods }: ClusterObjects, reconcilerState: ReconcilerState): boolean {
   const hasGone = reconcilerState.podNames.some((name) => !pods.pd.has(name) && !pods.store.has(name));
   reconcilerState.podNames = [...pods.pd.keys(), ...pods.store.keys()];

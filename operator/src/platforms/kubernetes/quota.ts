@@ -1,7 +1,10 @@
 import { quantityValue } from "@rhea/resources";
 import type { Pod } from "../../kube/index.js";
 
-/** Whether an error is a ResourceQuota's refusal of a pod that will fit once `old` is deleted. A dry run counts both pods. */
+/**
+ * Whether an error is a ResourceQuota's refusal of a pod that will fit once `old` is deleted. A dry run counts both
+ * pods.
+ */
 export function fitsQuotaWithout(old: Pod, message: string): boolean {
   const match = /exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)$/.exec(message);
   if (match === null) return false;

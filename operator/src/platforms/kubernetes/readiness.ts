@@ -3,8 +3,8 @@ import { rheaContainerName, rheaContainerStatus, type Pod } from "../../kube/ind
 import { isReady } from "../conditions.js";
 
 /**
- * Whether Rhea passes its readiness probe. A lost node leaves container statuses stale and only clears the pod's condition, so the container's
- * status counts only if something else explains that condition.
+ * Whether Rhea passes its readiness probe. A lost node leaves container statuses stale and only clears the pod's
+ * condition, so the container's status counts only if something else explains that condition.
  */
 export function isRheaReady(pod: Pod | undefined): boolean {
   return isReady(pod?.status) || (rheaContainerStatus(pod)?.ready === true && unreadyOthers(pod).length > 0);

@@ -5,7 +5,9 @@ import type { ReconcilerState } from "./reconciler-state.js";
 import type { Times } from "./times.js";
 import type { Writer } from "./writer.js";
 
-/** The observation and plan of one reconcile of a RheaCluster, which `reconcileCluster` passes to its remaining steps. */
+/**
+ * The observation and plan of one reconcile of a RheaCluster, which `reconcileCluster` passes to its remaining steps.
+ */
 export interface ReconcileContext {
   readonly deps: PlatformDeps;
   readonly reconcilerState: ReconcilerState;

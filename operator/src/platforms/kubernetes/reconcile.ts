@@ -1,4 +1,7 @@
-/** The RheaCluster reconciler: observe, plan, sync owned objects, execute the actions, write the status. It is level-triggered. */
+/**
+ * The RheaCluster reconciler: observe, plan, sync owned objects, execute the actions, write the status. It is
+ * level-triggered.
+ */
 import { RheaError } from "@rhea/common";
 import { withBackupConditions } from "../../backup/index.js";
 import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
@@ -41,8 +44,8 @@ const RESYNC_MS = 10_000;
 /** An older observation is not acted on. */
 const MAX_OBSERVATION_AGE_MS = 5_000;
 /**
- * Total time for the writes that precede the actions, so that an unavailable webhook cannot starve the actions. Each write still gets the minimum
- * timeout.
+ * Total time for the writes that precede the actions, so that an unavailable webhook cannot starve the actions. Each
+ * write still gets the minimum timeout.
  */
 const SYNC_BUDGET_MS = 2_000;
 const MIN_WRITE_TIMEOUT_MS = 100;
@@ -80,7 +83,8 @@ export async function reconcileCluster(
   const view = await pollPd(deps, before, reconcilerState);
   const object = liveCluster(caches, key); // the caches may have changed during the poll
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
-  if (object.metadata.generation !== cached.metadata?.generation) return { requeueAfterMs: 0 }; // its templates are unchecked
+  // its templates are unchecked
+  if (object.metadata.generation !== cached.metadata?.generation) return { requeueAfterMs: 0 };
   const times = readClocks(clock);
   const objects = pauseRollout(gatherObjects(key, object, caches, deps.settings), templates);
   if (detectDeletedPods(objects, reconcilerState)) return { requeueAfterMs: 0 };
@@ -232,8 +236,8 @@ async function syncOwnedObjects({
 }
 
 /**
- * Executes the actions, which are independent, and continues after a failure. Starts come first, because they need no PD and may bring it up. Once PD is
- * unreachable, further calls to it are skipped.
+ * Executes the actions, which are independent, and continues after a failure. Starts come first, because they need no
+ * PD and may bring it up. Once PD is unreachable, further calls to it are skipped.
  */
 async function executeAll(
   context: ReconcileContext & ExecuteContext,

@@ -20,7 +20,10 @@ export interface GuestRegistration {
   readonly refusal?: string;
 }
 
-/** One cluster's in-memory state between reconciles. It only saves work, and may be lost at any time. Times are monotonic. */
+/**
+ * One cluster's in-memory state between reconciles. It only saves work, and may be lost at any time. Times are
+ * monotonic.
+ */
 export class ReconcilerState {
   /** The RheaCluster's uid. A recreated cluster gets new state. */
   readonly uid: string;
@@ -41,7 +44,10 @@ export class ReconcilerState {
   readonly runs = new Map<string, ContainerRun>();
   /** When each node was first seen to be gone, by name. */
   readonly goneNodes = new Map<string, number>();
-  /** The creation time of a new PD member's discarded claim, until the next claim is created. That may be for a member of another name. */
+  /**
+   * The creation time of a new PD member's discarded claim, until the next claim is created. That may be for a member
+   * of another name.
+   */
   discardedPdClaimCreated: string | undefined;
   /** The previous reconcile's actions by description, to deduplicate events. */
   lastActions = new Set<string>();

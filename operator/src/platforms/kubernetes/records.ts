@@ -1,4 +1,7 @@
-/** Builds the planner's records of stores and PD members from their pods, claims, RheaStores and entries in the placement driver (PD). */
+/**
+ * Builds the planner's records of stores and PD members from their pods, claims, RheaStores and entries in the
+ * placement driver (PD).
+ */
 import { defined } from "../../defined.js";
 import { rheaContainer, rheaContainerStatus, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import {
@@ -171,8 +174,8 @@ function isInitialised(
 }
 
 /**
- * A pod keeps its mount even if the claim was force-deleted, so such a volume is `terminating`, unless the process exited for lost data. For a claim in
- * phase Lost, only a running process proves that the disk exists.
+ * A pod keeps its mount even if the claim was force-deleted, so such a volume is `terminating`, unless the process
+ * exited for lost data. For a claim in phase Lost, only a running process proves that the disk exists.
  */
 function directoryOf(
   claims: readonly PersistentVolumeClaim[],

@@ -12,7 +12,10 @@ interface Requirement {
   readonly values?: readonly string[];
 }
 
-/** The nodes whose labels and taints admit a new store, for the planner's spreading. Only the scheduler knows whether it fits. */
+/**
+ * The nodes whose labels and taints admit a new store, for the planner's spreading. Only the scheduler knows whether it
+ * fits.
+ */
 export function schedulableHosts(nodes: Iterable<Node>, desiredPod: DesiredPod, times: Times): SchedulableHost[] {
   const pod = schedulingOf(desiredPod);
   const { nodeSelector = {}, tolerations = [] } = pod;
@@ -83,7 +86,10 @@ function meets(value: string | undefined, { operator, values }: Requirement): bo
   }
 }
 
-/** The CRD does not validate a template. A malformed one is reported when a pod is made, and must not stop the reconcile here. */
+/**
+ * The CRD does not validate a template. A malformed one is reported when a pod is made, and must not stop the reconcile
+ * here.
+ */
 function listOf<T>(list: readonly T[] | undefined): readonly T[] {
   return Array.isArray(list) ? (list as readonly (T | null)[]).filter((item) => item !== null) : [];
 }

@@ -22,7 +22,8 @@ export function createSharedCaches(options: Options) {
     if (isRelevant(change)) notify();
   };
   const informers = {
-    persistentvolumes: new Informer({ ...options, resource: RESOURCES.persistentVolumes }), // changes show in their claims
+    // changes show in their claims
+    persistentvolumes: new Informer({ ...options, resource: RESOURCES.persistentVolumes }),
     nodes: new Informer({ ...options, resource: RESOURCES.nodes, onChange: onNodeChange }),
     storageclasses: new Informer({ ...options, resource: RESOURCES.storageClasses, onChange: notify }),
   };

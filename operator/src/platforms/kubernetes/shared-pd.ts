@@ -1,4 +1,7 @@
-/** Observes a shared placement driver (PD) from the caches. A host cluster runs it, and guest clusters use it in place of their own. */
+/**
+ * Observes a shared placement driver (PD) from the caches. A host cluster runs it, and guest clusters use it in place
+ * of their own.
+ */
 import type { Observed } from "../../plan/index.js";
 import { CLUSTER_LABEL, caSecretName, clientSecretName, pdTrustSecretName } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -68,7 +71,10 @@ export function pdTrustOf(caches: Pick<Caches, "secrets">, { identity }: Cluster
   return ofHost || secretText(caches, namespace, pdTrustSecretName(identity), "ca.crt");
 }
 
-/** The trust bundles outside this cluster that a CA rotation must reach first: PD's for a guest, and the guests' for a host. */
+/**
+ * The trust bundles outside this cluster that a CA rotation must reach first: PD's for a guest, and the guests' for a
+ * host.
+ */
 export function externalTrustBundles(
   deps: Deps,
   objects: ClusterObjects,

@@ -10,8 +10,8 @@ const COUNTS: ReadonlySet<string> = new Set(["leaders", "regions", "pendingPeers
 const TEXTS: ReadonlySet<string> = new Set(["message", "proof", "reason", "nextTryAt", "caExpiresAt", "nextExpiryAt"]);
 
 /**
- * Returns whether `status` should be written over `live`. A settled cluster's status is equal and needs no write; where only counts and
- * the numbers in texts differ, it can wait.
+ * Returns whether `status` should be written over `live`. A settled cluster's status is equal and needs no write; where
+ * only counts and the numbers in texts differ, it can wait.
  *
  * @param name kind and name, under which the last write is remembered
  */

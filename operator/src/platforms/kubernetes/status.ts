@@ -1,4 +1,7 @@
-/** Builds the status of a RheaCluster and its RheaStores: the planner's status, plus timestamps, endpoints and certificates. */
+/**
+ * Builds the status of a RheaCluster and its RheaStores: the planner's status, plus timestamps, endpoints and
+ * certificates.
+ */
 import type {
   BlockedStatus,
   PdMemberStatus,
@@ -31,7 +34,10 @@ export interface StatusInput {
   readonly backup?: RheaClusterStatus["backup"];
 }
 
-/** Builds the status. What did not change since the live one keeps its times, so a settled cluster's status is equal to the live one. */
+/**
+ * Builds the status. What did not change since the live one keeps its times, so a settled cluster's status is equal to
+ * the live one.
+ */
 export function clusterStatus(input: StatusInput): RheaClusterStatus {
   const { objects, plan, blocked, certificates, times } = input;
   const { identity, object } = objects;
@@ -102,8 +108,8 @@ function pdMember({ observed, objects }: StatusInput, member: PdMemberStatus): P
 }
 
 /**
- * Adds the reconcile's failures to the Blocked condition. A rejected write also clears Ready, because Ready promises that the whole spec is applied,
- * including volume ownership.
+ * Adds the reconcile's failures to the Blocked condition. A rejected write also clears Ready, because Ready promises
+ * that the whole spec is applied, including volume ownership.
  */
 function withBlocked(
   conditions: Plan["status"]["conditions"],

@@ -1,6 +1,6 @@
 /**
- * Whether a live object has every field of the desired one, so that no write is needed. Extra fields, such as server defaults, are ignored. Lists must
- * match in order and length, except owner references and ports, which match by key.
+ * Whether a live object has every field of the desired one, so that no write is needed. Extra fields, such as server
+ * defaults, are ignored. Lists must match in order and length, except owner references and ports, which match by key.
  */
 export function isSubset(wanted: unknown, live: unknown): boolean {
   if (wanted === undefined) return true;

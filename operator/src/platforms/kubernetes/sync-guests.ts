@@ -1,4 +1,7 @@
-/** Reconciles a host cluster's guests, the other clusters that use its placement driver (PD): their registrations in PD, and the host's finalizer. */
+/**
+ * Reconciles a host cluster's guests, the other clusters that use its placement driver (PD): their registrations in PD,
+ * and the host's finalizer.
+ */
 import type { Admin, GuestCluster } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RESOURCES, type KubeObject } from "../../kube/index.js";
@@ -29,7 +32,10 @@ export async function syncSharedPdFinalizer(
   return { isChanged: refused.length === 0, refused };
 }
 
-/** Registers and removes guests in PD. Never fails: rejections are saved in `reconcilerState` for the guest's status. Returns whether to retry soon. */
+/**
+ * Registers and removes guests in PD. Never fails: rejections are saved in `reconcilerState` for the guest's status.
+ * Returns whether to retry soon.
+ */
 export async function syncGuests(
   deps: Deps,
   objects: ClusterObjects,
@@ -82,7 +88,8 @@ async function admit(
   const authorities = isEnabled ? authoritiesOf(deps.caches, guest) : "";
   if (known?.authorities === authorities) return known;
   if (!deps.isLeader()) return undefined;
-  // Stores are created only after PD has registered the guest, so an unknown guest with stores means that PD has lost its metadata.
+  // Stores are created only after PD has registered the guest, so an unknown guest with stores means that PD has lost
+  // its metadata.
   const hasData = guest.claims.store.size + guest.records.size > 0;
   try {
     await pd().addGuest({ clusterId, name, authorities, hasData, origin: "operator" }, CALL);

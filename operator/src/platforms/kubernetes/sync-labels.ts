@@ -1,4 +1,6 @@
-/** Copies nodes' topology labels to their stores in the placement driver (PD), since a pod knows only its node's name. */
+/**
+ * Copies nodes' topology labels to their stores in the placement driver (PD), since a pod knows only its node's name.
+ */
 import type { Admin } from "@rhea/client";
 import { RheaError, type Logger } from "@rhea/common";
 import { labelNames } from "@rhea/proto";

@@ -1,4 +1,7 @@
-/** Syncs each member's objects: its RheaStore, its pod's metadata, and its claims' metadata and size. Writes only what differs. */
+/**
+ * Syncs each member's objects: its RheaStore, its pod's metadata, and its claims' metadata and size. Writes only what
+ * differs.
+ */
 import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
 import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../plan/index.js";
 import {
@@ -63,7 +66,8 @@ export async function syncMembers(
         else {
           const size = "patch" in resize ? resize.patch : undefined;
           const refused = await patchFirstAccepted(patch, [size, extra && { metadata: extra }]);
-          // Without the RecoverVolumeExpansionFailure feature a request cannot be lowered. That must not keep the cluster unready for good.
+          // Without the RecoverVolumeExpansionFailure feature a request cannot be lowered. That must not keep the
+          // cluster unready for good.
           others.push(...refused.map((each) => ({ ...each, isRefusedWrite: resize.kind !== "lower" })));
         }
       }

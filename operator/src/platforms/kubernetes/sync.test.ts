@@ -163,7 +163,8 @@ describe("objects that follow from the spec", () => {
       "apply services demo-pd",
       "apply services demo-stores",
     ]);
-    fixture.edit(RESOURCES.services, "demo-pd", { spec: { clusterIPs: ["None"], sessionAffinity: "None" } }); // as the API server fills in
+    // as the API server fills in
+    fixture.edit(RESOURCES.services, "demo-pd", { spec: { clusterIPs: ["None"], sessionAffinity: "None" } });
     await syncAll(fixture);
     assert.deepEqual(fixture.writes, []);
   });

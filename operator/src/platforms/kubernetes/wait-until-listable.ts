@@ -8,7 +8,10 @@ const ADVICE: Readonly<Record<string, string>> = {
   KUBE_FORBIDDEN: "are not served, because the operator may not list them: give it the chart's present roles",
 };
 
-/** Waits until a kind's objects can be listed, and says once why they cannot. An operator may be newer than its CRDs and roles. */
+/**
+ * Waits until a kind's objects can be listed, and says once why they cannot. An operator may be newer than its CRDs and
+ * roles.
+ */
 export async function waitUntilListable(
   { kube, scheduler, logger, namespace }: ClusterControllerOptions,
   resource: Resource<KubeObject>,

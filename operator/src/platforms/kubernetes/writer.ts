@@ -1,11 +1,17 @@
-/** The Kubernetes writes of one reconcile. Each checks leadership first, and is recorded as an expectation until the caches reflect it. */
+/**
+ * The Kubernetes writes of one reconcile. Each checks leadership first, and is recorded as an expectation until the
+ * caches reflect it.
+ */
 import { RheaError } from "@rhea/common";
 import { keyOf, type CallOptions, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import { isForeign, isForeignClaim } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 
-/** The result of a deletion. `terminating`: it waits for a grace period or finalizers. `changed`: a precondition failed, and nothing was deleted. */
+/**
+ * The result of a deletion. `terminating`: it waits for a grace period or finalizers. `changed`: a precondition failed,
+ * and nothing was deleted.
+ */
 type Removal = "gone" | "terminating" | "changed";
 
 /** A caller that does not wait for the caches needs no expectations. */
@@ -76,7 +82,10 @@ export class Writer {
     this.#wrote(resource, await this.#deps.kube.mergePatch(resource, keyOf(observed), patch, this.#options()));
   }
 
-  /** Deletes exactly the observed version. Does nothing if it is already terminating, unless `graceSeconds` shortens its grace period. */
+  /**
+   * Deletes exactly the observed version. Does nothing if it is already terminating, unless `graceSeconds` shortens its
+   * grace period.
+   */
   async remove<T extends KubeObject>(
     resource: Resource<T>,
     observed: NoInfer<T>,
@@ -123,7 +132,10 @@ export class Writer {
     this.#deps.expectations?.observeWrite(this.#key, resource, result, "written");
   }
 
-  /** Handles an object that exists but is not in the label-selected cache: restores its labels, or throws if it is foreign. */
+  /**
+   * Handles an object that exists but is not in the label-selected cache: restores its labels, or throws if it is
+   * foreign.
+   */
   async #adoptExisting<T extends KubeObject>(resource: Resource<T>, object: T): Promise<void> {
     const live = await this.#deps.kube.find(resource, keyOf(object), this.#options());
     if (live === undefined) return; // deleted meanwhile: the next reconcile creates it
@@ -154,7 +166,9 @@ function notOwnedError<T extends KubeObject>({ kind }: Resource<T>, { metadata }
   );
 }
 
-/** Runs an independent write, and returns its failure as a blocked entry. Throws only errors that abort the reconcile. */
+/**
+ * Runs an independent write, and returns its failure as a blocked entry. Throws only errors that abort the reconcile.
+ */
 export async function attempt(object: string, write: () => Promise<unknown>): Promise<readonly Blocked[]> {
   try {
     await write();

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 
 /**
- * Identifies a build of the store or PD by the content of its bundle; undefined if the file is missing. The path and the version
- * number would not do: both can stay the same when a build is replaced.
+ * Identifies a build of the store or PD by the content of its bundle; undefined if the file is missing. The path and
+ * the version number would not do: both can stay the same when a build is replaced.
  */
 export function buildIdOf(program: string): string | undefined {
   if (!existsSync(program)) return undefined;

@@ -36,7 +36,9 @@ export function requireDirectory(name: string, path: string): void {
     throw new RheaError("DISK_LOST", `${name}: ${path} is gone; it is not started without it`);
 }
 
-/** Atomically writes the addresses of PD and the stores for `rheactl`, which falls back to the stores while PD is down. */
+/**
+ * Atomically writes the addresses of PD and the stores for `rheactl`, which falls back to the stores while PD is down.
+ */
 export function writeClusterFile(layout: Layout, state: OperatorState): void {
   const stores = state.stores.filter(({ port }) => port !== 0).map(({ port }) => addressOf(port));
   const tempFile = `${layout.clusterFile}.new`;

@@ -36,8 +36,8 @@ interface Item extends DataEntry {
 const keyOf = ({ keyspace, prefix, name }: DataEntry) => JSON.stringify([keyspace, prefix, name]);
 
 /**
- * Keeps the RheaData documents of a cluster file applied, in the background. A document that leaves the file keeps its keys, whatever
- * `deletionPolicy` says: a half-saved file, or another file named by mistake, must not cost data.
+ * Keeps the RheaData documents of a cluster file applied, in the background. A document that leaves the file keeps its
+ * keys, whatever `deletionPolicy` says: a half-saved file, or another file named by mistake, must not cost data.
  */
 export class LocalData {
   readonly #platform: Platform;
@@ -84,7 +84,10 @@ export class LocalData {
     }
   }
 
-  /** Called by each reconcile of the cluster. Documents are recorded before their first sync, so that one removed during a stop is still released. */
+  /**
+   * Called by each reconcile of the cluster. Documents are recorded before their first sync, so that one removed during
+   * a stop is still released.
+   */
   async update(isEnabled: boolean): Promise<void> {
     const data = [...this.#items.values()].map(({ name, prefix, keyspace }) => ({ name, prefix, keyspace }));
     if (data.map(keyOf).join() !== (this.#platform.state.data ?? []).map(keyOf).join())

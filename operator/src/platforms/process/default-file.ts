@@ -22,8 +22,9 @@ export function namedFileOf(dataDir: string, commands?: LocalClusterOptions["com
 }
 
 /**
- * Returns the file last named for the data directory, else the directory's own file, else `fallback`. Without a fallback it writes the
- * directory's own file. An existing cluster keeps its spec there, because the built-in one could scale it down.
+ * Returns the file last named for the data directory, else the directory's own file, else `fallback`. Without a
+ * fallback it writes the directory's own file. An existing cluster keeps its spec there, because the built-in one could
+ * scale it down.
  */
 export function defaultClusterFile(
   { dataDir, commands, place }: Pick<LocalClusterOptions, "dataDir" | "commands" | "place">,

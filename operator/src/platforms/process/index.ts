@@ -1,7 +1,7 @@
 /**
- * platforms/process: the operator for local processes, behind `rhea` and `npm start`. `startLocalCluster` locks a data directory, adopts running
- * processes, and reconciles in a loop: read the cluster file, observe processes and PD, `plan`, execute. The planner makes all decisions, and this
- * folder does the I/O.
+ * platforms/process: the operator for local processes, behind `rhea` and `npm start`. `startLocalCluster` locks a data
+ * directory, adopts running processes, and reconciles in a loop: read the cluster file, observe processes and PD,
+ * `plan`, execute. The planner makes all decisions, and this folder does the I/O.
  */
 export { CHECKOUT_COMMANDS, INSTALLED_COMMANDS } from "./command-names.js";
 export { defaultClusterFile, namedFileOf } from "./default-file.js";

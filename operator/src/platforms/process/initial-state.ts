@@ -52,7 +52,10 @@ function applyPortBase(layout: Layout, state: OperatorState, portBase: number | 
 
 const stopCommand = ({ commands, root }: Layout) => startCommand(commands, "--stop", "--data-dir", root);
 
-/** Resumes an existing cluster, after checking for a moved or copied directory and for another running cluster with its id. */
+/**
+ * Resumes an existing cluster, after checking for a moved or copied directory and for another running cluster with its
+ * id.
+ */
 async function resume(
   layout: Layout,
   before: OperatorState,

@@ -14,10 +14,11 @@ const RESTORE_OWNER = "restoreFrom";
 const KUBERNETES_FIELDS = ["secretName", "deletionPolicy", "passwordLogin", "clientCA", "clientNames"] as const;
 
 /**
- * Applies the RheaKeyspace documents of a cluster file. It never deletes a keyspace, whatever `deletionPolicy` says: a file that is
- * half saved, or another file named by mistake, must not cost data.
+ * Applies the RheaKeyspace documents of a cluster file. It never deletes a keyspace, whatever `deletionPolicy` says: a
+ * file that is half saved, or another file named by mistake, must not cost data.
  *
- * Documents are applied once per start and edit, not continuously, so a user can delete a keyspace and restore it under its name.
+ * Documents are applied once per start and edit, not continuously, so a user can delete a keyspace and restore it under
+ * its name.
  */
 export class LocalKeyspaces {
   readonly #platform: Platform;
@@ -63,8 +64,8 @@ export class LocalKeyspaces {
   }
 
   /**
-   * Applies one pending document, so that a long list does not delay the restart of a process. A document that fails goes to the end of
-   * the queue. Returns whether one was applied.
+   * Applies one pending document, so that a long list does not delay the restart of a process. A document that fails
+   * goes to the end of the queue. Returns whether one was applied.
    */
   async applyNext(): Promise<boolean> {
     const [next] = this.#pending;

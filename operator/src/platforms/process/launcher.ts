@@ -16,7 +16,10 @@ import type { Supervisor } from "./supervisor.js";
 
 const HELP_TIMEOUT_MS = 30_000;
 
-/** Assigns free ports to a process, its previous ones if possible. `first` is the default client port, and `etcd` the default etcd port, if it needs one. */
+/**
+ * Assigns free ports to a process, its previous ones if possible. `first` is the default client port, and `etcd` the
+ * default etcd port, if it needs one.
+ */
 export async function withPorts(
   { ports, onEvent }: PlatformOptions,
   state: OperatorState,

@@ -38,8 +38,8 @@ const RESYNC_INTERVAL_MS = 1_000;
 export interface LocalCluster {
   readonly dataDir: string;
   /**
-   * Never resolves. Rejects if a bug ends the reconcile loop, or with DISK_LOST if the data directory was moved or deleted. The processes keep running
-   * until {@link LocalCluster.stop}.
+   * Never resolves. Rejects if a bug ends the reconcile loop, or with DISK_LOST if the data directory was moved or
+   * deleted. The processes keep running until {@link LocalCluster.stop}.
    */
   readonly failure: Promise<never>;
   status(): LocalStatus;
@@ -62,8 +62,9 @@ export interface LocalCluster {
 /**
  * Brings up a cluster of local processes and keeps reconciling: what `npm start` runs.
  *
- * @throws {RheaError} INVALID_CONFIG for a wrong cluster file (nothing is started or made), LOCKED if another process has the directory,
- *   OPERATION_REFUSED for a directory that was moved or copied here, NOT_FOUND for `place` where there is no cluster
+ * @throws {RheaError} INVALID_CONFIG for a wrong cluster file (nothing is started or made), LOCKED if another process
+ *   has the directory, OPERATION_REFUSED for a directory that was moved or copied here, NOT_FOUND for `place` where
+ *   there is no cluster
  */
 export async function startLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
   const layout = layoutOf(options.dataDir, options.commands);

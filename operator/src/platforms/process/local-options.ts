@@ -14,20 +14,20 @@ export interface LocalClusterOptions {
   /** A file that a user has named, which the data directory remembers. */
   readonly namedFile?: string | undefined;
   /**
-   * Why the data directory's path has changed: `moved` resumes the cluster, and `copied` makes it a separate one with a new id. By default such a
-   * directory is refused.
+   * Why the data directory's path has changed: `moved` resumes the cluster, and `copied` makes it a separate one with a
+   * new id. By default such a directory is refused.
    */
   readonly place?: Relocation | undefined;
   /** `default` (the default): 7400 and upwards, replaced where busy; `free`: any free ports. */
   readonly ports?: "default" | "free";
   /**
-   * The first port, 1024 to 64000; overrides `ports`. The data directory remembers it. It moves the ports of a stopped cluster, and is
-   * refused for one that runs with another base.
+   * The first port, 1024 to 64000; overrides `ports`. The data directory remembers it. It moves the ports of a stopped
+   * cluster, and is refused for one that runs with another base.
    */
   readonly portBase?: number | undefined;
   /**
-   * Kills the servers if this process ends, in whatever way, before `stop()` or `detach()`. Default false: the next operator adopts them.
-   * `unless-adopted` spares a cluster that was already running.
+   * Kills the servers if this process ends, in whatever way, before `stop()` or `detach()`. Default false: the next
+   * operator adopts them. `unless-adopted` spares a cluster that was already running.
    */
   readonly killOnExit?: boolean | "unless-adopted";
   /** Whether to run the HTTP gateway. Default: none is started, and one that is running stays until `stop()`. */

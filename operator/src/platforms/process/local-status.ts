@@ -94,7 +94,9 @@ export function describeCluster(
   };
 }
 
-/** Withholds Ready from a healthy cluster whose other documents are not all applied, so that `--once` waits for them. */
+/**
+ * Withholds Ready from a healthy cluster whose other documents are not all applied, so that `--once` waits for them.
+ */
 export function withPending(decided: Plan, reason: string): Plan {
   if (decided.mode !== "Reconcile" || !isReady(decided.status)) return decided;
   const conditions = decided.status.conditions.map((condition) =>

@@ -15,7 +15,8 @@ interface Holder extends ProcessIdentity {
 /** The operator's hold on a data directory. */
 export interface DataDirLock {
   /**
-   * Checks that the directory is still there, so that moving or deleting it is not mistaken for the loss of every store's disk.
+   * Checks that the directory is still there, so that moving or deleting it is not mistaken for the loss of every
+   * store's disk.
    *
    * @throws {RheaError} DISK_LOST
    */
@@ -105,8 +106,8 @@ function tryLink(from: string, to: string): boolean {
 }
 
 /**
- * Removes a stale lock by renaming it, which only one of two racing processes can do. If the renamed file turns out to be the other's new lock, it is
- * put back.
+ * Removes a stale lock by renaming it, which only one of two racing processes can do. If the renamed file turns out to
+ * be the other's new lock, it is put back.
  */
 function removeStale(path: string): void {
   const aside = `${path}.stale.${process.pid}`;

@@ -78,8 +78,8 @@ export function countProcesses(layout: Layout, state: OperatorState): number {
 }
 
 /**
- * Stops whatever runs on a data directory: asks its operator, or, where none runs, does it itself. Returns the number of processes that
- * were running.
+ * Stops whatever runs on a data directory: asks its operator, or, where none runs, does it itself. Returns the number
+ * of processes that were running.
  *
  * @throws {RheaError} DEADLINE_EXCEEDED if the operator does not end
  */

@@ -11,8 +11,9 @@ export interface AdoptedDirectories {
 }
 
 /**
- * At startup, adopts stores and PD members that have a directory but no entry in the state file. That happens only if the file is an older copy, and
- * their regions may need them for a quorum. Any that PD has removed are deleted again by the plan.
+ * At startup, adopts stores and PD members that have a directory but no entry in the state file. That happens only if
+ * the file is an older copy, and their regions may need them for a quorum. Any that PD has removed are deleted again by
+ * the plan.
  */
 export function adoptOrphanedDirectories(layout: Layout, state: OperatorState): AdoptedDirectories {
   const pds = find(layout, join(layout.root, "pd"), `${state.name}-pd-`, state.pds);

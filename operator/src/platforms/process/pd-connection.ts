@@ -8,7 +8,9 @@ import type { OperatorState } from "./state-file.js";
 
 const ACTION_TIMEOUT_MS = 5_000;
 
-/** The connection to a local cluster's placement driver (PD), and its last view. Reconnects when PD's addresses change. */
+/**
+ * The connection to a local cluster's placement driver (PD), and its last view. Reconnects when PD's addresses change.
+ */
 export class PdConnection {
   #open: { readonly addresses: string; readonly admin: Admin } | undefined;
   #last: { readonly view: PdView; readonly atMs: number } | undefined;

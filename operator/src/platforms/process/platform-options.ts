@@ -26,13 +26,19 @@ export function programsIn(root: string): Required<Programs> {
   };
 }
 
-/** The default for library callers. In a bundle only the file names are right, so a main passes its own {@link programsIn}. */
+/**
+ * The default for library callers. In a bundle only the file names are right, so a main passes its own
+ * {@link programsIn}.
+ */
 export const BUILT_PROGRAMS = programsIn(fileURLToPath(new URL("../../../../", import.meta.url)));
 
 export interface PlatformOptions {
   readonly layout: Layout;
   readonly state: OperatorState;
-  /** `default`: 7400 and upwards (2379 for etcd's API), with a free one where such a port is busy; `free`: any free ones. */
+  /**
+   * `default`: 7400 and upwards (2379 for etcd's API), with a free one where such a port is busy; `free`: any free
+   * ones.
+   */
   readonly ports: "default" | "free";
   readonly programs: Programs;
   /** Called with one line per event. */

@@ -34,12 +34,18 @@ const POLL_TIMEOUT_MS = 800;
 /** An inspection polls only once, on a new connection, and would report a slow PD as an outage. */
 const INSPECTION_TIMEOUT_MS = 5_000;
 
-/** Observes local processes and executes the plan's actions on them, for the loop in local-cluster.ts. The data directory must be locked. */
+/**
+ * Observes local processes and executes the plan's actions on them, for the loop in local-cluster.ts. The data
+ * directory must be locked.
+ */
 export class Platform {
   readonly #options: PlatformOptions;
   #state: OperatorState;
   readonly #pd = new PdConnection();
-  /** Adopted processes that run another build, each with the difference in words. The plan restarts them as it does for changed settings. */
+  /**
+   * Adopted processes that run another build, each with the difference in words. The plan restarts them as it does for
+   * changed settings.
+   */
   readonly #otherBuilds = new Map<ProcessIdentity, string>();
   #autoscale: AutoscaleState | undefined;
   readonly #watchdog: Watchdog | undefined;
@@ -230,7 +236,10 @@ export class Platform {
     throw new RheaError("NOT_FOUND", `${what} ${name} has no record in ${this.#options.layout.stateFile}`);
   }
 
-  /** Marks the members that PD lists as having served. While PD is unreachable, its members' directories are checked instead. */
+  /**
+   * Marks the members that PD lists as having served. While PD is unreachable, its members' directories are checked
+   * instead.
+   */
   async #markInitialised(): Promise<void> {
     const { view } = this.#pd;
     const { pds, stores } = this.#state;

@@ -4,7 +4,9 @@ import { createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { RAFT_PORT_OFFSET, RheaError } from "@rhea/common";
 
-/** Below the ephemeral range of Linux and macOS, so that no outgoing connection takes a port while its owner restarts. */
+/**
+ * Below the ephemeral range of Linux and macOS, so that no outgoing connection takes a port while its owner restarts.
+ */
 const FREE_FIRST = 20_000;
 const FREE_END = 32_000;
 const MAX_PORT = 65_535;

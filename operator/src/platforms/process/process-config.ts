@@ -33,7 +33,8 @@ function settingsOf(layout: Layout, { clusterId, copyOf }: OperatorState, { name
 }
 
 /**
- * The settings file of a PD member. What can be changed while it runs is also in PD's cluster configuration, which the plan keeps.
+ * The settings file of a PD member. What can be changed while it runs is also in PD's cluster configuration, which the
+ * plan keeps.
  *
  * @param isFirst it bootstraps PD instead of joining
  */
@@ -115,8 +116,8 @@ export function pdStartedWith(desired: DesiredCluster): Readonly<Record<string, 
 }
 
 /**
- * Describes how a process's settings differ from the desired ones, if they do. Keys that it was started without are ignored, so an operator upgrade
- * restarts nothing.
+ * Describes how a process's settings differ from the desired ones, if they do. Keys that it was started without are
+ * ignored, so an operator upgrade restarts nothing.
  */
 export function describeDifference(
   started: Readonly<Record<string, string>> | undefined,

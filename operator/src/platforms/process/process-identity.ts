@@ -3,7 +3,10 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { basename } from "node:path";
 
-/** A pid with the process's start time, because pids are reused. `startToken` is comparable only for equality, on one machine. */
+/**
+ * A pid with the process's start time, because pids are reused. `startToken` is comparable only for equality, on one
+ * machine.
+ */
 export interface ProcessIdentity {
   readonly pid: number;
   readonly startToken: string;
@@ -23,7 +26,10 @@ function linuxToken(pid: number): string | undefined {
   }
 }
 
-/** Reads /proc/PID/stat; undefined if the process has ended. A zombie holds its ports and locks until the last of its other threads is gone. */
+/**
+ * Reads /proc/PID/stat; undefined if the process has ended. A zombie holds its ports and locks until the last of its
+ * other threads is gone.
+ */
 export function startTicksOf(stat: string): string | undefined {
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the name before it may hold anything
   const { 0: state, 17: threads, 19: startedTicks } = fields;
@@ -79,8 +85,8 @@ interface RunningCommand {
 }
 
 /**
- * Finds the process that runs `program` with this config file, compared by inode. A recorded pid or port would not do: pids are reused, and a copied
- * data directory records those of the original.
+ * Finds the process that runs `program` with this config file, compared by inode. A recorded pid or port would not do:
+ * pids are reused, and a copied data directory records those of the original.
  */
 export function findProcess(program: string, configFile: string): ProcessIdentity | undefined {
   const file = identityOfFile(configFile);
@@ -96,7 +102,10 @@ export function findProcess(program: string, configFile: string): ProcessIdentit
   return undefined;
 }
 
-/** Returns a path's device and inode, or undefined if it is missing. With `pid`, the path is resolved in that process's mount namespace. */
+/**
+ * Returns a path's device and inode, or undefined if it is missing. With `pid`, the path is resolved in that process's
+ * mount namespace.
+ */
 export function identityOfFile(path: string, pid?: number): string | undefined {
   // In a container the same path is another file.
   const seen = pid !== undefined && process.platform === "linux" ? `/proc/${pid}/root${path}` : path;

@@ -1,4 +1,7 @@
-/** Detects at startup that a local data directory was moved or copied. A copy must never run under the original's cluster id. */
+/**
+ * Detects at startup that a local data directory was moved or copied. A copy must never run under the original's
+ * cluster id.
+ */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { RheaError, randomClusterId, type Rng } from "@rhea/common";

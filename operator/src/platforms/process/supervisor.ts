@@ -36,7 +36,10 @@ interface Entry {
 
 const STOPPED = { state: { kind: "stopped" }, failures: 0, failingSinceMs: undefined } as const;
 
-/** Starts, monitors and stops a local cluster's processes by name. The planner decides on restarts. `onEnd` is called after every unexpected exit. */
+/**
+ * Starts, monitors and stops a local cluster's processes by name. The planner decides on restarts. `onEnd` is called
+ * after every unexpected exit.
+ */
 export class Supervisor {
   readonly #clock: Clock;
   readonly #onEnd: (name: string, state: ProcessState) => void;

@@ -1,14 +1,16 @@
 import { spawn } from "node:child_process";
 
-/** Remembers the last line, a list of pids. The kernel closes the pipe however this process ends, which ends the loop. */
+/**
+ * Remembers the last line, a list of pids. The kernel closes the pipe however this process ends, which ends the loop.
+ */
 const SCRIPT = 'pids=; while read -r line; do pids=$line; done; [ -z "$pids" ] || kill -s KILL $pids';
 
 /**
- * Kills the servers if this process ends without `close()`, even by SIGKILL. It stands in for PR_SET_PDEATHSIG, which Node cannot set
- * and which would not cover adopted processes.
+ * Kills the servers if this process ends without `close()`, even by SIGKILL. It stands in for PR_SET_PDEATHSIG, which
+ * Node cannot set and which would not cover adopted processes.
  *
- * It sends SIGKILL, so that a hung server ends too and the next launcher finds none that is still shutting down. Servers recover from
- * that as from any crash.
+ * It sends SIGKILL, so that a hung server ends too and the next launcher finds none that is still shutting down.
+ * Servers recover from that as from any crash.
  */
 export interface Watchdog {
   /** Replaces the list of processes to kill. Call it after every start and exit, because pids are reused. */

@@ -1,6 +1,7 @@
 /**
- * Rebuilds a failed or corrupt peer on a live store: removes it and adds a new one. The new peer goes elsewhere if the store cannot take it, or if
- * adding peers failed there recently. A learner is only removed; another checker replaces it if needed.
+ * Rebuilds a failed or corrupt peer on a live store: removes it and adds a new one. The new peer goes elsewhere if the
+ * store cannot take it, or if adding peers failed there recently. A learner is only removed; another checker replaces
+ * it if needed.
  */
 import { describeRegion, isLiveStore, isolationRefusal, isVoter } from "../../cluster/index.js";
 import { PRIORITY, checkRemovalQuorum } from "../../operations/index.js";

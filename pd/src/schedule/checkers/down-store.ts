@@ -1,4 +1,7 @@
-/** Replaces peers on down stores. With `repair: operator` the Kubernetes operator does that, except on tombstones, which it no longer tracks. */
+/**
+ * Replaces peers on down stores. With `repair: operator` the Kubernetes operator does that, except on tombstones, which
+ * it no longer tracks.
+ */
 import { describeRegion, storeHealth, type RegionPeer } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";

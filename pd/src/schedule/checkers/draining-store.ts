@@ -1,4 +1,7 @@
-/** Empties draining stores: transfers the leader, then replaces the peer. A drain is an explicit request, so it continues if the store disconnects. */
+/**
+ * Empties draining stores: transfers the leader, then replaces the peer. A drain is an explicit request, so it
+ * continues if the store disconnects.
+ */
 import { describeRegion } from "../../cluster/index.js";
 import { leaderCandidates, PRIORITY } from "../../operations/index.js";
 import type { Checker } from "../context.js";

@@ -65,7 +65,10 @@ function mayReconnect({ storeId }: RegionPeer, { view, nowMs }: ScheduleContext)
   return store?.isConnected === false && storeHealth(store, nowMs, view.settings) === "up";
 }
 
-/** Whether a learner could replace a lost or leaving voter. It may remain from an interrupted operation, and its store may be briefly disconnected. */
+/**
+ * Whether a learner could replace a lost or leaving voter. It may remain from an interrupted operation, and its store
+ * may be briefly disconnected.
+ */
 function isPromotable(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
   const store = context.view.stores.get(peer.storeId);
   if (store?.lifecycle !== "up" || isStuckLearner(region, peer, context)) return false;
@@ -84,7 +87,10 @@ function chooseSurplus(
     .sort((a, b) => a.rank - b.rank || b.peer.peerId - a.peer.peerId)[0]?.peer;
 }
 
-/** The peer with the lowest score is removed: lost store, then broken or lagging, then draining, then shared failure domain, then the fullest store. */
+/**
+ * The peer with the lowest score is removed: lost store, then broken or lagging, then draining, then shared failure
+ * domain, then the fullest store.
+ */
 function retentionScore(
   region: RegionView,
   peer: RegionPeer,

@@ -1,8 +1,8 @@
 /**
- * Moves a peer so that the region's peers share fewer failure domains (zone, rack, host), and a voter off a store that is reserved for a pinned
- * learner. The operation kind is "better-place", like TiKV's move-to-better-location.
- * It converges: each move reduces, in this order, isolation violations, voters on such stores, domains shared by voters, or domains shared by all
- * peers, without raising an earlier count. No scheduler raises any of them.
+ * Moves a peer so that the region's peers share fewer failure domains (zone, rack, host), and a voter off a store that
+ * is reserved for a pinned learner. The operation kind is "better-place", like TiKV's move-to-better-location.
+ * It converges: each move reduces, in this order, isolation violations, voters on such stores, domains shared by
+ * voters, or domains shared by all peers, without raising an earlier count. No scheduler raises any of them.
  */
 import {
   describeRegion,
@@ -48,7 +48,10 @@ export const locationChecker: Checker = (region, context) => {
   return undefined;
 };
 
-/** Separates voters that violate the isolation level after a change of settings or labels. It runs even while balancing is off. */
+/**
+ * Separates voters that violate the isolation level after a change of settings or labels. It runs even while balancing
+ * is off.
+ */
 export const isolateChecker: Checker = (region, context) => {
   const { view } = context;
   const level = view.settings.isolationLevel;

@@ -1,6 +1,6 @@
 /**
- * Adds missing learners (read replicas): manually pinned ones on their stores, others up to the setting. It waits while a voter is missing. The
- * operation kind is "make-up-learner", after TiKV's make-up-replica.
+ * Adds missing learners (read replicas): manually pinned ones on their stores, others up to the setting. It waits while
+ * a voter is missing. The operation kind is "make-up-learner", after TiKV's make-up-replica.
  */
 import {
   describeRegion,

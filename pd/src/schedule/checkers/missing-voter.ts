@@ -1,6 +1,6 @@
 /**
- * Adds a voter to an under-replicated region. The operation kind is "make-up", like TiKV's make-up-replica. Down voters still count: the down-store
- * checker or the operator replaces them.
+ * Adds a voter to an under-replicated region. The operation kind is "make-up", like TiKV's make-up-replica. Down voters
+ * still count: the down-store checker or the operator replaces them.
  */
 import { describeRegion, isolationRefusal, learnersOf, surplusLearners, votersOf } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";

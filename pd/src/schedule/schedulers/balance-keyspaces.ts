@@ -1,7 +1,8 @@
 /**
- * Balances keyspaces (virtual etcd clusters, one region each) by index memory and load, and then by count. They are counted separately because each
- * comes with an empty neighbouring region, so even region counts do not mean even keyspace counts. The general balancers skip what is counted here. It
- * converges, because every move reduces the sum of the squared counts.
+ * Balances keyspaces (virtual etcd clusters, one region each) by index memory and load, and then by count. They are
+ * counted separately because each comes with an empty neighbouring region, so even region counts do not mean even
+ * keyspace counts. The general balancers skip what is counted here. It converges, because every move reduces the sum of
+ * the squared counts.
  */
 import { ALL_KEYSPACES } from "@rhea/proto";
 import { describeRegion, isLiveStore, keyspaceOf, type RegionView, type StoreView } from "../../cluster/index.js";

@@ -1,6 +1,6 @@
 /**
- * Balances leader counts until no store can transfer a leader, directly or through a chain, to a store with two fewer. It converges, because every
- * transfer reduces the sum of the squared counts, or shortens the shortest chain that does.
+ * Balances leader counts until no store can transfer a leader, directly or through a chain, to a store with two fewer.
+ * It converges, because every transfer reduces the sum of the squared counts, or shortens the shortest chain that does.
  */
 import { describeRegion, keyspaceOf, type RegionPeer, type RegionView } from "../../cluster/index.js";
 import { leaderRefusal, PRIORITY, type SchedulerKind } from "../../operations/index.js";
@@ -100,7 +100,10 @@ function findDirect(byCount: readonly (readonly [number, number])[], run: RunSta
   return undefined;
 }
 
-/** The shortest chain from the fullest stores that have one, by a breadth-first search that visits each region at most once. */
+/**
+ * The shortest chain from the fullest stores that have one, by a breadth-first search that visits each region at most
+ * once.
+ */
 function findChain(byCount: readonly (readonly [number, number])[], run: RunState): readonly Transfer[] | undefined {
   const { context, counts } = run;
   const least = byCount.at(-1)?.[1] ?? 0;

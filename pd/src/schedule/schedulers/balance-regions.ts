@@ -1,4 +1,7 @@
-/** Moves peers off filling disks, then balances store sizes: a peer moves from the largest store to the smallest unless that reverses their order. */
+/**
+ * Moves peers off filling disks, then balances store sizes: a peer moves from the largest store to the smallest unless
+ * that reverses their order.
+ */
 import {
   describeRegion,
   isLiveStore,
@@ -93,7 +96,8 @@ function moveOf({ region, peer, target, why }: PlannedMove): Move {
 function findLowSpaceMove(run: RunState): PlannedMove | undefined {
   const { context } = run;
   const used = (store: StoreView, bytes = 0) => usedRatio(store, context, bytes);
-  // A removed peer's data is retained for some minutes. Counting it would empty the store meanwhile, and then refill it.
+  // A removed peer's data is retained for some minutes. Counting it would empty the store meanwhile, and then refill
+  // it.
   const needed = (store: StoreView, bytes = 0) => used(store, bytes - (store.stats?.keptSize ?? 0));
   const percent = (store: StoreView) => `${Math.round(used(store) * 100)} %`;
   for (const source of run.sources

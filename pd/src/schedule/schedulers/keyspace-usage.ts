@@ -1,6 +1,6 @@
 /**
- * Moves that balance the index memory and load of keyspaces (virtual etcd clusters, one region each). Memory comes first: a move for load must keep it
- * balanced, but not the reverse.
+ * Moves that balance the index memory and load of keyspaces (virtual etcd clusters, one region each). Memory comes
+ * first: a move for load must keep it balanced, but not the reverse.
  */
 import { describeRegion, type RegionView } from "../../cluster/index.js";
 import { PRIORITY, type Step } from "../../operations/index.js";

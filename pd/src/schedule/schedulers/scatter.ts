@@ -1,4 +1,7 @@
-/** Spreads the pieces of a range that was split over the stores, once: first their peers, then their leaders. Balancing leaves them alone until it is done. */
+/**
+ * Spreads the pieces of a range that was split over the stores, once: first their peers, then their leaders. Balancing
+ * leaves them alone until it is done.
+ */
 import { describeRegion, regionScore, type SplitGroup, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";

@@ -9,7 +9,9 @@ import { MIB } from "../virtual-cluster.js";
 import { reportOf } from "../virtual-region.js";
 import { ScaleSimulation, ZONES, type Size } from "./simulation.js";
 
-/** Makes a cluster, and one report of each region as it comes over the wire. `run` has PD decode and handle them all. */
+/**
+ * Makes a cluster, and one report of each region as it comes over the wire. `run` has PD decode and handle them all.
+ */
 export async function heartbeatRound(size: Size): Promise<{ readonly bytes: number; run(): void }> {
   const sim = await ScaleSimulation.create(size);
   const messages = sim.ordered.map((region) => {
@@ -24,7 +26,10 @@ export async function heartbeatRound(size: Size): Promise<{ readonly bytes: numb
   };
 }
 
-/** PD's model of an even cluster without sessions and records, at sizes that no virtual cluster reaches. Keys have 16 bytes. */
+/**
+ * PD's model of an even cluster without sessions and records, at sizes that no virtual cluster reaches. Keys have 16
+ * bytes.
+ */
 export function idleModel({ stores, regions }: Omit<Size, "seed">): { tick(): void; place(): void } {
   const cluster = sampleCluster(0, { isolationLevel: "zone" });
   for (let storeId = 1; storeId <= stores; storeId++)

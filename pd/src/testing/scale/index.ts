@@ -1,4 +1,7 @@
-/** scale: fault and load scenarios for the real PD with many simulated stores (docs/performance.md). Only for tests and `npm run bench -- scale`. */
+/**
+ * scale: fault and load scenarios for the real PD with many simulated stores (docs/performance.md). Only for tests and
+ * `npm run bench -- scale`.
+ */
 export { heartbeatRound, idleModel } from "./costs.js";
 export { runScenario, SCENARIOS } from "./scenarios.js";
 export type { Outcome } from "./scenarios.js";

@@ -1,6 +1,6 @@
 /**
- * Scheduling scenarios for a large simulated cluster. Each derives from the actual state, not PD's view, when it is done and the minimum number of
- * moves.
+ * Scheduling scenarios for a large simulated cluster. Each derives from the actual state, not PD's view, when it is
+ * done and the minimum number of moves.
  */
 import { strict as assert } from "node:assert";
 import { StepKind } from "@rhea/proto";
@@ -56,7 +56,10 @@ async function join(sim: ScaleSimulation): Promise<Event> {
   return { least: 3 * minMovesFor(bytes, sim.ordered), isDone: () => isEven(sim) };
 }
 
-/** As many neighbouring regions as there are stores get 1,000 writes and 1,000 reads a second each; those before fall silent. */
+/**
+ * As many neighbouring regions as there are stores get 1,000 writes and 1,000 reads a second each; those before fall
+ * silent.
+ */
 function addHotLoad(sim: ScaleSimulation, share: number): Event {
   const from = Math.floor(sim.ordered.length * share);
   const hot = sim.ordered.slice(from, from + sim.liveStores.length);
@@ -109,8 +112,8 @@ function requireSafe(sim: ScaleSimulation, region: VirtualRegion, kind: StepKind
 }
 
 /**
- * Runs a scenario; PD's leader fails mid-operation after each event. Throws unless scheduling is safe, converges in time with few moves, and then stays
- * idle.
+ * Runs a scenario; PD's leader fails mid-operation after each event. Throws unless scheduling is safe, converges in
+ * time with few moves, and then stays idle.
  */
 export async function runScenario(name: string, size: Size): Promise<Outcome> {
   const sim = await ScaleSimulation.create(size);

@@ -90,7 +90,10 @@ export class ScaleSimulation extends VirtualCluster {
     return new Set(peers.filter(isVoter).map(({ storeId }) => this.stores.get(storeId)?.labels["zone"])).size;
   }
 
-  /** Advances the clock until no step was taken for 30 s and `isDone`. Returns the ms up to the last step. Throws after `limitMs`. */
+  /**
+   * Advances the clock until no step was taken for 30 s and `isDone`. Returns the ms up to the last step. Throws after
+   * `limitMs`.
+   */
   async untilSettled(what: string, isDone: () => boolean, limitMs: number): Promise<number> {
     const startMs = this.time.nowMs;
     for (let steps = this.stepCount, lastMs = startMs; this.time.nowMs - startMs < limitMs + 30_000;) {

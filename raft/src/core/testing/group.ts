@@ -1,6 +1,6 @@
 /**
- * testing: a group of peers over a network that delivers, loses and reorders only as a test says. Tests of raft/core use it; it is
- * no part of the library. Peers run in either mode over `MemoryStorage`, which survives `restart`.
+ * testing: a group of peers over a network that delivers, loses and reorders only as a test says. Tests of raft/core
+ * use it; it is no part of the library. Peers run in either mode over `MemoryStorage`, which survives `restart`.
  */
 import { createRandom } from "@rhea/testkit";
 import {
@@ -72,7 +72,10 @@ export class Group {
     return this.get(id).raw;
   }
 
-  /** Starts a peer again from its disk, with an empty state machine that applies everything again; writes that waited are lost. */
+  /**
+   * Starts a peer again from its disk, with an empty state machine that applies everything again; writes that waited
+   * are lost.
+   */
   restart(id: PeerId): void {
     const member = this.get(id);
     member.applied.length = 0;
@@ -104,7 +107,10 @@ export class Group {
     }
   }
 
-  /** Takes what a peer with asynchronous writes has to do: its orders wait, and what may be sent at once goes in transit. */
+  /**
+   * Takes what a peer with asynchronous writes has to do: its orders wait, and what may be sent at once goes in
+   * transit.
+   */
   handOut(id: PeerId): void {
     const member = this.get(id);
     if (!member.raw.hasReady()) return;
@@ -226,8 +232,8 @@ export class Group {
 
   #start(id: PeerId, storage: MemoryStorage, applied: number): RawNode {
     const options = { ...this.#options, ...this.#each(id) };
-    // A fixed sequence per peer, so that a run can be repeated; equal timeouts forever would let a peer that cannot win elections
-    // keep those that could from trying.
+    // A fixed sequence per peer, so that a run can be repeated; equal timeouts forever would let a peer that cannot win
+    // elections keep those that could from trying.
     const { int: random } = createRandom(id);
     return new RawNode({ electionTick: 10, heartbeatTick: 1, random, ...options, id, storage, applied });
   }

@@ -1,6 +1,6 @@
 /**
- * What can happen to the bytes of a log, as a table: classes of byte positions x faults x places, and a log to try them on. The test beside this
- * file runs all of it; ../fault-matrix.md holds the outcomes.
+ * What can happen to the bytes of a log, as a table: classes of byte positions x faults x places, and a log to try them
+ * on. The test beside this file runs all of it; ../fault-matrix.md holds the outcomes.
  */
 import assert from "node:assert/strict";
 import { settle, type TestDisk } from "@rhea/testkit";
@@ -39,7 +39,10 @@ export interface Fixture {
   readonly disk: TestDisk;
   /** Sequences of its segments, oldest first. */
   readonly segments: readonly number[];
-  /** What the log was when everything acknowledged and nothing else was in it, and then with each frame that was in flight. */
+  /**
+   * What the log was when everything acknowledged and nothing else was in it, and then with each frame that was in
+   * flight.
+   */
   readonly states: readonly unknown[][];
   /** Sequences of the frames that were in flight. */
   readonly inFlight: readonly number[];
@@ -53,8 +56,9 @@ export interface Fixture {
 const ENTRY_DATA_BYTES = 96;
 
 /**
- * Makes a log of several segments of which the oldest is purged. Frame i is of two groups. `closed`: the process closed it; `crashed`: it died
- * with two frames in flight, both written; `crashed twice`: the next process died before it wrote a frame.
+ * Makes a log of several segments of which the oldest is purged. Frame i is of two groups. `closed`: the process closed
+ * it; `crashed`: it died with two frames in flight, both written; `crashed twice`: the next process died before it
+ * wrote a frame.
  */
 export async function makeFixture(name: Fixture["name"]): Promise<Fixture> {
   const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
@@ -138,7 +142,9 @@ export function headerTargets(disk: TestDisk, path: string): Target[] {
   ];
 }
 
-/** The classes of bytes of a frame; of its records the first, which is an entry, and the last, which is a hard state. */
+/**
+ * The classes of bytes of a frame; of its records the first, which is an entry, and the last, which is a hard state.
+ */
 export function frameTargets(disk: TestDisk, path: string, frame: FrameHeader): Target[] {
   const { offset, listBytes } = frame;
   const end = frameEnd(frame);

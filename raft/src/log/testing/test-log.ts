@@ -1,4 +1,7 @@
-/** What the tests of this folder share: opening a log on a {@link TestDisk}, making records, and reading everything back. */
+/**
+ * What the tests of this folder share: opening a log on a {@link TestDisk}, making records, and reading everything
+ * back.
+ */
 import assert from "node:assert/strict";
 import { silentLogger, type RheaError } from "@rhea/common";
 import { TestDisk } from "@rhea/testkit";
@@ -95,7 +98,10 @@ export function segmentsOf(disk: TestDisk): string[] {
   return [...disk.files.keys()].filter((name) => name.endsWith(".wal")).sort();
 }
 
-/** Makes a disk that of a crash before what came after `earlier` was known to be durable: gives it the durable mark of that time. */
+/**
+ * Makes a disk that of a crash before what came after `earlier` was known to be durable: gives it the durable mark of
+ * that time.
+ */
 export function forgetDurableSince(disk: TestDisk, earlier: TestDisk): void {
   disk.put(markPath(DIRECTORY), earlier.content(markPath(DIRECTORY)));
 }

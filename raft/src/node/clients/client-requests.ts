@@ -1,4 +1,7 @@
-/** The pending client requests of one group: proposals and linearizable reads. They are batched, and passed to the core once per Ready cycle. */
+/**
+ * The pending client requests of one group: proposals and linearizable reads. They are batched, and passed to the core
+ * once per Ready cycle.
+ */
 import { RheaError, type Logger, type Rng } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
@@ -129,7 +132,10 @@ export class ClientRequests {
     if (this.#dropProposalsAt !== 0 && host.tick >= this.#dropProposalsAt) this.#abandonProposals(raw);
   }
 
-  /** Called on losing leadership. Pending proposals get two election timeouts to commit; committed ones wait until they are applied. */
+  /**
+   * Called on losing leadership. Pending proposals get two election timeouts to commit; committed ones wait until they
+   * are applied.
+   */
   onDeposed(): void {
     const { groupId, host } = this.#group;
     this.#dropProposalsAt = host.tick + 2 * host.limits.electionTicks;

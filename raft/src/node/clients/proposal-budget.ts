@@ -1,4 +1,7 @@
-/** Backpressure for a whole process: bounds the count and bytes of unapplied proposals over all groups. Each group's `ProposalQueue` draws on it. */
+/**
+ * Backpressure for a whole process: bounds the count and bytes of unapplied proposals over all groups. Each group's
+ * `ProposalQueue` draws on it.
+ */
 export class ProposalBudget {
   readonly #maxCount: number;
   readonly #maxBytes: number;

@@ -1,4 +1,7 @@
-/** Tracks one group's proposals on the leader: parked under backpressure, queued for the next Ready cycle, then in the log until applied or dropped. */
+/**
+ * Tracks one group's proposals on the leader: parked under backpressure, queued for the next Ready cycle, then in the
+ * log until applied or dropped.
+ */
 import { RheaError } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
@@ -241,7 +244,9 @@ export class ProposalQueue {
     else this.#options.budget.cancelWait(this.#options.onCapacity);
   }
 
-  /** Proposes tasks as consecutive entries; false when there is no capacity for that many, but there may be for some. */
+  /**
+   * Proposes tasks as consecutive entries; false when there is no capacity for that many, but there may be for some.
+   */
   #propose(raw: RawNode, tasks: readonly Task[], term: number, sinceMs: number): boolean {
     let index: number;
     try {
@@ -261,7 +266,9 @@ export class ProposalQueue {
     return true;
   }
 
-  /** Restores index order: proposals left from this peer's earlier term as leader may have the same or higher indexes. */
+  /**
+   * Restores index order: proposals left from this peer's earlier term as leader may have the same or higher indexes.
+   */
   #sort(): void {
     this.#tracked = this.#tracked.slice(this.#head).sort((a, b) => a.index - b.index || a.term - b.term);
     this.#head = 0;

@@ -1,6 +1,6 @@
 /**
- * Batched ReadIndex for one group. All reads of a Ready cycle share one round: the core obtains a read index from the leader, and the reads complete
- * once that index is applied locally. `ClientRequests` drives it.
+ * Batched ReadIndex for one group. All reads of a Ready cycle share one round: the core obtains a read index from the
+ * leader, and the reads complete once that index is applied locally. `ClientRequests` drives it.
  */
 import { deferred, type Deferred, type RheaError } from "@rhea/common";
 import { encodeReadSequence, type RawNode } from "../../core/index.js";
@@ -42,7 +42,9 @@ export class ReadRounds {
     return this.#next.done.promise;
   }
 
-  /** Passes the next round to the core, or fails it at once if there is no leader. Returns whether a round was started. */
+  /**
+   * Passes the next round to the core, or fails it at once if there is no leader. Returns whether a round was started.
+   */
   submit(raw: RawNode, noLeader: () => RheaError): boolean {
     const round = this.#next;
     if (round === undefined) return false;
@@ -57,8 +59,8 @@ export class ReadRounds {
   }
 
   /**
-   * Resends the newest round to the leader, since request or response may be lost; its response also serves all earlier rounds. A leader resends to
-   * itself only when newly elected.
+   * Resends the newest round to the leader, since request or response may be lost; its response also serves all earlier
+   * rounds. A leader resends to itself only when newly elected.
    */
   repeat(raw: RawNode, isNewLeader: boolean): boolean {
     const newest = this.#inflight.at(-1);

@@ -6,9 +6,10 @@ import type { UserLog } from "../api.js";
 const READ_BYTES = 1024 * 1024;
 
 /**
- * Returns the committed user entry at `index` or, where that is none (a membership change, the begin of a term), the next one.
- * @throws RheaError INVALID_ARGUMENT for an index that is not committed yet, NOT_FOUND where the log was truncated, or holds no user entry from
- * there on.
+ * Returns the committed user entry at `index` or, where that is none (a membership change, the begin of a term), the
+ * next one.
+ * @throws RheaError INVALID_ARGUMENT for an index that is not committed yet, NOT_FOUND where the log was truncated, or
+ *   holds no user entry from there on.
  */
 export function readUserLog(log: GroupLog, index: number, committed: number): UserLog {
   const { groupId } = log;

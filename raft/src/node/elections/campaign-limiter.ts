@@ -1,6 +1,7 @@
 /**
- * Limits how many groups of a process campaign at once. If thousands campaigned together, the votes would arrive after their election timeouts and none
- * would win. Refused groups wait in a FIFO queue, so that groups that have lost their quorum cannot starve the others.
+ * Limits how many groups of a process campaign at once. If thousands campaigned together, the votes would arrive after
+ * their election timeouts and none would win. Refused groups wait in a FIFO queue, so that groups that have lost their
+ * quorum cannot starve the others.
  */
 import type { RawNode } from "../../core/index.js";
 
@@ -20,7 +21,10 @@ export class CampaignLimiter {
   readonly #waiting = new Set<Candidate>();
   #limit = MAX_CAMPAIGNS;
 
-  /** Called before the groups are ticked. Frees the slots of finished campaigns and gives them to queued groups. `isLate`: the process is overloaded. */
+  /**
+   * Called before the groups are ticked. Frees the slots of finished campaigns and gives them to queued groups.
+   * `isLate`: the process is overloaded.
+   */
   onTick(tick: number, isLate: boolean): void {
     this.#limit = isLate ? MAX_CAMPAIGNS_OVERLOADED : Math.min(MAX_CAMPAIGNS, 2 * this.#limit);
     for (const [group, since] of this.#since) {

@@ -1,8 +1,10 @@
 /**
- * Decides when a peer campaigns. The core waits a random one to two election timeouts, but PreVote makes an early campaign harmless, so:
+ * Decides when a peer campaigns. The core waits a random one to two election timeouts, but PreVote makes an early
+ * campaign harmless, so:
  * - A follower campaigns a few ticks after its leader has been silent for one election timeout.
  * - A PreVote is retried soon, because the other voters' leader leases may not have expired the first time.
- * - A split vote is retried soon. An election without a rejection is not, because its votes may just be waiting for connections or disks.
+ * - A split vote is retried soon. An election without a rejection is not, because its votes may just be waiting for
+ *   connections or disks.
  * - A peer that rejects a candidate for its shorter log campaigns itself.
  *
  * Peers with election priorities keep the core's timeouts, on which priorities depend.
@@ -48,8 +50,9 @@ export class CampaignPolicy {
   }
 
   /**
-   * Observes an incoming message, and returns whether to step it. Breaks the tie between two simultaneous pre-candidates with equal logs: the one with
-   * the higher id ignores the other's request. It does so only in its first attempt, because it may be unable to reach a quorum itself.
+   * Observes an incoming message, and returns whether to step it. Breaks the tie between two simultaneous
+   * pre-candidates with equal logs: the one with the higher id ignores the other's request. It does so only in its
+   * first attempt, because it may be unable to reach a quorum itself.
    */
   accepts(raw: RawNode, { type, term, from, index, logTerm, reject }: Message): boolean {
     if (type === "voteResp" && reject) this.#refusedTerm = term;
@@ -89,7 +92,10 @@ export class CampaignPolicy {
     return this.#host.nowMs - this.#lastVoteRequestMs <= 2 * this.#host.limits.tickMs;
   }
 
-  /** Whether another member is better placed to lead. The core's own timeout still applies, in case that member is not elected. */
+  /**
+   * Whether another member is better placed to lead. The core's own timeout still applies, in case that member is not
+   * elected.
+   */
   get #prefersOtherLeader(): boolean {
     return this.#host.conditions.prefersOtherLeader(this.#group);
   }

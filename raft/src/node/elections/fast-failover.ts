@@ -1,4 +1,7 @@
-/** Starts elections without waiting for a timeout: when a leader's process is known to be dead, and after a cluster restart. PreVote makes that safe. */
+/**
+ * Starts elections without waiting for a timeout: when a leader's process is known to be dead, and after a cluster
+ * restart. PreVote makes that safe.
+ */
 import type { Rng, Scheduler, TimerHandle } from "@rhea/common";
 import type { HostLimits } from "../api.js";
 import { FirstElection } from "./first-election.js";

@@ -1,6 +1,7 @@
 /**
- * Speeds up the first election after a restart. An existing leader makes contact within a heartbeat interval of connecting. If a majority is connected
- * and no leader does, as after a restart of the whole cluster, the group campaigns without waiting for an election timeout.
+ * Speeds up the first election after a restart. An existing leader makes contact within a heartbeat interval of
+ * connecting. If a majority is connected and no leader does, as after a restart of the whole cluster, the group
+ * campaigns without waiting for an election timeout.
  */
 import type { Group } from "../group.js";
 import type { Links } from "../messages/links.js";
@@ -32,7 +33,10 @@ export class FirstElection {
     this.#waiting.delete(group);
   }
 
-  /** Once per heartbeat interval: connects to the members' stores, and starts campaigns where a majority is connected but no leader has made contact. */
+  /**
+   * Once per heartbeat interval: connects to the members' stores, and starts campaigns where a majority is connected
+   * but no leader has made contact.
+   */
   onHeartbeatTick(tick: number): void {
     if (this.#waiting.size === 0) return;
     const due: Group[] = [];

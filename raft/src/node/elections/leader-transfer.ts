@@ -5,8 +5,8 @@ import type { PeerId } from "../../core/types.js";
 import type { NodeStatus, PeerStatus, RaftNode } from "../api.js";
 
 /**
- * Picks a transfer target among the recently active, electable voters. Prefers enough disk space, then the highest match index, then the highest
- * priority. Undefined if there is none.
+ * Picks a transfer target among the recently active, electable voters. Prefers enough disk space, then the highest
+ * match index, then the highest priority. Undefined if there is none.
  */
 export function pickSuccessor(
   status: NodeStatus,
@@ -37,7 +37,10 @@ interface LeaderGroup {
   wake(): void;
 }
 
-/** Starts a transfer to the best voter that satisfies `among`. Does nothing if there is none, or a transfer is in progress. */
+/**
+ * Starts a transfer to the best voter that satisfies `among`. Does nothing if there is none, or a transfer is in
+ * progress.
+ */
 export function tryTransferLeadership(
   group: LeaderGroup,
   activeWithinMs: number,

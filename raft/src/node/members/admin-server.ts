@@ -1,4 +1,7 @@
-/** The server side of JRaft's CliService: RPCs for membership changes, leader transfers and snapshots. Most must be sent to the group's leader. */
+/**
+ * The server side of JRaft's CliService: RPCs for membership changes, leader transfers and snapshots. Most must be sent
+ * to the group's leader.
+ */
 import { RheaError, type RpcServer } from "@rhea/common";
 import { CliMethods, type CliPeer, type CliRequest, type CliResponseInit } from "@rhea/proto";
 import type { ChangeOptions, GroupDescription, PeerInfo, RaftNode } from "../api.js";
@@ -31,7 +34,10 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
       }
     });
   };
-  /** Registers a method that runs an action and responds with the group's state. `list` selects the peers in the response. */
+  /**
+   * Registers a method that runs an action and responds with the group's state. `list` selects the peers in the
+   * response.
+   */
   const serve = (
     method: Method,
     run: Handler,

@@ -1,4 +1,6 @@
-/** Decides whether learners have caught up enough to be promoted, or have stalled. Used by `ConfChanges` on the leader. */
+/**
+ * Decides whether learners have caught up enough to be promoted, or have stalled. Used by `ConfChanges` on the leader.
+ */
 import type { PeerId, RaftStatus } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
 import type { OutgoingSnapshots } from "../snapshots/outgoing-snapshots.js";

@@ -1,4 +1,7 @@
-/** The codec of `ConfChangeV2.context`, which carries the store, role, priority and address of each peer. The core knows only peer ids. */
+/**
+ * The codec of `ConfChangeV2.context`, which carries the store, role, priority and address of each peer. The core knows
+ * only peer ids.
+ */
 import { RheaError } from "@rhea/common";
 import { viewOf } from "../../log/byte-io.js";
 import type { PeerInfo } from "../api.js";

@@ -55,7 +55,10 @@ interface Operation {
   transferAttempts: number;
 }
 
-/** Attempts to transfer leadership to a remaining voter. After them the leader leaves the joint configuration and steps down. */
+/**
+ * Attempts to transfer leadership to a remaining voter. After them the leader leaves the joint configuration and steps
+ * down.
+ */
 const MAX_TRANSFERS = 3;
 
 /** The membership changes of one group. */
@@ -75,7 +78,8 @@ export class ConfChanges {
   }
 
   /**
-   * Begins to bring the configuration to what is wanted; undefined if it is there already. The first step is made at once.
+   * Begins to bring the configuration to what is wanted; undefined if it is there already. The first step is made at
+   * once.
    * @throws RheaError CONF_CHANGE_BUSY while another request is in progress, or the members are not known yet.
    */
   start(wanted: (present: CurrentConfig) => DesiredConfig, options: ChangeOptions): Promise<void> | undefined {

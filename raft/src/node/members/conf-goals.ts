@@ -1,4 +1,7 @@
-/** Translates each membership request into the complete desired configuration, and rejects invalid requests. Pure; `conf-plan.ts` plans the steps. */
+/**
+ * Translates each membership request into the complete desired configuration, and rejects invalid requests. Pure;
+ * `conf-plan.ts` plans the steps.
+ */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
 import type { PeerInfo } from "../api.js";

@@ -1,6 +1,7 @@
 /**
- * Plans the next step from a group's current configuration to the desired one: one change at a time, with new voters added as learners first. It is
- * stateless, so `ConfChanges` calls it after every step and a new leader can continue the change.
+ * Plans the next step from a group's current configuration to the desired one: one change at a time, with new voters
+ * added as learners first. It is stateless, so `ConfChanges` calls it after every step and a new leader can continue
+ * the change.
  */
 import { EMPTY_BYTES } from "@rhea/common";
 import { isJoint } from "../../core/index.js";

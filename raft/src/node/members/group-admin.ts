@@ -100,7 +100,10 @@ export class GroupAdmin {
     );
   }
 
-  /** Checks an incoming message. "diverged" means that the leader's log contradicts entries committed here, and the peer must stop with the error. */
+  /**
+   * Checks an incoming message. "diverged" means that the leader's log contradicts entries committed here, and the peer
+   * must stop with the error.
+   */
   check(
     message: Message,
     core: RawNode | undefined,

@@ -1,6 +1,6 @@
 /**
- * Forces a new membership on one peer after quorum loss (unsafe recovery): waits until it is leaderless and idle, writes the change, and restarts the
- * core.
+ * Forces a new membership on one peer after quorum loss (unsafe recovery): waits until it is leaderless and idle,
+ * writes the change, and restarts the core.
  */
 import { deferred, RheaError, sleep, type Deferred } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";

@@ -1,4 +1,7 @@
-/** The local view of each group's membership, from the running group or its tombstone. Stores exchange it in the stale-disk check after a restart. */
+/**
+ * The local view of each group's membership, from the running group or its tombstone. Stores exchange it in the
+ * stale-disk check after a restart.
+ */
 import type { KnownMembers } from "../../stale-disk/start-decision.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "./membership.js";

@@ -1,6 +1,7 @@
 /**
- * Unsafe recovery (JRaft's resetPeers): validation and log records for forcing a configuration on a group that lost its quorum. `GroupReset` executes
- * it. The reset jumps to a new range of terms (a generation), which fences the old members. See docs/internals/raft.md.
+ * Unsafe recovery (JRaft's resetPeers): validation and log records for forcing a configuration on a group that lost its
+ * quorum. `GroupReset` executes it. The reset jumps to a new range of terms (a generation), which fences the old
+ * members. See docs/internals/raft.md.
  */
 import { RheaError } from "@rhea/common";
 import { encodeConfChangeV2, FIRST_RESET_TERM, generationOf, nextGenerationTerm } from "../../core/index.js";
@@ -74,7 +75,9 @@ export interface ResetRecords {
   readonly index: number;
 }
 
-/** Builds the records that append a reset to `log`. `salt` is a random number in [0, 256) that goes into the new term. */
+/**
+ * Builds the records that append a reset to `log`. `salt` is a random number in [0, 256) that goes into the new term.
+ */
 export function resetRecords(
   log: GroupLog,
   present: { readonly term: number; readonly members: readonly PeerInfo[] },
@@ -115,8 +118,9 @@ function describeReset(members: readonly PeerInfo[], peers: readonly PeerInfo[])
 }
 
 /**
- * Checks a message from a group that was reset, on a peer whose log predates the reset. A follower normally acknowledges everything that it has
- * committed, but this one may have committed entries that the reset discarded ("diverged"). "drop" means that this message is inconclusive.
+ * Checks a message from a group that was reset, on a peer whose log predates the reset. A follower normally
+ * acknowledges everything that it has committed, but this one may have committed entries that the reset discarded
+ * ("diverged"). "drop" means that this message is inconclusive.
  */
 export function checkAfterReset(message: Message, log: GroupLog, committed: number): "accept" | "diverged" | "drop" {
   if (message.term < FIRST_RESET_TERM || (message.type !== "app" && message.type !== "snap")) return "accept";

@@ -1,9 +1,15 @@
-/** Resolves a store id to an address: by the application's resolver, else from a group's membership, else from the store's own handshake. */
+/**
+ * Resolves a store id to an address: by the application's resolver, else from a group's membership, else from the
+ * store's own handshake.
+ */
 import type { Handshaker } from "../../transport/handshake.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "../members/membership.js";
 
-/** The resolver returns `host:port`, or undefined if unknown. It is called for every connection attempt, not per message. */
+/**
+ * The resolver returns `host:port`, or undefined if unknown. It is called for every connection attempt, not per
+ * message.
+ */
 export function addressResolver(
   options: RaftHostOptions,
   handshaker: Handshaker,

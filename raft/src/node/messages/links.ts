@@ -1,4 +1,6 @@
-/** The host's outgoing connections: one link per store, opened at the first message and flushed once per Ready cycle. */
+/**
+ * The host's outgoing connections: one link per store, opened at the first message and flushed once per Ready cycle.
+ */
 import type { RheaError, TimerHandle } from "@rhea/common";
 import type { ProcessConditionInit } from "@rhea/proto";
 import type { PeerId } from "../../core/types.js";
@@ -9,11 +11,15 @@ import type { LinkStats, RaftHostOptions } from "../api.js";
 
 const NO_GROUPS = new Uint8Array(0);
 /**
- * The queue limit per store, in inflight windows. All groups together normally have at most 4 windows in flight, and exceed that only by one message per
- * group. So a group that loses a message to a full outbox has nothing else queued that it would resend.
+ * The queue limit per store, in inflight windows. All groups together normally have at most 4 windows in flight, and
+ * exceed that only by one message per group. So a group that loses a message to a full outbox has nothing else queued
+ * that it would resend.
  */
 const QUEUED_WINDOWS = 8;
-/** The longest that a delayed message waits to share a batch. It adds to the latency of watches on followers of an otherwise idle store. */
+/**
+ * The longest that a delayed message waits to share a batch. It adds to the latency of watches on followers of an
+ * otherwise idle store.
+ */
 const BATCH_DELAY_MS = 4;
 
 export interface LinksOptions {
@@ -65,7 +71,10 @@ export class Links {
     return link.outbox;
   }
 
-  /** Like {@link outboxOf}, for items that can wait for the next batch to that store, or at most until {@link onHeartbeatTick}. */
+  /**
+   * Like {@link outboxOf}, for items that can wait for the next batch to that store, or at most until
+   * {@link onHeartbeatTick}.
+   */
   piggybackOutboxOf(storeId: number): Outbox {
     const link = this.#links.get(storeId) ?? this.#open(storeId);
     this.#awaitingHeartbeat.add(link);

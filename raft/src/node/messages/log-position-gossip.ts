@@ -1,7 +1,7 @@
 /**
- * Gossips each store's durable log position, for the stale-disk check: a restored volume snapshot of a running store is recognised by its shorter log.
- * Heartbeats carry the position between leaders and followers. This adds pings between followers, which otherwise exchange nothing and may be the only
- * survivors. See docs/internals/store-identity.md.
+ * Gossips each store's durable log position, for the stale-disk check: a restored volume snapshot of a running store is
+ * recognised by its shorter log. Heartbeats carry the position between leaders and followers. This adds pings between
+ * followers, which otherwise exchange nothing and may be the only survivors. See docs/internals/store-identity.md.
  */
 import type { StaleDiskCheckSettings } from "../host-api.js";
 import type { Links } from "./links.js";
@@ -30,7 +30,10 @@ export class LogPositionGossip {
     this.#options = options;
   }
 
-  /** Called after each tick. `start`: whether the stale-disk check may have let any group start, and whether it has finished for all. */
+  /**
+   * Called after each tick. `start`: whether the stale-disk check may have let any group start, and whether it has
+   * finished for all.
+   */
   onTick(tick: number, start: { readonly hasStarted: boolean; readonly isSettled: boolean }): void {
     const { staleDiskCheck, tickMs } = this.#options;
     if (staleDiskCheck === undefined) return;
@@ -44,7 +47,10 @@ export class LogPositionGossip {
     this.#broadcast();
   }
 
-  /** While PD is unreachable, persists which stores receive the log position (the witnesses). A restart from this disk must then probe one of them. */
+  /**
+   * While PD is unreachable, persists which stores receive the log position (the witnesses). A restart from this disk
+   * must then probe one of them.
+   */
   #noteWitnesses({ lives, isPdAway }: StaleDiskCheckSettings): void {
     const { links } = this.#options;
     if (isPdAway?.() !== true) {
@@ -56,7 +62,8 @@ export class LogPositionGossip {
     const before = this.#connected ?? others;
     this.#connected = others.filter((id) => links.isUp(id));
     for (const id of others) if (!links.isUp(id)) links.ping(id);
-    // Drop a store only after two polls, because the machines of a site that loses power do not fail at the same instant.
+    // Drop a store only after two polls, because the machines of a site that loses power do not fail at the same
+    // instant.
     const witnesses = others.filter((id) => links.isUp(id) || before.includes(id));
     if (witnesses.length > 0) lives.noteWitnesses(witnesses);
   }

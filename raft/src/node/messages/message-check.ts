@@ -1,10 +1,15 @@
-/** Validates incoming raft messages before they are stepped. An impossible group id or term would be persisted and could never be undone. */
+/**
+ * Validates incoming raft messages before they are stepped. An impossible group id or term would be persisted and could
+ * never be undone.
+ */
 import type { HeartbeatAckItem, HeartbeatItem, RaftMessage } from "@rhea/proto";
 import type { Group } from "../group.js";
 
 /** The log stores group ids and terms in 48 bits. */
 const MAX_U48 = 2 ** 48 - 1;
-/** The most terms between two forced membership resets: half of a generation's range, so that no message can exhaust it. */
+/**
+ * The most terms between two forced membership resets: half of a generation's range, so that no message can exhaust it.
+ */
 const MAX_ELECTIONS = 2 ** 31;
 const GENERATION = 2 ** 32;
 
@@ -18,7 +23,10 @@ export function requireValidIds({ groupId, term }: RaftMessage | HeartbeatItem |
     throw new RangeError(`group ${groupId} cannot have reached term ${term}`);
 }
 
-/** Whether a message comes from the store on which the group's membership has its sender; true where the membership does not know that peer. */
+/**
+ * Whether a message comes from the store on which the group's membership has its sender; true where the membership does
+ * not know that peer.
+ */
 export function isFromItsStore(group: Group, fromStore: number, wire: RaftMessage | HeartbeatItem | HeartbeatAckItem) {
   const known = group.members.get(wire.fromPeer)?.storeId ?? 0;
   return known === 0 || known === fromStore || ("type" in wire && FORWARDED_TYPES.has(wire.type));

@@ -1,6 +1,6 @@
 /**
- * Converts between the core's messages and protobuf. An "initial" message also carries the group's epoch and range, so that the receiver can create the
- * peer.
+ * Converts between the core's messages and protobuf. An "initial" message also carries the group's epoch and range, so
+ * that the receiver can create the peer.
  */
 import type {
   HeartbeatAckItem,
@@ -55,7 +55,10 @@ export function payloadBytes(message: Message): number {
   return bytes;
 }
 
-/** Encodes a message to another peer; `description` goes with initial ones. Undefined for types that never leave a process. */
+/**
+ * Encodes a message to another peer; `description` goes with initial ones. Undefined for types that never leave a
+ * process.
+ */
 export function messageToWire(
   groupId: number,
   message: Message,

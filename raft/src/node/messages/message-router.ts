@@ -1,4 +1,7 @@
-/** Routes incoming message batches and staged snapshots to their groups, and lets the application create peers that do not exist yet. */
+/**
+ * Routes incoming message batches and staged snapshots to their groups, and lets the application create peers that do
+ * not exist yet.
+ */
 import { RheaError, rateLimitedLogger, type Logger } from "@rhea/common";
 import type { HeartbeatAckItem, HeartbeatItem, ProcessCondition, RaftBatch, RaftMessage } from "@rhea/proto";
 import type { VoteFloors } from "../../stale-disk/vote-floors.js";

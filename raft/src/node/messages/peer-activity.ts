@@ -57,7 +57,9 @@ export class PeerActivity {
     return Math.max(this.#byPeer.get(peerId)?.lastContactMs ?? -Infinity, digestMs);
   }
 
-  /** Whether a peer has been silent for `ms`. For a peer that never made contact, silence counts from this peer's start. */
+  /**
+   * Whether a peer has been silent for `ms`. For a peer that never made contact, silence counts from this peer's start.
+   */
   isInactiveFor(peerId: PeerId, ms: number): boolean {
     return this.#time.nowMs - Math.max(this.lastContactMs(peerId), this.#sinceMs) >= ms;
   }

@@ -1,4 +1,6 @@
-/** Puts a group's message into the outbox to its store: heartbeats and their responses as items, the rest as messages. */
+/**
+ * Puts a group's message into the outbox to its store: heartbeats and their responses as items, the rest as messages.
+ */
 import { InvariantError } from "@rhea/common";
 import { decodeReadSequence } from "../../core/index.js";
 import type { Message, PeerId } from "../../core/types.js";
@@ -56,7 +58,9 @@ export function enqueueMessage(
   return outbox.addMessage(wire, payloadBytes(message));
 }
 
-/** Whether the target peer may not exist yet, so that the message must describe the group. Like TiKV's `is_initial_msg`. */
+/**
+ * Whether the target peer may not exist yet, so that the message must describe the group. Like TiKV's `is_initial_msg`.
+ */
 export function isInitialMessage(
   { type, commit, to }: Message,
   activity: { hasContact(peerId: PeerId): boolean },

@@ -1,6 +1,6 @@
 /**
- * Flow control across groups: the inflight append bytes to each store. The core shrinks a follower's window by what other groups have in flight to its
- * store.
+ * Flow control across groups: the inflight append bytes to each store. The core shrinks a follower's window by what
+ * other groups have in flight to its store.
  */
 import type { SharedLoad } from "../../core/types.js";
 

@@ -1,5 +1,6 @@
 /**
- * A set of quiesced raft groups with an incremental hash per bucket. Two stores compare these digests instead of exchanging per-group heartbeats.
+ * A set of quiesced raft groups with an incremental hash per bucket. Two stores compare these digests instead of
+ * exchanging per-group heartbeats.
  *
  * For example, store 1 leads the quiesced groups 3, 4 and 67, and store 2 follows them. A group's bucket is its ID
  * modulo 64, and h hashes its `QuiescePoint`. Group 67 has woken on store 1, but store 2 missed that message:

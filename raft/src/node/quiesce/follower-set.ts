@@ -1,4 +1,7 @@
-/** The follower's side of quiescence: the local quiesced groups whose leaders are on one store. `Quiescer` checks them against that store's digests. */
+/**
+ * The follower's side of quiescence: the local quiesced groups whose leaders are on one store. `Quiescer` checks them
+ * against that store's digests.
+ */
 import { RenewableSet, type QuiescedEntry } from "./digest-set.js";
 
 /** A group that is quiesced here, or that its leader still believes to be. */

@@ -1,4 +1,7 @@
-/** The leader's side of quiescence: the quiesced groups led here that have a follower on one store. `Quiescer` sends that store their digest. */
+/**
+ * The leader's side of quiescence: the quiesced groups led here that have a follower on one store. `Quiescer` sends
+ * that store their digest.
+ */
 import { BUCKETS, RenewableSet, type QuiescedEntry } from "./digest-set.js";
 
 /** One quiesced group and follower. */

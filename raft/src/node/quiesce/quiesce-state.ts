@@ -1,4 +1,7 @@
-/** The per-group state of quiescence, in which an idle group gets no ticks and store-level digests replace its heartbeats. */
+/**
+ * The per-group state of quiescence, in which an idle group gets no ticks and store-level digests replace its
+ * heartbeats.
+ */
 import type { PeerId } from "../../core/types.js";
 import type { LeaderEntry, LeaderSet } from "./leader-set.js";
 import type { FollowerEntry, FollowerSet } from "./follower-set.js";
@@ -33,7 +36,10 @@ export type Quiesced<G> =
 export class QuiesceState<G> {
   /** Absent while the group is awake. */
   quiesced: Quiesced<G> | undefined;
-  /** On a leader: the term, commit index and truncated index that have been unchanged, with nothing pending, since the tick `idleSince`. */
+  /**
+   * On a leader: the term, commit index and truncated index that have been unchanged, with nothing pending, since the
+   * tick `idleSince`.
+   */
   idleTerm = 0;
   idleCommit = 0;
   /** Followers learn the truncated index only from per-group heartbeats. */

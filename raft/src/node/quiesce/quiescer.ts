@@ -1,7 +1,8 @@
 /**
- * Quiesces idle groups, like CockroachDB's quiescence and TiKV's hibernate regions: they get no ticks and send no heartbeats. A leader offers to quiesce
- * in a heartbeat, and followers agree in their responses. After that, each pair of stores exchanges one digest (bucketed hashes) of its quiesced groups
- * per heartbeat interval. A mismatch or silence wakes the groups. Called by the host; see docs/internals/raft.md.
+ * Quiesces idle groups, like CockroachDB's quiescence and TiKV's hibernate regions: they get no ticks and send no
+ * heartbeats. A leader offers to quiesce in a heartbeat, and followers agree in their responses. After that, each pair
+ * of stores exchanges one digest (bucketed hashes) of its quiesced groups per heartbeat interval. A mismatch or silence
+ * wakes the groups. Called by the host; see docs/internals/raft.md.
  */
 import type { HeartbeatAckItem, HeartbeatItem, ProcessHeartbeat, ProcessHeartbeatAck } from "@rhea/proto";
 import type { Message, PeerId } from "../../core/types.js";
@@ -12,8 +13,8 @@ import { FollowerSet, type FollowerEntry } from "./follower-set.js";
 import { LeaderSet, type LeaderEntry } from "./leader-set.js";
 
 /**
- * The most groups that a silent store wakes per tick, normally and when ticks are late. Waking thousands would stall this process too, so that one long
- * GC pause would keep all stores electing for minutes.
+ * The most groups that a silent store wakes per tick, normally and when ticks are late. Waking thousands would stall
+ * this process too, so that one long GC pause would keep all stores electing for minutes.
  */
 const WAKES_PER_TICK = { usual: 128, late: 32 } as const;
 
@@ -32,7 +33,9 @@ export class Quiescer {
   readonly #awaitingTruncation = new Set<Group>();
   /** Stores whose offers to quiesce will be answered in this Ready cycle. */
   readonly #offering = new Set<number>();
-  /** By store: the cycle in which its digest was skipped because of pending offers. A mismatch in a later cycle is real. */
+  /**
+   * By store: the cycle in which its digest was skipped because of pending offers. A mismatch in a later cycle is real.
+   */
   readonly #skippedInCycle = new Map<number, number>();
   #cycle = 0;
   #quiescedLeaders = 0;
@@ -83,7 +86,9 @@ export class Quiescer {
     if (this.#offering.size > 0) this.#offering.clear();
   }
 
-  /** Unquiesces a group and accounts for the skipped ticks in its core. `byStore` is the sender, if a message caused it. */
+  /**
+   * Unquiesces a group and accounts for the skipped ticks in its core. `byStore` is the sender, if a message caused it.
+   */
   wake(group: Group, byStore?: number): void {
     const { quiescence, groupId } = group;
     const { quiesced } = quiescence;
@@ -109,7 +114,10 @@ export class Quiescer {
     group.core?.resume(tick - set.entries.lastContactTick(entry));
   }
 
-  /** On a leader, before a heartbeat round: quiesces the group if all reachable followers have agreed, else decides whether to offer it. */
+  /**
+   * On a leader, before a heartbeat round: quiesces the group if all reachable followers have agreed, else decides
+   * whether to offer it.
+   */
   prepare(group: Group): void {
     const { quiescence, core } = group;
     quiescence.isOffering = false;
@@ -135,7 +143,9 @@ export class Quiescer {
     return group.quiescence.isOffering && (group.core?.isFollowerSettled(message.to) ?? false);
   }
 
-  /** On a leader: records a heartbeat response. Returns true if the group is quiesced and the response changes nothing. */
+  /**
+   * On a leader: records a heartbeat response. Returns true if the group is quiesced and the response changes nothing.
+   */
   onHeartbeatAck(fromStore: number, incarnation: number, group: Group, item: HeartbeatAckItem): boolean {
     const { fromPeer, term, quietCommit: commit } = item;
     const { quiescence } = group;
@@ -156,7 +166,10 @@ export class Quiescer {
     }
   }
 
-  /** On the leaders' store: wakes the groups that a digest response reports as woken or mismatched, and renews the others. */
+  /**
+   * On the leaders' store: wakes the groups that a digest response reports as woken or mismatched, and renews the
+   * others.
+   */
   onDigestAck(fromStore: number, incarnation: number, ack: ProcessHeartbeatAck): void {
     const set = this.#led.get(fromStore);
     if (set?.incarnation !== incarnation) return;
@@ -170,7 +183,10 @@ export class Quiescer {
     set.confirmAllBut(differing, this.#options.tick());
   }
 
-  /** On the followers' store, before a heartbeat's per-group items. Returns false if it is from an earlier incarnation of the sender. */
+  /**
+   * On the followers' store, before a heartbeat's per-group items. Returns false if it is from an earlier incarnation
+   * of the sender.
+   */
   beginHeartbeat(fromStore: number, incarnation: number, { items, woken }: ProcessHeartbeat): boolean {
     this.onStore(fromStore, incarnation);
     const set = this.#followed.get(fromStore);
@@ -196,8 +212,8 @@ export class Quiescer {
       digest.length > 0
         ? (set ?? new FollowerSet<Group>(fromStore, 0)).compare(digest, this.#options.tick())
         : undefined;
-    // A busy process may read an offer and the next digest in one cycle, so the digest covers groups that quiesce here only when the cycle ends. Waking
-    // their buckets would keep the process busy indefinitely.
+    // A busy process may read an offer and the next digest in one cycle, so the digest covers groups that quiesce here
+    // only when the cycle ends. Waking their buckets would keep the process busy indefinitely.
     const isEarly = comparison !== undefined && comparison.differing.length > 0 && this.#offering.has(fromStore);
     if (isEarly && (this.#skippedInCycle.get(fromStore) ?? this.#cycle) === this.#cycle) {
       this.#skippedInCycle.set(fromStore, this.#cycle);
@@ -206,7 +222,8 @@ export class Quiescer {
     if (set !== undefined) for (const { groupId } of comparison?.groups ?? []) this.#evict(set, groupId);
     const [compared, differing] = [comparison !== undefined, comparison?.differing ?? []];
     const left = set?.left ?? [];
-    // An ack without differences is piggybacked on the next digest in the other direction, which halves an idle cluster's messages.
+    // An ack without differences is piggybacked on the next digest in the other direction, which halves an idle
+    // cluster's messages.
     const mayWait =
       items.length + differing.length + left.length === 0 && this.#led.get(fromStore)?.needsDigest === true;
     const { links } = this.#options;
@@ -218,7 +235,10 @@ export class Quiescer {
     });
   }
 
-  /** On a follower that responds to a heartbeat: quiesces the group if that was offered. Returns the commit index at which it is quiesced, or 0. */
+  /**
+   * On a follower that responds to a heartbeat: quiesces the group if that was offered. Returns the commit index at
+   * which it is quiesced, or 0.
+   */
   agree(group: Group, message: Message): number {
     const { quiescence, core, groupId, peerId: follower } = group;
     const { offer } = quiescence;
@@ -266,7 +286,10 @@ export class Quiescer {
     this.#followed.delete(storeId);
   }
 
-  /** Wakes the groups that no digest has confirmed for an election timeout. Followers go first, because they must elect a leader. */
+  /**
+   * Wakes the groups that no digest has confirmed for an election timeout. Followers go first, because they must elect
+   * a leader.
+   */
   onTick(isLate: boolean): void {
     const { limits, tick } = this.#options;
     const now = tick();
@@ -292,7 +315,8 @@ export class Quiescer {
     const { idleTerm: term, idleCommit: commit } = quiescence;
     if (core === undefined) return;
     const { voters, learners } = group.confState;
-    // Accept agreements from earlier rounds too: busy followers may respond only to every second round, and not to the same one.
+    // Accept agreements from earlier rounds too: busy followers may respond only to every second round, and not to the
+    // same one.
     const { electionTicks, heartbeatTicks } = this.#options.limits;
     const oldestTick = this.#options.tick() - Math.max(heartbeatTicks, electionTicks - heartbeatTicks);
     const agreeing = new Set<PeerId>([peerId]);

@@ -1,4 +1,7 @@
-/** Defers one group's application callbacks until the Ready cycle has submitted its log writes, so that they never run inside the core. */
+/**
+ * Defers one group's application callbacks until the Ready cycle has submitted its log writes, so that they never run
+ * inside the core.
+ */
 import { RheaError } from "@rhea/common";
 import type { StateMachine } from "../api.js";
 

@@ -1,4 +1,7 @@
-/** Turns a peer's role changes into application callbacks: `onLeaderStart`, `onStopFollowing`, `onReplicatorStateChange` and the like. */
+/**
+ * Turns a peer's role changes into application callbacks: `onLeaderStart`, `onStopFollowing`, `onReplicatorStateChange`
+ * and the like.
+ */
 import type { BasicStatus, PeerId } from "../../core/types.js";
 import type { PeerInfo, RaftHostOptions, ReplicatorChange } from "../api.js";
 import type { PeerActivity } from "../messages/peer-activity.js";

@@ -20,7 +20,10 @@ export interface RoleChange {
   readonly hasNewLeader: boolean;
 }
 
-/** Detects changes of term, leader and role, including a re-election between two updates. `RoleNotifier` turns them into callbacks. */
+/**
+ * Detects changes of term, leader and role, including a re-election between two updates. `RoleNotifier` turns them into
+ * callbacks.
+ */
 export class RoleTracker {
   #term = 0;
   #leader: PeerId = 0;

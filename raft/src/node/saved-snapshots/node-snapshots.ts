@@ -1,6 +1,7 @@
 /**
- * Manages the stored snapshots of a group with an in-memory state machine (the `snapshots` option): saves and prunes them, selects one at startup,
- * adopts those from the leader, and pins the newest while it is sent. `snapshot-schedule.ts` decides when to save.
+ * Manages the stored snapshots of a group with an in-memory state machine (the `snapshots` option): saves and prunes
+ * them, selects one at startup, adopts those from the leader, and pins the newest while it is sent.
+ * `snapshot-schedule.ts` decides when to save.
  */
 import { RheaError, writeError, type Disk, type Logger } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
@@ -153,8 +154,9 @@ export class NodeSnapshots implements ScheduledGroup {
   }
 
   /**
-   * Saves a snapshot of at least what is applied now and resolves with its index; without a new one if nothing was applied since the newest.
-   * Calls share one save where that is enough. Rejects with what the state machine or the storage failed with, or SHUTTING_DOWN.
+   * Saves a snapshot of at least what is applied now and resolves with its index; without a new one if nothing was
+   * applied since the newest. Calls share one save where that is enough. Rejects with what the state machine or the
+   * storage failed with, or SHUTTING_DOWN.
    */
   save(): Promise<number> {
     if (this.#isClosed) return Promise.reject(closing(this.#options.groupId));
@@ -257,7 +259,10 @@ export class NodeSnapshots implements ScheduledGroup {
     }
   }
 
-  /** Calls `write` between two apply batches, once a save slot is free. Resolves with false if there is nothing new to save. */
+  /**
+   * Calls `write` between two apply batches, once a save slot is free. Resolves with false if there is nothing new to
+   * save.
+   */
   #betweenBatches(write: (position: SnapshotPosition) => Promise<void>): Promise<boolean> {
     const { groupId, slots } = this.#options;
     return new Promise((resolve, reject) => {
@@ -312,7 +317,10 @@ export class NodeSnapshots implements ScheduledGroup {
     this.#options.onStored();
   }
 
-  /** Removes what is not kept any more, and what is damaged once there is a newer one. A crash half-way leaves more than needed, never less. */
+  /**
+   * Removes what is not kept any more, and what is damaged once there is a newer one. A crash half-way leaves more than
+   * needed, never less.
+   */
   async #prune(): Promise<void> {
     const isSurplus = ({ directory }: StoredSnapshot, at: number): boolean =>
       at >= this.#options.keep && !this.#pins.has(directory);

@@ -11,8 +11,9 @@ export class SaveSemaphore {
   }
 
   /**
-   * Takes a slot and returns its release function, to be called once. If none is free, returns undefined and calls `retry` later. A caller that returns
-   * after `retry` passes `isRetry` and may exceed the limit up to twofold, so that quicker groups cannot starve a busy one.
+   * Takes a slot and returns its release function, to be called once. If none is free, returns undefined and calls
+   * `retry` later. A caller that returns after `retry` passes `isRetry` and may exceed the limit up to twofold, so that
+   * quicker groups cannot starve a busy one.
    */
   take(retry: () => void, isRetry = false): (() => void) | undefined {
     if (this.#free <= (isRetry ? -this.#limit : 0)) {

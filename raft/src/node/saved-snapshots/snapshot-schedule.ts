@@ -1,4 +1,7 @@
-/** Decides when groups save snapshots by themselves: after a time, or after an amount of log growth; spread, so that not all save at once. */
+/**
+ * Decides when groups save snapshots by themselves: after a time, or after an amount of log growth; spread, so that not
+ * all save at once.
+ */
 import type { Environment, TimerHandle } from "@rhea/common";
 
 const POLL_MS = 1_000;

@@ -1,4 +1,6 @@
-/** Writes an incoming snapshot's chunks to a staging directory, verifying each chunk's CRC and the SHA-256 of the whole. */
+/**
+ * Writes an incoming snapshot's chunks to a staging directory, verifying each chunk's CRC and the SHA-256 of the whole.
+ */
 import { createHash } from "node:crypto";
 import { crc32, RheaError, type DiskFile } from "@rhea/common";
 import type { SnapshotChunk } from "@rhea/proto";

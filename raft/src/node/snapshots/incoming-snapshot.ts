@@ -1,4 +1,7 @@
-/** The receiving side of one resumable snapshot transfer, which may span several connections. `SnapshotReceiver` creates it and attaches the streams. */
+/**
+ * The receiving side of one resumable snapshot transfer, which may span several connections. `SnapshotReceiver` creates
+ * it and attaches the streams.
+ */
 import {
   errorToWire,
   RheaError,

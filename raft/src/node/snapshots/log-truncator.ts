@@ -1,4 +1,7 @@
-/** Decides when to truncate (compact) one group's log, and holds the `truncate` record until the next Ready cycle writes it. */
+/**
+ * Decides when to truncate (compact) one group's log, and holds the `truncate` record until the next Ready cycle writes
+ * it.
+ */
 import type { GroupLog, LogRecord } from "../../log/api.js";
 import type { HostLimits } from "../api.js";
 import { truncationTarget, type Follower } from "./truncation.js";
@@ -28,8 +31,8 @@ export class LogTruncator {
   }
 
   /**
-   * Plans a truncation up to `durableIndex` at most, and returns whether there is one. `followers` returns a leader's live followers, or undefined on a
-   * follower; it is called only if there is something to truncate.
+   * Plans a truncation up to `durableIndex` at most, and returns whether there is one. `followers` returns a leader's
+   * live followers, or undefined on a follower; it is called only if there is something to truncate.
    */
   check(applied: number, durableIndex: number, followers: () => readonly Follower[] | undefined): boolean {
     this.#lastCheckedApplied = applied;

@@ -1,4 +1,7 @@
-/** A leader's record of its outgoing snapshots: the progress of each, and the index from which its receiver will need the log. */
+/**
+ * A leader's record of its outgoing snapshots: the progress of each, and the index from which its receiver will need
+ * the log.
+ */
 import type { PeerId, RaftStatus } from "../../core/types.js";
 
 /** One snapshot for one peer, from the core's `snap` message until the peer has caught up with the log after it. */
@@ -42,7 +45,10 @@ export class OutgoingSnapshots {
     return status.progress.get(delivery.to)?.state === "snapshot";
   }
 
-  /** Returns whether to report the outcome to the core. If only the final reply was lost, the peer has the snapshot and still needs the log after it. */
+  /**
+   * Returns whether to report the outcome to the core. If only the final reply was lost, the peer has the snapshot and
+   * still needs the log after it.
+   */
   end(delivery: OutgoingSnapshot, hasFailed: boolean, status: RaftStatus | undefined): boolean {
     if (hasFailed) this.notSent++;
     else this.sent++;

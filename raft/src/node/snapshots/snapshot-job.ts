@@ -5,8 +5,8 @@ import type { SnapshotJob } from "./snapshot-sender.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
 /**
- * Turns the core's `snap` message into a job for `SnapshotSender`. The caller must ensure that `onDone` is called, or replication to the peer stays
- * paused.
+ * Turns the core's `snap` message into a job for `SnapshotSender`. The caller must ensure that `onDone` is called, or
+ * replication to the peer stays paused.
  */
 export function snapshotJob(
   group: Group,

@@ -1,4 +1,7 @@
-/** Sends snapshots, a limited number at once: each is saved once by the state machine, and kept until its transfer is over. */
+/**
+ * Sends snapshots, a limited number at once: each is saved once by the state machine, and kept until its transfer is
+ * over.
+ */
 import { RheaError, type DiskFile, type Environment } from "@rhea/common";
 import type { RaftMessageInit } from "@rhea/proto";
 import type { Message } from "../../core/types.js";
@@ -58,7 +61,10 @@ export class SnapshotSender {
     return this.#count;
   }
 
-  /** Starts a job and reports its outcome to `onDone`. It fails at once at the concurrency limit or during a backoff, and the leader retries. */
+  /**
+   * Starts a job and reports its outcome to `onDone`. It fails at once at the concurrency limit or during a backoff,
+   * and the leader retries.
+   */
   send(job: SnapshotJob): void {
     const isFull = (this.#fullUntilMs.get(job.toStore) ?? 0) > this.#options.clock.monotonicMs();
     if (this.#count >= this.#options.maxSnapshots || this.#isClosed || isFull) {
@@ -91,7 +97,10 @@ export class SnapshotSender {
     if (!this.#isClosed) job.onDone(status);
   }
 
-  /** Aborts the stalled transfer with the least progress, so that a dead store cannot block snapshots to all others for minutes. */
+  /**
+   * Aborts the stalled transfer with the least progress, so that a dead store cannot block snapshots to all others for
+   * minutes.
+   */
   #preemptFor({ toStore }: SnapshotJob): void {
     const stuck = [...this.#transfers].filter(
       ([{ stuckMs }, job]) => stuckMs >= PREEMPT_AFTER_MS && job.toStore !== toStore,

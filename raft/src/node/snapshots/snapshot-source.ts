@@ -1,4 +1,7 @@
-/** Provides the snapshot that a leader sends: either saved for this one transfer, or pinned in the group's snapshot storage. */
+/**
+ * Provides the snapshot that a leader sends: either saved for this one transfer, or pinned in the group's snapshot
+ * storage.
+ */
 import { RheaError, type Disk } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
 import type { SavedSnapshot, SnapshotPosition } from "../../snapshot/api.js";
@@ -33,7 +36,10 @@ export async function saveForSending(
   }
 }
 
-/** Pins the newest stored snapshot. Saves a new one first if the receiver is not in its membership, because the receiver would reject it. */
+/**
+ * Pins the newest stored snapshot. Saves a new one first if the receiver is not in its membership, because the receiver
+ * would reject it.
+ */
 export async function pinForSending(snapshots: NodeSnapshots, to: PeerId): Promise<SnapshotSource> {
   const isIn = ({ stored }: PinnedSnapshot): boolean => stored.saved.peers.some(({ peerId }) => peerId === to);
   let pinned = snapshots.pin();

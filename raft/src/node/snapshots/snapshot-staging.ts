@@ -1,6 +1,7 @@
 /**
- * Staged snapshots on disk: one directory per transfer below the snapshot directory, `files/` with the state machine's files and a
- * manifest beside them. What a crash leaves behind goes at the next start, unless the log says that it is being installed.
+ * Staged snapshots on disk: one directory per transfer below the snapshot directory, `files/` with the state machine's
+ * files and a manifest beside them. What a crash leaves behind goes at the next start, unless the log says that it is
+ * being installed.
  */
 import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import { decodeManifest, encodeManifest } from "../../snapshot/manifest.js";
@@ -76,7 +77,8 @@ export class SnapshotStaging {
     await replaceFile(this.disk, this.#path(name), MANIFEST_NAME, encodeManifest(manifest));
     await this.disk.syncDir(this.#directory);
     const reservation = this.#reservations.get(name);
-    if (reservation !== undefined) this.#reservations.set(name, (reservation * (COPIES - 1)) / COPIES); // its files are written
+    // its files are written
+    if (reservation !== undefined) this.#reservations.set(name, (reservation * (COPIES - 1)) / COPIES);
     return { staging: name, files: snapshotFiles(this.disk, this.filesOf(name), names), saved };
   }
 

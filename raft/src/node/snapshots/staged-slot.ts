@@ -38,7 +38,10 @@ export class StagedSlot {
     return staged;
   }
 
-  /** Reports the outcome and discards any snapshot that the core has not taken. A snapshot that the core ignores counts as a success. */
+  /**
+   * Reports the outcome and discards any snapshot that the core has not taken. A snapshot that the core ignores counts
+   * as a success.
+   */
   end(error: RheaError | undefined): void {
     if (this.#staged !== undefined) this.#discard(this.#staged);
     this.#staged = undefined;

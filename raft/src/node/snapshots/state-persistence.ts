@@ -1,6 +1,7 @@
 /**
- * Hides how a group's applied state is persisted: by the state machine's own storage, or as snapshots (the `snapshots` option). `Group` asks it what to
- * load at startup, how far the log may be truncated, and what to send to a peer that is behind the log.
+ * Hides how a group's applied state is persisted: by the state machine's own storage, or as snapshots (the `snapshots`
+ * option). `Group` asks it what to load at startup, how far the log may be truncated, and what to send to a peer that
+ * is behind the log.
  */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
@@ -74,7 +75,8 @@ export class StatePersistence {
   }
 
   /**
-   * Restores the state machine and then calls `begin`, unless the peer has stopped meanwhile. `isNew`: the peer was just created.
+   * Restores the state machine and then calls `begin`, unless the peer has stopped meanwhile. `isNew`: the peer was
+   * just created.
    * @throws RheaError CORRUPTION if the state cannot be restored, or the state machine's own error.
    */
   async start(isNew: boolean, begin: () => void): Promise<void> {
@@ -86,7 +88,8 @@ export class StatePersistence {
         begin();
       };
       const { saved } = snapshot;
-      // The process crashed before it logged the end of the install. The state machine already has the snapshot, and perhaps more.
+      // The process crashed before it logged the end of the install. The state machine already has the snapshot, and
+      // perhaps more.
       if (this.#snapshots === undefined && this.#applier.applied >= saved.index) {
         beginAfter();
         return;
@@ -150,7 +153,10 @@ export class StatePersistence {
     await this.#snapshots?.discardAll();
   }
 
-  /** Finds out how to start: an interrupted install is finished, or the newest snapshot loaded. Changes nothing of the state machine. */
+  /**
+   * Finds out how to start: an interrupted install is finished, or the newest snapshot loaded. Changes nothing of the
+   * state machine.
+   */
   async #planStart(isNew: boolean): Promise<StartPlan> {
     const { groupId, log, host } = this.#group;
     const snapshots = this.#snapshots;

@@ -1,4 +1,7 @@
-/** The sending side of one resumable snapshot transfer. After a broken connection it continues from the receiver's offset. `SnapshotSender` runs it. */
+/**
+ * The sending side of one resumable snapshot transfer. After a broken connection it continues from the receiver's
+ * offset. `SnapshotSender` runs it.
+ */
 import { createHash } from "node:crypto";
 import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type RpcStream } from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
@@ -8,15 +11,18 @@ import type { RateLimiter } from "./rate-limiter.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /**
- * The window of unacknowledged bytes. A broken connection loses them, so the window grows with what the connection has carried. Even short-lived
- * connections then resend little.
+ * The window of unacknowledged bytes. A broken connection loses them, so the window grows with what the connection has
+ * carried. Even short-lived connections then resend little.
  */
 const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, maxBytes: 4 * 1024 * 1024 };
 /** A connection counts as broken if a reply takes this long. */
 const REPLY_TIMEOUT_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */
 const BACKOFF_MS = { min: 20, max: 1_000 } as const;
-/** A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again, at most this many times. */
+/**
+ * A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again, at most this
+ * many times.
+ */
 const MAX_RESTARTS = 3;
 
 export interface SentFile {
@@ -53,7 +59,10 @@ export class Transfer {
   readonly #totalBytes: number;
   readonly #hash = createHash("sha256");
   #hashedBytes = 0;
-  /** Whether the receiver has reported that it supports resuming. An older version sends no reply before the first chunk. */
+  /**
+   * Whether the receiver has reported that it supports resuming. An older version sends no reply before the first
+   * chunk.
+   */
   #resumes = false;
   #restarts = 0;
   #lastProgressMs: number;

@@ -1,4 +1,7 @@
-/** The log compaction policy: how far a group's log may be truncated without forcing snapshots on live followers. `LogTruncator` applies it. */
+/**
+ * The log compaction policy: how far a group's log may be truncated without forcing snapshots on live followers.
+ * `LogTruncator` applies it.
+ */
 import type { PeerId, ProgressStatus, RaftStatus } from "../../core/types.js";
 import type { PeerActivity } from "../messages/peer-activity.js";
 import type { OutgoingSnapshots } from "./outgoing-snapshots.js";
@@ -8,7 +11,10 @@ const PINS_LOG_FOR_MS = 30_000;
 
 /** A follower as its leader sees it. */
 export interface Follower extends ProgressStatus {
-  /** The snapshot that it is receiving or catching up after. `bytes` is the extra log to retain for it; undefined while the snapshot is being saved. */
+  /**
+   * The snapshot that it is receiving or catching up after. `bytes` is the extra log to retain for it; undefined while
+   * the snapshot is being saved.
+   */
   readonly delivery?: { readonly index: number; readonly bytes: number | undefined };
 }
 
@@ -37,16 +43,18 @@ const SNAPSHOT_SLACK = 4;
 const UNSAVED_SLACK = 16;
 
 /**
- * Returns the index up to which the log may be truncated; not above `truncatedIndex` when there is nothing to truncate. A leader keeps what its
- * live followers lack, up to the limits; a follower keeps what its leader keeps, so that it can take over without sending snapshots.
+ * Returns the index up to which the log may be truncated; not above `truncatedIndex` when there is nothing to truncate.
+ * A leader keeps what its live followers lack, up to the limits; a follower keeps what its leader keeps, so that it can
+ * take over without sending snapshots.
  */
 export function truncationTarget(input: TruncationInput): number {
   const { durableIndex, truncatedIndex, liveBytes, followers, leaderTruncatedIndex, maxEntries, maxBytes } = input;
   const isOver = (slack: number) => durableIndex - truncatedIndex > maxEntries * slack || liveBytes > maxBytes * slack;
   if (followers === undefined)
     return isOver(FOLLOWER_SLACK) ? durableIndex : Math.min(durableIndex, leaderTruncatedIndex);
-  // Over the limit, abandon only followers that lack more than half of the log; the others are about to catch up. Abandon a snapshot's receiver only
-  // when another snapshot is cheaper than the log, or it would need the next one as soon as it has this one.
+  // Over the limit, abandon only followers that lack more than half of the log; the others are about to catch up.
+  // Abandon a snapshot's receiver only when another snapshot is cheaper than the log, or it would need the next one as
+  // soon as it has this one.
   const middle = (durableIndex + truncatedIndex) / 2;
   let target = durableIndex;
   for (const { match, pendingSnapshot, state, delivery } of followers) {
@@ -67,7 +75,10 @@ interface LeaderState {
   readonly hasSpace: boolean;
 }
 
-/** Returns the followers to retain log for: those that were recently active, may still be starting, or are receiving a snapshot. */
+/**
+ * Returns the followers to retain log for: those that were recently active, may still be starting, or are receiving a
+ * snapshot.
+ */
 export function liveFollowers(
   status: RaftStatus,
   { self, activity, outgoingSnapshots, hasSpace }: LeaderState,

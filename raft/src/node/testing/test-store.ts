@@ -1,4 +1,7 @@
-/** An in-process cluster for the host's tests: each store is a host on an in-memory disk, with a state machine that records what it applied. */
+/**
+ * An in-process cluster for the host's tests: each store is a host on an in-memory disk, with a state machine that
+ * records what it applied.
+ */
 import { deepEqual, equal } from "node:assert/strict";
 import { deferred, silentLogger, type Logger, type RheaError } from "@rhea/common";
 import { createRandom, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";

@@ -15,7 +15,10 @@ export interface CliServiceOptions {
   readonly clock: Clock;
   /** Timers between rounds. */
   readonly scheduler: Scheduler;
-  /** Ms for a whole call, from looking for the leader to its response; default 30,000: a new voter may need a while to catch up. */
+  /**
+   * Ms for a whole call, from looking for the leader to its response; default 30,000: a new voter may need a while to
+   * catch up.
+   */
   readonly timeoutMs?: number;
   /** Ms that one process is given to say who leads; default 1,000. */
   readonly attemptTimeoutMs?: number;
@@ -62,7 +65,10 @@ export interface CliService {
   removePeer: MembersChange<PeerInfo>;
   /** Makes these the voters, in one change; learners that are not named stay. */
   changePeers: MembersChange<GivenConfiguration>;
-  /** Makes `peer`, the last that is left of a group without quorum, take `peers` as its configuration by force. Data may be lost. Asked once, not repeated. */
+  /**
+   * Makes `peer`, the last that is left of a group without quorum, take `peers` as its configuration by force. Data may
+   * be lost. Asked once, not repeated.
+   */
   resetPeer(
     groupId: number,
     peer: PeerInfo,

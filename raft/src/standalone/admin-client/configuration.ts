@@ -14,8 +14,8 @@ export type Configuration = readonly PeerInfo[];
 const PEER = /^(\[[^\]\s]+\]|[^:\s[\],/]+):(\d{1,5})(?::(\d{0,16}))?(?::(-?\d{1,9}))?(\/learner)?$/;
 
 /**
- * Reads one peer: `host:port`, `host:port:index`, `host:port:index:priority` (the index may be empty), with `/learner` behind it for one that
- * does not vote. Priority as in JRaft: -1 none, 0 never elected, else the higher the sooner.
+ * Reads one peer: `host:port`, `host:port:index`, `host:port:index:priority` (the index may be empty), with `/learner`
+ * behind it for one that does not vote. Priority as in JRaft: -1 none, 0 never elected, else the higher the sooner.
  * @throws RheaError INVALID_ARGUMENT that says what is wrong with which part.
  */
 export function parsePeer(text: string): PeerInfo {
@@ -72,16 +72,16 @@ export function formatConfiguration(configuration: Configuration): string {
 }
 
 /**
- * Returns the store id of the process at an address: 48 bits of its SHA-256. Two of a hundred addresses share one with a probability of about
- * 2 in 10^11; {@link parseConfiguration} refuses a list in which that happens.
+ * Returns the store id of the process at an address: 48 bits of its SHA-256. Two of a hundred addresses share one with
+ * a probability of about 2 in 10^11; {@link parseConfiguration} refuses a list in which that happens.
  */
 export function storeIdOf(address: string): number {
   return createHash("sha256").update(address.trim().toLowerCase()).digest().readUIntBE(0, 6) || 1;
 }
 
 /**
- * Gives the first members of a group their peer ids, the same in every process that is given the same list in whatever order: 1, 2, ...
- * along their addresses; explicit indexes are preserved.
+ * Gives the first members of a group their peer ids, the same in every process that is given the same list in whatever
+ * order: 1, 2, ... along their addresses; explicit indexes are preserved.
  */
 export function firstPeers(configuration: Configuration): PeerInfo[] {
   const taken = new Set(configuration.map(({ peerId }) => peerId));

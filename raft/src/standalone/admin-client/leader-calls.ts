@@ -1,6 +1,6 @@
 /**
- * Sends an admin RPC to a group's leader, given some members' addresses: discovers the leader, follows redirects, and retries until the deadline. Only
- * for idempotent calls.
+ * Sends an admin RPC to a group's leader, given some members' addresses: discovers the leader, follows redirects, and
+ * retries until the deadline. Only for idempotent calls.
  */
 import { RheaError, sleep, type Environment, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { CliMethods, type CliRequest, type CliRequestInit, type CliResponse, type CliResponseInit } from "@rhea/proto";

@@ -1,4 +1,7 @@
-/** JRaft's RouteTable: which groups there are, who their members are, and who leads them, for a client that sends its own requests. */
+/**
+ * JRaft's RouteTable: which groups there are, who their members are, and who leads them, for a client that sends its
+ * own requests.
+ */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo } from "../../node/index.js";
 import { toList, type CliService, type GivenConfiguration } from "./admin-client.js";
@@ -6,7 +9,10 @@ import type { Configuration } from "./configuration.js";
 
 /** Routes of some groups. Nothing is refreshed by itself: do so when a process says that it does not lead. */
 export interface RouteTable {
-  /** Sets the members of a group, as far as they are known; text as in `parseConfiguration`. Forgets its leader if that is none of them. */
+  /**
+   * Sets the members of a group, as far as they are known; text as in `parseConfiguration`. Forgets its leader if that
+   * is none of them.
+   */
   updateConfiguration(groupId: number, configuration: GivenConfiguration): void;
   /** The members of a group as known; undefined for a group that is not known. */
   configuration(groupId: number): Configuration | undefined;
@@ -14,7 +20,10 @@ export interface RouteTable {
   updateLeader(groupId: number, leader: PeerInfo | undefined): void;
   /** The last known leader; undefined if unknown. */
   selectLeader(groupId: number): PeerInfo | undefined;
-  /** Asks who leads. Concurrent calls for one group share one request. Rejects as `CliService.getLeader`; NOT_FOUND for a group that is not known. */
+  /**
+   * Asks who leads. Concurrent calls for one group share one request. Rejects as `CliService.getLeader`; NOT_FOUND for
+   * a group that is not known.
+   */
   refreshLeader(groupId: number, timeoutMs?: number): Promise<PeerInfo>;
   /** Asks for the members, learners among them. Rejects like {@link RouteTable.refreshLeader}. */
   refreshConfiguration(groupId: number, timeoutMs?: number): Promise<Configuration>;

@@ -23,34 +23,49 @@ export interface RaftServerGroup {
   /** Its first members, if they are not the server's {@link RaftServerOptions.peers}. */
   readonly peers?: string | readonly PeerInfo[];
   /**
-   * When snapshots are saved and how many are kept. Default: hourly, and after 100,000 entries or 64 MiB; `false`: never, the log is kept whole
-   * and no member can join later. They need a state machine with `onSnapshotSave` and `onSnapshotLoad`; without those there are none.
+   * When snapshots are saved and how many are kept. Default: hourly, and after 100,000 entries or 64 MiB; `false`:
+   * never, the log is kept whole and no member can join later. They need a state machine with `onSnapshotSave` and
+   * `onSnapshotLoad`; without those there are none.
    */
   readonly snapshots?: Omit<SnapshotOptions, "storage"> | false;
-  /** This peer's election priority, if it is unspecified in `peers`: -1 (default) none, 0 never a leader, else the higher the sooner. */
+  /**
+   * This peer's election priority, if it is unspecified in `peers`: -1 (default) none, 0 never a leader, else the
+   * higher the sooner.
+   */
   readonly priority?: number;
-  /** Called once this process's peer was removed from the group and its data here are cleared. It can be added again, under a new peer id. */
+  /**
+   * Called once this process's peer was removed from the group and its data here are cleared. It can be added again,
+   * under a new peer id.
+   */
   onRemoved?(): void;
 }
 
 /** How to start a server. */
 export interface RaftServerOptions {
-  /** The directory of this process alone; made if absent. What it holds decides whether the process starts fresh or continues. */
+  /**
+   * The directory of this process alone; made if absent. What it holds decides whether the process starts fresh or
+   * continues.
+   */
   readonly dataDirectory: string;
   /** Where the log is, for a disk of its own. Default: `log` in the data directory. */
   readonly logDirectory?: string;
-  /** `host:port` under which the other processes reach this one. It is the process's name: it stays the same as long as the directory. */
+  /**
+   * `host:port` under which the other processes reach this one. It is the process's name: it stays the same as long as
+   * the directory.
+   */
   readonly address: string;
   /** `host:port` to listen on. Default: {@link RaftServerOptions.address}. */
   readonly listen?: string;
   /**
-   * The first members, `"a:7411,b:7411,c:7411/learner"` or what `parseConfiguration` gives: the same text in each of their processes. Examined
-   * only by groups that are new in an empty directory; later the groups themselves know who is in them.
+   * The first members, `"a:7411,b:7411,c:7411/learner"` or what `parseConfiguration` gives: the same text in each of
+   * their processes. Examined only by groups that are new in an empty directory; later the groups themselves know who
+   * is in them.
    */
   readonly peers?: string | readonly PeerInfo[];
   /**
-   * True in a process that is added to running groups (`addPeer`, `addLearners`): new groups wait here until their leader calls, and `peers` is
-   * not examined. A process that lost its directory starts so too, after its old peer was removed. Default false.
+   * True in a process that is added to running groups (`addPeer`, `addLearners`): new groups wait here until their
+   * leader calls, and `peers` is not examined. A process that lost its directory starts so too, after its old peer was
+   * removed. Default false.
    */
   readonly join?: boolean;
   /** The groups served here. */
@@ -59,9 +74,13 @@ export interface RaftServerOptions {
   readonly clusterId?: number;
   /** Times and bounds; see {@link HostLimits} for the defaults. */
   readonly limits?: Partial<HostLimits>;
-  /** How reads are confirmed: by a round to a quorum (`safe`, default), or by the leader's lease, which trusts clocks. */
+  /**
+   * How reads are confirmed: by a round to a quorum (`safe`, default), or by the leader's lease, which trusts clocks.
+   */
   readonly readOnly?: "safe" | "leaseBased";
-  /** True: nobody administers this process's groups from outside (CliService); its own nodes still can. Default false. */
+  /**
+   * True: nobody administers this process's groups from outside (CliService); its own nodes still can. Default false.
+   */
   readonly disableCli?: boolean;
   /**
    * False skips fsync of the log, and logs a warning at startup. A power failure can then lose acknowledged entries and
@@ -75,15 +94,16 @@ export interface RaftServerOptions {
   /** Adds the application's own methods to the server, on the same port; called once, before it listens. */
   addServices?(server: RpcServer, raft: RaftServer): void;
   /**
-   * The application's own server instead of one made here: raft's methods are added to it, and the application listens and closes. It must
-   * listen at `address`.
+   * The application's own server instead of one made here: raft's methods are added to it, and the application listens
+   * and closes. It must listen at `address`.
    */
   readonly server?: RpcServer;
   /** Notified how replication from leaders in this process to each of their peers goes. Must not throw. */
   onReplicatorStateChange?(change: ReplicatorChange): void;
   /**
-   * Called once, when the process must stop: its disk failed, its directory is gone, or an invariant broke. Nothing is served any more then;
-   * end the process, with the exit code of the error's code. Default: the error is thrown where nobody catches it, which ends the process.
+   * Called once, when the process must stop: its disk failed, its directory is gone, or an invariant broke. Nothing is
+   * served any more then; end the process, with the exit code of the error's code. Default: the error is thrown where
+   * nobody catches it, which ends the process.
    */
   onFatal?(error: RheaError): void;
 }
@@ -99,14 +119,17 @@ export interface RaftServer {
   /**
    * Returns a group's peer in this process.
    *
-   * @throws RheaError REGION_NOT_FOUND while it has none (it waits to be added, or was removed), or what its start failed with, for instance
-   * CORRUPTION for a peer whose log is damaged.
+   * @throws RheaError REGION_NOT_FOUND while it has none (it waits to be added, or was removed), or what its start
+   *   failed with, for instance CORRUPTION for a peer whose log is damaged.
    */
   node(groupId: number): RaftNode;
   /** Returns the statistics of its log; those of the rest are `host.stats()` and each node's. */
   logStats(): LogStats;
   /** Returns everything about its groups, its log and its connections as text for people. */
   describe(): string;
-  /** Transfers leadership to others (up to two election timeouts), stops serving, makes everything durable, unlocks the directory. */
+  /**
+   * Transfers leadership to others (up to two election timeouts), stops serving, makes everything durable, unlocks the
+   * directory.
+   */
   close(): Promise<void>;
 }

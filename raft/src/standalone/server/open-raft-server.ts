@@ -21,8 +21,8 @@ import type { Settings } from "./settings.js";
 const SERVER_GRACE_MS = 200;
 
 /**
- * Starts a server in directories that the caller has made and locked; `unlock` is called at its end, also if it does not start. Resolves once it
- * serves and all snapshots are loaded.
+ * Starts a server in directories that the caller has made and locked; `unlock` is called at its end, also if it does
+ * not start. Resolves once it serves and all snapshots are loaded.
  */
 export function openRaftServer(
   settings: Settings,

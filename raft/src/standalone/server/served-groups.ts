@@ -1,6 +1,6 @@
 /**
- * Starts the groups of a standalone raft server. Each is bootstrapped, restarted from storage, or waits to be added by its leader. The log decides
- * which, never the options: a peer that has existed here is never bootstrapped again.
+ * Starts the groups of a standalone raft server. Each is bootstrapped, restarted from storage, or waits to be added by
+ * its leader. The log decides which, never the options: a peer that has existed here is never bootstrapped again.
  */
 import { RheaError, type Environment } from "@rhea/common";
 import { EMPTY_CONF_STATE } from "../../core/index.js";

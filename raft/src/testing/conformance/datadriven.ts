@@ -15,15 +15,19 @@ export interface Directive {
   readonly expected: string;
 }
 
-/** Thrown for input that no published runner would accept: the file is at fault, and its directives do not count as answered. */
+/**
+ * Thrown for input that no published runner would accept: the file is at fault, and its directives do not count as
+ * answered.
+ */
 export class TranscriptError extends Error {}
 
 const SEPARATOR = "----";
 
 /**
- * Parses a datadriven file, as github.com/cockroachdb/datadriven reads it: a directive with arguments, input, `----`, and the expected
- * output up to a blank line, or, when a second `----` follows at once, up to a pair of them. Lines that start with # between cases are
- * comments, a backslash at the end of a directive continues it, `subtest NAME` and `subtest end` only group.
+ * Parses a datadriven file, as github.com/cockroachdb/datadriven reads it: a directive with arguments, input, `----`,
+ * and the expected output up to a blank line, or, when a second `----` follows at once, up to a pair of them. Lines
+ * that start with # between cases are comments, a backslash at the end of a directive continues it, `subtest NAME` and
+ * `subtest end` only group.
  * @throws TranscriptError with the line when the file is malformed.
  */
 export function parseDatadriven(text: string): Directive[] {

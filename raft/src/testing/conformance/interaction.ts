@@ -23,8 +23,8 @@ const TRANSITIONS: ReadonlyMap<string, ConfChangeTransition> = new Map([
 ]);
 
 /**
- * Returns a handler that runs the directives of one interaction transcript and prints what they show. It throws what the published
- * runner would die of: a `TranscriptError` where the script is at fault, else the core's own error.
+ * Returns a handler that runs the directives of one interaction transcript and prints what they show. It throws what
+ * the published runner would die of: a `TranscriptError` where the script is at fault, else the core's own error.
  */
 export function interactionHandler(): (directive: Directive) => string {
   const env = new InteractionEnv();

@@ -8,7 +8,9 @@ Exit code: 0 when all came out as written, 1 when one did not or is no transcrip
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const printError = (line: string): void => void process.stderr.write(`${line}\n`);
 
-/** Prints one line per transcript with the first difference of those that fail, then the totals; returns the exit code. */
+/**
+ * Prints one line per transcript with the first difference of those that fail, then the totals; returns the exit code.
+ */
 function main(args: readonly string[]): number {
   if (args.includes("--help") || args.includes("-h")) {
     print(USAGE);

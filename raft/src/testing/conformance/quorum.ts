@@ -14,8 +14,8 @@ import type { PeerId } from "../../core/index.js";
 
 const RESULTS: Record<VoteResult, string> = { pending: "VotePending", lost: "VoteLost", won: "VoteWon" };
 /**
- * Returns a handler that runs the directives of one quorum transcript: committed and vote. It also computes each result in other
- * ways that must agree, and prints those that do not.
+ * Returns a handler that runs the directives of one quorum transcript: committed and vote. It also computes each result
+ * in other ways that must agree, and prints those that do not.
  */
 export function quorumHandler(): (directive: Directive) => string {
   return ({ command, args }) => {

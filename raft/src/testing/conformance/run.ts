@@ -22,7 +22,10 @@ export type FileReport = { readonly path: string } & (
       readonly kind: TranscriptKind;
       readonly passed: number;
       readonly total: number;
-      /** The first case whose output differed. In a story each case depends on the earlier ones, so the run of the file stops there. */
+      /**
+       * The first case whose output differed. In a story each case depends on the earlier ones, so the run of the file
+       * stops there.
+       */
       readonly failure?: Difference;
     }
   | {

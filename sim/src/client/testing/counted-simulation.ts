@@ -7,7 +7,10 @@ import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, engineAddressOf, Stores } from "./stores.js";
 
 const DELAY_MS = 0.1;
-/** Work this soon after a response still belongs to its operation: the slower follower's append, and the commit notification. */
+/**
+ * Work this soon after a response still belongs to its operation: the slower follower's append, and the commit
+ * notification.
+ */
 const TRAILING_WORK_MS = 1;
 
 const NO_WORK = {

@@ -29,7 +29,9 @@ export interface SeenOperation {
   readonly operation: KvOperation;
 }
 
-/** What becomes of an operation: it passes, it is lost, its answer is lost, or it is refused before the store sees it. */
+/**
+ * What becomes of an operation: it passes, it is lost, its answer is lost, or it is refused before the store sees it.
+ */
 export type Delivery = "serve" | "drop" | "apply-and-drop" | ErrorInit;
 
 export function wireError(code: ErrorCode, more: ErrorInit = {}): ErrorInit {

@@ -1,4 +1,7 @@
-/** Real store engines whose regions a test arranges as PD would. Every call lets time pass until it has taken effect, mostly none. */
+/**
+ * Real store engines whose regions a test arranges as PD would. Every call lets time pass until it has taken effect,
+ * mostly none.
+ */
 import assert from "node:assert/strict";
 import { fromLatin1, silentLogger, sleep, toLatin1, type Disk, type Net } from "@rhea/common";
 import {
@@ -143,7 +146,10 @@ export class Stores {
     Object.assign(this.#engines[storeId - 1] ?? assert.fail(), { slowCause });
   }
 
-  /** Holds back all that other stores send to this one, and with `isBothWays` what it sends to them. Clients still reach it. */
+  /**
+   * Holds back all that other stores send to this one, and with `isBothWays` what it sends to them. Clients still reach
+   * it.
+   */
   cutOff(storeId: number, isBothWays = true): void {
     for (const other of this.ids.filter((id) => id !== storeId)) {
       this.#net.sim.block(`engine-${other}`, `engine-${storeId}`);

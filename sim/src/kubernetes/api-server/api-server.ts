@@ -1,6 +1,7 @@
 /**
- * The API server: objects with versions, owners of fields, status subresources, deletion with preconditions, finalizers and grace. It answers at once and
- * in order; delays and faults are the business of each client (`simulated-client.ts`), what acts on objects that of `nodes/`.
+ * The API server: objects with versions, owners of fields, status subresources, deletion with preconditions, finalizers
+ * and grace. It answers at once and in order; delays and faults are the business of each client
+ * (`simulated-client.ts`), what acts on objects that of `nodes/`.
  */
 import { RESOURCES, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
 import { validateUpdate, withDefaults } from "./defaults.js";
@@ -181,7 +182,10 @@ export class ApiServer {
     return this.#update(resource, key, kept, options, what) as T;
   }
 
-  /** Writes as a controller does that has just read the object: any part of it, no preconditions. Does nothing if it is gone. */
+  /**
+   * Writes as a controller does that has just read the object: any part of it, no preconditions. Does nothing if it is
+   * gone.
+   */
   amend<T extends KubeObject>(
     resource: Resource<T>,
     key: ObjectKey,

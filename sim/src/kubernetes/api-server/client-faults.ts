@@ -1,4 +1,6 @@
-/** What can go wrong between one operator and the API server. Chaos sets the fields; the client obeys them call by call. */
+/**
+ * What can go wrong between one operator and the API server. Chaos sets the fields; the client obeys them call by call.
+ */
 
 /** Settings of one client's connection. */
 export interface ConnectionFaults {

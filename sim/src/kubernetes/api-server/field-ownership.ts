@@ -1,10 +1,14 @@
 /**
- * Server-side apply on plain JSON: who owns which field, what an apply changes, removes and takes over. Follows the API server
- * (KEP-555) with lists keyed by the table below instead of each kind's schema; every list that is not in it is replaced as a whole.
+ * Server-side apply on plain JSON: who owns which field, what an apply changes, removes and takes over. Follows the API
+ * server (KEP-555) with lists keyed by the table below instead of each kind's schema; every list that is not in it is
+ * replaced as a whole.
  */
 import { asFields, copy, isFields, isSame, type Fields } from "./json.js";
 
-/** The fields that a manager owns: the shape of `managedFields`. A leaf has no children; an item of a keyed list is `k:<its key>`. */
+/**
+ * The fields that a manager owns: the shape of `managedFields`. A leaf has no children; an item of a keyed list is
+ * `k:<its key>`.
+ */
 export interface OwnedFields {
   readonly children: Map<string, OwnedFields>;
 }
@@ -84,8 +88,9 @@ function childrenOf(nodes: readonly OwnedFields[], key: string): OwnedFields[] {
 }
 
 /**
- * Applies `wanted` to `live` by force, as the operator does. `before`: what this manager applied last time; what is in it and not in `wanted` goes,
- * unless another manager owns it. `others`: what other managers own; a field that gets another value is taken out of theirs.
+ * Applies `wanted` to `live` by force, as the operator does. `before`: what this manager applied last time; what is in
+ * it and not in `wanted` goes, unless another manager owns it. `others`: what other managers own; a field that gets
+ * another value is taken out of theirs.
  */
 export function applyFields(live: Fields, wanted: Fields, before: OwnedFields, others: readonly OwnedFields[]): Fields {
   const result: Record<string, unknown> = { ...live };

@@ -1,4 +1,7 @@
-/** Objects of the API as plain JSON, treated as values: never changed in place, shared between store, caches and callers. */
+/**
+ * Objects of the API as plain JSON, treated as values: never changed in place, shared between store, caches and
+ * callers.
+ */
 import type { ObjectMeta } from "@rhea/operator/kube";
 
 /** A JSON object. */

@@ -1,4 +1,7 @@
-/** The connection of one operator to the simulated API server: a KubeClient with delays and faults, which counts its calls and dies with its process. */
+/**
+ * The connection of one operator to the simulated API server: a KubeClient with delays and faults, which counts its
+ * calls and dies with its process.
+ */
 import { RheaError, type Scheduler } from "@rhea/common";
 import {
   RESOURCES,
@@ -38,7 +41,10 @@ export interface SimulatedClientOptions {
   readonly process: { readonly scheduler: Scheduler; readonly isAlive: boolean };
   readonly faults: ConnectionFaults;
   readonly fieldManager: string;
-  /** Invoked for every call; may kill the process there and then. `stage`: before it is sent, or after the server has done it. */
+  /**
+   * Invoked for every call; may kill the process there and then. `stage`: before it is sent, or after the server has
+   * done it.
+   */
   readonly onCall?: (call: CallInfo, stage: "before" | "after", outcome?: Error) => void;
 }
 

@@ -1,4 +1,7 @@
-/** A running container: a program with the arguments of its pod, a time of its own, the pod's address and the disks of its volumes. */
+/**
+ * A running container: a program with the arguments of its pod, a time of its own, the pod's address and the disks of
+ * its volumes.
+ */
 import { RheaError, type Clock, type Disk, type Net, type Scheduler } from "@rhea/common";
 import type { Pod } from "@rhea/operator/kube";
 import { createProcessTime, pickLoad, type EventQueue, type ProcessTime, type SimRandom } from "@rhea/testkit";

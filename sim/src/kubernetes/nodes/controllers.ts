@@ -1,4 +1,7 @@
-/** Simulates kube-scheduler, PVC protection and garbage collection. Each reconcile checks all objects, soon after a change. */
+/**
+ * Simulates kube-scheduler, PVC protection and garbage collection. Each reconcile checks all objects, soon after a
+ * change.
+ */
 import { RESOURCES, type PersistentVolumeClaim, type Pod } from "@rhea/operator/kube";
 import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";

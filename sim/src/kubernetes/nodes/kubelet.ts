@@ -1,6 +1,7 @@
 /**
- * The kubelets: pods that are bound to a node become containers, containers become processes; what ends is started again with a growing
- * back-off; what is deleted is stopped. A node that is cut off or powered off does none of this until it is back.
+ * The kubelets: pods that are bound to a node become containers, containers become processes; what ends is started
+ * again with a growing back-off; what is deleted is stopped. A node that is cut off or powered off does none of this
+ * until it is back.
  */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { ApiServer } from "../api-server/api-server.js";

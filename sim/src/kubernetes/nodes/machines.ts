@@ -1,6 +1,6 @@
 /**
- * The nodes and their controller: a node that stops reporting is marked, tainted, and its pods are marked for deletion; they are gone when it is back,
- * or permanently.
+ * The nodes and their controller: a node that stops reporting is marked, tainted, and its pods are marked for deletion;
+ * they are gone when it is back, or permanently.
  */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";

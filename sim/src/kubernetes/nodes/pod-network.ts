@@ -1,4 +1,6 @@
-/** The network between pods: an address for each, DNS from the Services as they are now, and partitions between nodes. */
+/**
+ * The network between pods: an address for each, DNS from the Services as they are now, and partitions between nodes.
+ */
 import type { Net } from "@rhea/common";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { ProcessTime, SimNet, SimRandom } from "@rhea/testkit";
@@ -96,7 +98,10 @@ export class PodNetwork {
     }
   }
 
-  /** `POD.SERVICE.NAMESPACE.svc` is one pod; `SERVICE.NAMESPACE.svc` is any of them that listens. Nobody listens at a name that stays unresolved. */
+  /**
+   * `POD.SERVICE.NAMESPACE.svc` is one pod; `SERVICE.NAMESPACE.svc` is any of them that listens. Nobody listens at a
+   * name that stays unresolved.
+   */
   #resolve(address: string): string {
     const [host = "", port = ""] = address.split(":");
     const [domain, namespace = "", service = "", hostname] = host.split(".").reverse();

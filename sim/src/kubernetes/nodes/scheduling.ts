@@ -12,7 +12,10 @@ export function matchesNodeAffinity({ spec }: Pod, node: Node): boolean {
   return terms?.some((term) => selects(term, node)) ?? true;
 }
 
-/** Returns the feasible nodes with the highest score. Topology spread and pod anti-affinity each give 0 to 100, with a weight of 2. */
+/**
+ * Returns the feasible nodes with the highest score. Topology spread and pod anti-affinity each give 0 to 100, with a
+ * weight of 2.
+ */
 export function bestNodes(pod: Pod, feasible: readonly Node[], nodes: readonly Node[], pods: readonly Pod[]): Node[] {
   const podsOn = (node: Node) => pods.filter(({ spec }) => spec?.nodeName === node.metadata?.name);
   const podsIn: PodsInDomain = (node, key) =>

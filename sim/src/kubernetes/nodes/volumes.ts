@@ -1,4 +1,7 @@
-/** Volumes: claims are bound when their first pod is scheduled; local ones stay on that node for ever, network-attached ones follow their pod. */
+/**
+ * Volumes: claims are bound when their first pod is scheduled; local ones stay on that node for ever, network-attached
+ * ones follow their pod.
+ */
 import { RESOURCES, type ObjectKey, type PersistentVolumeClaim } from "@rhea/operator/kube";
 import { createSimDisk, type EventQueue, type SimDisk, type SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
@@ -142,7 +145,10 @@ export class Volumes {
     return undefined;
   }
 
-  /** Whether a run still has its claim's volume: a volume that was force-detached and moved to another node is not its any more. */
+  /**
+   * Whether a run still has its claim's volume: a volume that was force-detached and moved to another node is not its
+   * any more.
+   */
   holds(namespace: string, claimName: string, run: { readonly node: string }): boolean {
     const volume = this.#server.find(RESOURCES.persistentVolumeClaims, { namespace, name: claimName })?.spec
       ?.volumeName;

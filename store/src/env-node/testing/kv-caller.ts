@@ -1,4 +1,6 @@
-/** A bare client for tests: one stream to one store, operations as promises, retries of what asks for it. Tests only. */
+/**
+ * A bare client for tests: one stream to one store, operations as promises, retries of what asks for it. Tests only.
+ */
 import { RheaError, type RpcStream, errorFromWire } from "@rhea/common";
 import { grpcNet } from "@rhea/rpc";
 import {

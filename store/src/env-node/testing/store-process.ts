@@ -23,7 +23,10 @@ export interface StoreProcess {
   stderr(): string;
 }
 
-/** Starts a process with these flags and waits until it says that it serves. Rejects with its last words if it ends before. */
+/**
+ * Starts a process with these flags and waits until it says that it serves. Rejects with its last words if it ends
+ * before.
+ */
 export async function startStoreProcess(flags: Readonly<Record<string, string>>): Promise<StoreProcess> {
   const child = spawnStore(flags);
   let stderr = "";

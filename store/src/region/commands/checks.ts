@@ -1,4 +1,7 @@
-/** Validates the form of commands and reads before they are proposed or served. Each check throws the error that the client gets. */
+/**
+ * Validates the form of commands and reads before they are proposed or served. Each check throws the error that the
+ * client gets.
+ */
 import { RheaError } from "@rhea/common";
 import { CommandKind, LIMITS, type Command } from "@rhea/proto";
 

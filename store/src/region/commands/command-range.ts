@@ -1,12 +1,14 @@
-/** Determines which keys a command touches and whether they are inside a region's range. Pure, so all replicas agree. */
+/**
+ * Determines which keys a command touches and whether they are inside a region's range. Pure, so all replicas agree.
+ */
 import { toLatin1, type KeyRange } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { ruleOf } from "./table.js";
 import { localEntries } from "../transactions/operations.js";
 
 /**
- * Returns a key of the command that is outside the range, if any. For deleteRange both bounds count; `planSplit` validates splits. Runs twice per
- * command, so it allocates no strings.
+ * Returns a key of the command that is outside the range, if any. For deleteRange both bounds count; `planSplit`
+ * validates splits. Runs twice per command, so it allocates no strings.
  */
 export function keyOutOfRange(command: Command, range: KeyRange): Uint8Array | undefined {
   switch (ruleOf(command).keys) {

@@ -1,8 +1,13 @@
-/** The result of evaluating a command (its response and its writes), and helpers that several command kinds share. Pure. */
+/**
+ * The result of evaluating a command (its response and its writes), and helpers that several command kinds share. Pure.
+ */
 import { toLatin1 } from "@rhea/common";
 import { LIMITS, type CommandResultInit, type ProcedureCode } from "@rhea/proto";
 
-/** Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad checksum. */
+/**
+ * Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad
+ * checksum.
+ */
 export type View = (key: string) => Buffer | undefined;
 
 /** Replicated inputs to a command's evaluation. */
@@ -32,7 +37,10 @@ export interface Change {
 export interface Decision {
   readonly result: CommandResultInit;
   readonly changes: readonly Change[];
-  /** Bytes of stored values that the command rewrites, or equivalent work that its entry's size does not show; default 0. */
+  /**
+   * Bytes of stored values that the command rewrites, or equivalent work that its entry's size does not show;
+   * default 0.
+   */
   readonly copiedBytes?: number;
 }
 

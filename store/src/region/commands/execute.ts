@@ -1,6 +1,6 @@
 /**
- * CMD_EXECUTE: runs a stored procedure at apply, on every replica (docs/internals/procedures.md). The sandbox does not guarantee determinism: a
- * procedure that escapes it can make replicas diverge.
+ * CMD_EXECUTE: runs a stored procedure at apply, on every replica (docs/internals/procedures.md). The sandbox does not
+ * guarantee determinism: a procedure that escapes it can make replicas diverge.
  */
 import { EMPTY_BYTES, RheaError, prefixedLatin1 } from "@rhea/common";
 import { PROCEDURE_LIMITS, callProblem, type Command } from "@rhea/proto";

@@ -1,6 +1,6 @@
 /**
- * Acquires, renews and releases a distributed lock (docs/internals/expiry-and-locks.md). An abandoned command may still arrive at any time, so each
- * carries its `claim`, the acquirer's attempt number, and cannot affect a later attempt.
+ * Acquires, renews and releases a distributed lock (docs/internals/expiry-and-locks.md). An abandoned command may still
+ * arrive at any time, so each carries its `claim`, the acquirer's attempt number, and cannot affect a later attempt.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";

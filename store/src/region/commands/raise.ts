@@ -1,4 +1,7 @@
-/** Validates and evaluates the admin commands that advance revisions and sequences after a restore or an unsafe recovery. */
+/**
+ * Validates and evaluates the admin commands that advance revisions and sequences after a restore or an unsafe
+ * recovery.
+ */
 import { EMPTY_BYTES, RheaError, asBuffer, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, MAX_RAISED_REVISION, RAISE_LEVEL, Raise, type Command } from "@rhea/proto";
 import { SEQUENCES } from "../../format/keys.js";

@@ -1,4 +1,7 @@
-/** The command table: how each kind of write command is validated, authorized and evaluated. A kind without a rule does not compile. */
+/**
+ * The command table: how each kind of write command is validated, authorized and evaluated. A kind without a rule does
+ * not compile.
+ */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import {
   CommandKind,
@@ -44,7 +47,10 @@ export interface CommandRule {
   readonly level: number;
   /** Who may propose it. `store` is the region's leader, acting for PD or an administrator. */
   readonly from: "client" | "admin" | "store" | "nobody";
-  /** Where its keys are: in `key`, in `entries`, or from `key` to `endKey`. Grants and the region's range are checked against them. */
+  /**
+   * Where its keys are: in `key`, in `entries`, or from `key` to `endKey`. Grants and the region's range are checked
+   * against them.
+   */
   readonly keys: "key" | "entries" | "range" | "none";
   /** Whether it can make the store larger: a full disk refuses it. */
   readonly grows: boolean;
@@ -63,8 +69,8 @@ export interface CommandRule {
   /** `decide` reads its keys in order, and stops after this many bytes. Default: the size of its raft entry. */
   readonly viewedBytes?: number;
   /**
-   * Computes the result and the writes. `unbatched`: the command is slow or changes the epoch, so it gets its own entry and a handler in `apply.ts`.
-   * `keyspace`: the region's etcd keyspace applies it.
+   * Computes the result and the writes. `unbatched`: the command is slow or changes the epoch, so it gets its own entry
+   * and a handler in `apply.ts`. `keyspace`: the region's etcd keyspace applies it.
    */
   readonly decide: ((view: View, command: Command, context: ApplyContext) => Decision) | "unbatched" | "keyspace";
 }
@@ -262,7 +268,10 @@ export function ruleOf({ kind, txn }: Command): CommandRule {
   return (txn === null ? BY_NUMBER[kind] : BY_STEP[txn.kind]) ?? RESERVED;
 }
 
-/** Whether a full disk refuses the command. It never refuses the steps of a transaction after the prepare, which release locks. */
+/**
+ * Whether a full disk refuses the command. It never refuses the steps of a transaction after the prepare, which release
+ * locks.
+ */
 export function needsSpace(command: Command): boolean {
   const { kind, txn, entries } = command;
   if (kind !== CommandKind.CMD_TRANSACTION) return ruleOf(command).grows;
@@ -321,7 +330,10 @@ export function requireDecidable(command: Command): void {
   if (ruleOf(command) === RESERVED || typeof ruleOf(command).decide === "string") refuseKind(command);
 }
 
-/** Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that needs its own entry. */
+/**
+ * Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that needs
+ * its own entry.
+ */
 export function decide(view: View, command: Command, context: ApplyContext): Decision {
   const rule = ruleOf(command);
   return typeof rule.decide === "string" ? refuseKind(command) : rule.decide(view, command, context);

@@ -4,11 +4,14 @@ import type { RegionTime } from "../region-time.js";
 import { isInGracePeriod } from "./expiry-group.js";
 
 /**
- * A linearizable read hides a row only by the applied timestamp, which no later leader can be behind. Locally measured time is lost in a failover, so a
- * key hidden by it could reappear.
+ * A linearizable read hides a row only by the applied timestamp, which no later leader can be behind. Locally measured
+ * time is lost in a failover, so a key hidden by it could reappear.
  */
 export class ExpiryFilter {
-  /** Set if a returned row has expired by local time but not yet by the log. The caller must advance region time and retry. */
+  /**
+   * Set if a returned row has expired by local time but not yet by the log. The caller must advance region time and
+   * retry.
+   */
   isBehind = false;
   /** The remaining TTL of the row opened last; 0 if it is hidden or never expires. */
   ttlMs = 0;
@@ -22,7 +25,9 @@ export class ExpiryFilter {
   readonly #firstRequestedAt: number;
   #requestedAt: number | undefined;
 
-  /** `firstRequestedAt` comes from the previous attempt. Later expiries are ignored, or the read might retry forever. */
+  /**
+   * `firstRequestedAt` comes from the previous attempt. Later expiries are ignored, or the read might retry forever.
+   */
   constructor(time: Pick<RegionTime, "now" | "timestamp">, isStale = false, firstRequestedAt = Infinity) {
     this.#time = time;
     this.#timestamp = time.timestamp;

@@ -1,11 +1,17 @@
-/** A lower bound on the earliest TTL expiry in a region. It only schedules the background sweep, and never affects what a read or command sees. */
+/**
+ * A lower bound on the earliest TTL expiry in a region. It only schedules the background sweep, and never affects what
+ * a read or command sees.
+ */
 import type { Sweep } from "@rhea/proto";
 
 /** Writes lower it; only the end of a scan raises it. */
 export class ExpiryHint {
   /** Invariant: no row of the region expires before it. */
   #earliest: number;
-  /** The latest sweep scan whose start this replica applied: its log index, and the earliest expiry written since, which the scan may have missed. */
+  /**
+   * The latest sweep scan whose start this replica applied: its log index, and the earliest expiry written since, which
+   * the scan may have missed.
+   */
   #scan: { readonly index: number; earliest: number } | undefined;
 
   constructor(earliest = Infinity) {

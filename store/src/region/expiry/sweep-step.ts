@@ -1,4 +1,7 @@
-/** Rechecks at apply which of the rows listed by the leader's TTL sweep are still expired. Deterministic across replicas. */
+/**
+ * Rechecks at apply which of the rows listed by the leader's TTL sweep are still expired. Deterministic across
+ * replicas.
+ */
 import { toLatin1 } from "@rhea/common";
 import type { StoreEnvironment } from "../../base/api.js";
 import { eachInSlices } from "../../base/time-slices.js";
@@ -9,8 +12,8 @@ import type { KvEngine } from "../../kv/engine.js";
 export const STEP_BYTES = 2 << 20;
 
 /**
- * Which of `rows` (engine keys) are expired at `timestamp`: they may have been written again since the leader saw them, and be much larger now.
- * `isTruncated`: some were not examined. Throws CORRUPTION.
+ * Which of `rows` (engine keys) are expired at `timestamp`: they may have been written again since the leader saw them,
+ * and be much larger now. `isTruncated`: some were not examined. Throws CORRUPTION.
  */
 export async function findExpired(
   env: StoreEnvironment,

@@ -1,4 +1,7 @@
-/** Raises a keyspace's revision in its rows. That revision is the highest of 1, its compacted revision and its newest version's. */
+/**
+ * Raises a keyspace's revision in its rows. That revision is the highest of 1, its compacted revision and its newest
+ * version's.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import { ROW } from "@rhea/etcd";
 import { KEYSPACE_LOAD_LIMITS, KeyspaceRecord, KeyspaceState, keyspaceAt, toBytes } from "@rhea/proto";
@@ -9,7 +12,10 @@ import type { Overlay } from "../../overlay/overlay.js";
 import type { Region } from "../region.js";
 import type { Row } from "../write-revision.js";
 
-/** The keyspace's record, compacted `margin` revisions ahead. Undefined if the region serves no keyspace. Throws CORRUPTION. */
+/**
+ * The keyspace's record, compacted `margin` revisions ahead. Undefined if the region serves no keyspace. Throws
+ * CORRUPTION.
+ */
 export async function raisedKeyspaceRecord(region: Region, margin: number): Promise<Row | undefined> {
   const { overlay } = region.context;
   const { start, end } = region.descriptor;

@@ -1,4 +1,7 @@
-/** Prevents splits and merges of a region that holds an etcd keyspace. Uses only replicated state, so all replicas agree. */
+/**
+ * Prevents splits and merges of a region that holds an etcd keyspace. Uses only replicated state, so all replicas
+ * agree.
+ */
 import { ROW } from "@rhea/etcd";
 import { keyspaceAt } from "@rhea/proto";
 import type { RegionDescriptor } from "../../format/descriptor.js";

@@ -1,6 +1,7 @@
 /**
- * Applies the commands of a region merge: reserve (target), prepare (freezes the source), then commit, or else refuse, rollback and release. Each is
- * validated against replicated state only, so all replicas reject a late or duplicate one.
+ * Applies the commands of a region merge: reserve (target), prepare (freezes the source), then commit, or else refuse,
+ * rollback and release. Each is validated against replicated state only, so all replicas reject a late or duplicate
+ * one.
  *
  * For example, to merge source S = [m, z) at epoch version 7 into target T = [a, m) at version 4:
  *

@@ -1,4 +1,7 @@
-/** Applies a merge commit on one store: the target region takes over its frozen neighbour, the source, in one atomic engine batch. */
+/**
+ * Applies a merge commit on one store: the target region takes over its frozen neighbour, the source, in one atomic
+ * engine batch.
+ */
 import { RheaError, sleep } from "@rhea/common";
 import type { CommittedEntry } from "@rhea/raft";
 import { applyStateKey, mergedKey, regionKey } from "../../format/keys.js";
@@ -13,12 +16,15 @@ import { shiftedRows } from "./shift-expiry.js";
 import { isInAttempt, mergedDescriptor } from "./rules.js";
 
 const POLL_MS = 20;
-/** The source's prepare was durable before the commit was proposed. It may still be replaying, but no peer can resend it, so the wait is bounded. */
+/**
+ * The source's prepare was durable before the commit was proposed. It may still be replaying, but no peer can resend
+ * it, so the wait is bounded.
+ */
 const TIMEOUT_MS = 10_000;
 
 /**
- * Applies a commit that the log has accepted, and sets the applied index. Throws, with nothing changed, where the source's replica on this store is missing
- * or cannot be trusted: this replica of the target is then replaced.
+ * Applies a commit that the log has accepted, and sets the applied index. Throws, with nothing changed, where the
+ * source's replica on this store is missing or cannot be trusted: this replica of the target is then replaced.
  */
 export async function absorb(target: Region, merge: MergeAttempt, entry: CommittedEntry): Promise<void> {
   const source = await frozenSource(target, merge);

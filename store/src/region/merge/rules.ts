@@ -1,4 +1,7 @@
-/** The pure logic of merging a source region into its neighbour, the target: preconditions, the resulting descriptor, and the driver's next step. */
+/**
+ * The pure logic of merging a source region into its neighbour, the target: preconditions, the resulting descriptor,
+ * and the driver's next step.
+ */
 import { MergeOrder, PeerRole, type MergeStepResponse } from "@rhea/proto";
 import { FORCED_CONF_VERSIONS, type Epoch, type RegionDescriptor } from "../../format/descriptor.js";
 import type { MergeAttempt, MergeState } from "../../format/merge-state.js";
@@ -52,7 +55,8 @@ function placementOf({ peers }: RegionDescriptor): string {
 }
 
 /**
- * The target after the commit. The version of a key's region only ever rises. So does its confVer, which data retention uses to detect a forced membership reset.
+ * The target after the commit. The version of a key's region only ever rises. So does its confVer, which data retention
+ * uses to detect a forced membership reset.
  */
 export function mergedDescriptor(target: RegionDescriptor, source: RegionDescriptor): RegionDescriptor {
   const [left, right] = isJustBefore(source, target) ? [source, target] : [target, source];
@@ -61,7 +65,10 @@ export function mergedDescriptor(target: RegionDescriptor, source: RegionDescrip
   return { ...target, start: left.start, end: right.end, epoch: { confVer, version } };
 }
 
-/** Whether a source replica proves that it can never be frozen for this attempt: a prepare needs the original epoch, and every rollback bumps it. */
+/**
+ * Whether a source replica proves that it can never be frozen for this attempt: a prepare needs the original epoch, and
+ * every rollback bumps it.
+ */
 export function isPastAttempt({ descriptor: { epoch }, mergeState }: Replica, merge: MergeAttempt): boolean {
   const requested = merge.source.epoch;
   if (isInAttempt(mergeState, merge) || epoch.version < requested.version || epoch.confVer < requested.confVer)
@@ -79,7 +86,10 @@ export type NextStep =
   | { readonly kind: "refuse"; readonly why: string }
   | { readonly kind: "query"; readonly order: MergeOrder };
 
-/** `responses` has every store of the source, with undefined for no response. `isLate` means that the attempt has timed out. */
+/**
+ * `responses` has every store of the source, with undefined for no response. `isLate` means that the attempt has timed
+ * out.
+ */
 export function nextStep(
   state: MergeState["state"],
   responses: ReadonlyMap<number, MergeStepResponse | undefined>,
@@ -98,6 +108,7 @@ export function nextStep(
   if (objection !== undefined) return { kind: "refuse", why: objection };
   const lagging = unreserved.length > 0 ? unreserved : unfrozen;
   if (isLate) return { kind: "refuse", why: `the replicas on store ${lagging.join(", ")} were not ready in time` };
-  // Freeze only once all target replicas have the reservation. The source keeps serving while a store is down, and any surviving target can unfreeze it.
+  // Freeze only once all target replicas have the reservation. The source keeps serving while a store is down, and any
+  // surviving target can unfreeze it.
   return { kind: "query", order: unreserved.length === 0 ? MergeOrder.MERGE_FREEZE : MergeOrder.MERGE_LOOK };
 }

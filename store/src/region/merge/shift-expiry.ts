@@ -1,6 +1,7 @@
 /**
- * Converts TTL deadlines from a merge source's clock to the target's. Each region has its own replicated clock. Taking the later one would expire leases
- * early, and the earlier one would revive expired rows, so each source row keeps its remaining TTL.
+ * Converts TTL deadlines from a merge source's clock to the target's. Each region has its own replicated clock. Taking
+ * the later one would expire leases early, and the earlier one would revive expired rows, so each source row keeps its
+ * remaining TTL.
  */
 import { createYielder } from "../../base/time-slices.js";
 import { LOCKS, USER_NAMESPACES, namespaceRange } from "../../format/keys.js";

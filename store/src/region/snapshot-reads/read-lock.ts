@@ -1,4 +1,6 @@
-/** A shared lock in a leader's memory, which makes new writes to some keys wait. It also notices if one gets through. */
+/**
+ * A shared lock in a leader's memory, which makes new writes to some keys wait. It also notices if one gets through.
+ */
 import { touchesAny, type Access } from "../transactions/conflicts.js";
 
 export class ReadLock {

@@ -8,8 +8,8 @@ import type { PendingCommand } from "../reply-sink.js";
 import { commandAccess, isBlocked, isOnValue } from "./conflicts.js";
 
 /**
- * Returns true if the command must have no effect in this entry. A commit from another term is rejected. A command that an intent blocks
- * is queued by its proposer, which proposes it again later.
+ * Returns true if the command must have no effect in this entry. A commit from another term is rejected. A command that
+ * an intent blocks is queued by its proposer, which proposes it again later.
  */
 export function deferOrReject(
   region: Region,
@@ -29,7 +29,10 @@ export function deferOrReject(
   return true;
 }
 
-/** The engine keys that the TTL sweep may delete. An intent postpones the expiry of the value that its transaction has read. */
+/**
+ * The engine keys that the TTL sweep may delete. An intent postpones the expiry of the value that its transaction has
+ * read.
+ */
 export function unlockedRows({ intents }: Region, keys: readonly string[]): string[] {
   const isLocked = (key: string): boolean =>
     intents.holders.has(key) || intents.shares.get(key)?.some(isOnValue) === true;

@@ -1,4 +1,7 @@
-/** An in-memory index of a region's intents and transaction records, so that other requests need no engine read to find a conflict. */
+/**
+ * An in-memory index of a region's intents and transaction records, so that other requests need no engine read to find
+ * a conflict.
+ */
 import { isInRange, type KeyRange } from "@rhea/common";
 import { TxnIntent, type TxnShare } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS, namespaceRange } from "../../format/keys.js";

@@ -1,4 +1,7 @@
-/** Orders requests that each need several keys, shared or exclusively. All keys use one order, so requests cannot deadlock. */
+/**
+ * Orders requests that each need several keys, shared or exclusively. All keys use one order, so requests cannot
+ * deadlock.
+ */
 
 export type KeyMode = "shared" | "exclusive";
 

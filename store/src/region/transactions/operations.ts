@@ -1,4 +1,6 @@
-/** The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure. */
+/**
+ * The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure.
+ */
 import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1 } from "@rhea/common";
 import { CommandKind, LIMITS, TRANSACTION_LIMITS, TxnOp, TxnResult, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
@@ -117,7 +119,9 @@ export function recordKeyOf(command: Command, attemptId: string, end: string): U
   return own.length <= LIMITS.keyBytes && isInRange(own, "", end) ? fromLatin1(own) : highest;
 }
 
-/** Expresses a command of {@link CROSS_REGION_KINDS} as operations. A procedure's writes are not known before it runs. */
+/**
+ * Expresses a command of {@link CROSS_REGION_KINDS} as operations. A procedure's writes are not known before it runs.
+ */
 export function operationsOf({ kind, entries, ttlMs }: Command): readonly KeyValue[] {
   if (kind === CommandKind.CMD_TRANSACTION) return entries;
   if (kind === CommandKind.CMD_EXECUTE) return entries.map((entry) => ({ ...entry, ops: TxnOp.TXN_GET }));

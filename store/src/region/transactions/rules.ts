@@ -1,6 +1,7 @@
 /**
- * The command table's rows for a one-region transaction and for the steps of two-phase commit. Pure. They run only after `conflicts.ts`
- * has found no intent of another attempt on their keys. Every step may be duplicated or arrive late.
+ * The command table's rows for a one-region transaction and for the steps of two-phase commit. Pure. They run only
+ * after `conflicts.ts` has found no intent of another attempt on their keys. Every step may be duplicated or arrive
+ * late.
  *
  * An intent is a lock on a key, stored with the pending write. For example, a transaction puts a=1 in region A and z=2
  * in region Z, which coordinates because it has the highest key:

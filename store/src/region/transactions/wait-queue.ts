@@ -112,7 +112,10 @@ export class IntentWaitQueue {
     this.wake();
   }
 
-  /** Queues the request if it has to wait, and returns whether it does. It is then either retried or answered with an error. */
+  /**
+   * Queues the request if it has to wait, and returns whether it does. It is then either retried or answered with an
+   * error.
+   */
   holds(request: Request, access: Access, retry: () => void): boolean {
     if (!this.#mustWait(access, this.#placeOf(request) ?? Infinity)) return false;
     this.enqueue(request, access, retry);

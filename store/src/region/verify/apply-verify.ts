@@ -1,6 +1,6 @@
 /**
- * Applies the commands of a replica consistency check: CMD_VERIFY pins the state for hashing, and CMD_QUARANTINE disables divergent replicas. Neither
- * changes data.
+ * Applies the commands of a replica consistency check: CMD_VERIFY pins the state for hashing, and CMD_QUARANTINE
+ * disables divergent replicas. Neither changes data.
  */
 import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
@@ -23,8 +23,8 @@ export async function applyVerify(
 }
 
 /**
- * Marks this peer corrupt if it is listed and a quorum remains without the listed peers. It then does not advance its applied index, so a crash before
- * the marker is durable replays the entry.
+ * Marks this peer corrupt if it is listed and a quorum remains without the listed peers. It then does not advance its
+ * applied index, so a crash before the marker is durable replays the entry.
  */
 export async function applyQuarantine(
   region: Region,

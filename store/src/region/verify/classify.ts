@@ -23,8 +23,8 @@ export const isDivergent = ({ state }: ClassifiedReplica): boolean => state === 
 /** The result of a comparison. */
 export interface Classification {
   /**
-   * `equal`: all responding replicas agree. `odd`: a quorum of voters agrees, and the others are divergent or damaged and can be replaced.
-   * `disputed`: replicas differ, and no quorum agrees.
+   * `equal`: all responding replicas agree. `odd`: a quorum of voters agrees, and the others are divergent or damaged
+   * and can be replaced. `disputed`: replicas differ, and no quorum agrees.
    */
   readonly verdict: "equal" | "odd" | "disputed";
   readonly replicas: readonly ClassifiedReplica[];

@@ -12,7 +12,10 @@ import { slicesOf, type PinnedState, type ReplicatedState, type RowSection } fro
 
 /** The parts of the state, in the order in which differences are named. */
 export const PARTS = ["values", "sequences", "locks", "sessions", "members", "counters"] as const;
-/** One of {@link PARTS}. `members`: range, epoch, peers, configuration, a merge in progress. `counters`: applied index, its term, writes, region time, sequence floor. */
+/**
+ * One of {@link PARTS}. `members`: range, epoch, peers, configuration, a merge in progress. `counters`: applied index,
+ * its term, writes, region time, sequence floor.
+ */
 export type Part = (typeof PARTS)[number];
 
 /** The digest format's version. Only digests of the same format are compared, so raise it with every change. */

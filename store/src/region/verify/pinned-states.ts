@@ -1,6 +1,6 @@
 /**
- * The engine snapshots that local peers have pinned for replica consistency checks. They are hashed one at a time and only on request, so log replay
- * costs nothing. Unrequested ones expire.
+ * The engine snapshots that local peers have pinned for replica consistency checks. They are hashed one at a time and
+ * only on request, so log replay costs nothing. Unrequested ones expire.
  */
 import { RheaError, type TimerHandle } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";

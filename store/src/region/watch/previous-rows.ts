@@ -1,4 +1,7 @@
-/** The previous values that one entry overwrites in a watched region, like etcd's prev_kv. They are read before any write, so apply cannot fail halfway. */
+/**
+ * The previous values that one entry overwrites in a watched region, like etcd's prev_kv. They are read before any
+ * write, so apply cannot fail halfway.
+ */
 import { prefixedLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../../base/api.js";
@@ -9,7 +12,10 @@ import type { KvEngine, KvEntry } from "../../kv/engine.js";
 import { ruleOf } from "../commands/table.js";
 import { localEntries } from "../transactions/operations.js";
 
-/** An entry reads no further row for its watchers after this many bytes: a thousand small deletes could each replace 6 MiB. */
+/**
+ * An entry reads no further row for its watchers after this many bytes: a thousand small deletes could each replace 6
+ * MiB.
+ */
 const MAX_BYTES = 16 << 20;
 
 export class PreviousRows {
@@ -17,7 +23,10 @@ export class PreviousRows {
   readonly #needsPuts: boolean;
   readonly #rows = new Map<string, Buffer | undefined>();
 
-  /** `needsPuts`: whether it matters what a put replaces. It always does for a delete, which is no change where there is no value. */
+  /**
+   * `needsPuts`: whether it matters what a put replaces. It always does for a delete, which is no change where there is
+   * no value.
+   */
   constructor(state: Pick<KvEngine, "get">, needsPuts: boolean) {
     this.#state = state;
     this.#needsPuts = needsPuts;
@@ -32,7 +41,10 @@ export class PreviousRows {
     return this.#rows.get(key);
   }
 
-  /** Reads the rows that the commands write without looking at them; in key order, and in slices where that takes long. Throws CORRUPTION. */
+  /**
+   * Reads the rows that the commands write without looking at them; in key order, and in slices where that takes long.
+   * Throws CORRUPTION.
+   */
   readAhead(
     env: Pick<StoreEnvironment, "clock" | "scheduler">,
     commands: readonly (Command | undefined)[],

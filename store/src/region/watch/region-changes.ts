@@ -1,6 +1,7 @@
 /**
- * Records a region's changes for watches. Recording starts when a `keepChanges` lease is applied and stops when it expires, at the same log index on
- * every replica. Invariant: while recording, the logs hold every change from {@link RegionChanges.oldest} on.
+ * Records a region's changes for watches. Recording starts when a `keepChanges` lease is applied and stops when it
+ * expires, at the same log index on every replica. Invariant: while recording, the logs hold every change from
+ * {@link RegionChanges.oldest} on.
  */
 import { InvariantError, type KeyRange } from "@rhea/common";
 import { TRANSACTION_IDS_LEVEL, type KeepChanges } from "@rhea/proto";
@@ -179,7 +180,10 @@ export class RegionChanges {
     return this.#lease;
   }
 
-  /** Records the rows of the region's present revision, which an entry is about to write. `attemptId`: of a cross-region transaction. */
+  /**
+   * Records the rows of the region's present revision, which an entry is about to write. `attemptId`: of a cross-region
+   * transaction.
+   */
   recordWrites(
     rows: readonly { readonly key: string; readonly envelope: Buffer | undefined }[],
     attemptId?: string,
@@ -191,7 +195,10 @@ export class RegionChanges {
     this.#append(revision, replaced, attemptId ?? (rows.length > 1 ? this.#localId(revision) : undefined));
   }
 
-  /** Records what a revision writes, in the same event-loop iteration. A range deletion calls it several times, in key order. */
+  /**
+   * Records what a revision writes, in the same event-loop iteration. A range deletion calls it several times, in key
+   * order.
+   */
   record(revision: number, rows: readonly Replacement[]): void {
     this.#append(revision, rows, this.#localId(revision));
   }

@@ -1,4 +1,7 @@
-/** Serves a native watch on the leader as a long poll: returns the changes from the client's position (`LogPosition`), or parks the read until there is one. */
+/**
+ * Serves a native watch on the leader as a long poll: returns the changes from the client's position (`LogPosition`),
+ * or parks the read until there is one.
+ */
 import { RheaError, isInRange, toLatin1 } from "@rhea/common";
 import {
   CommandKind,
@@ -22,7 +25,10 @@ import type { ChangeSource } from "./region-changes.js";
 /** The recording lease is renewed when less than the retention period remains, for this multiple of that period. */
 const LEASE_FACTOR = 1.25;
 
-/** For a read whose epoch has been checked. Undefined: it is answered later. Throws NOT_LEADER, SERVER_BUSY, CORRUPTION and the caller's errors. */
+/**
+ * For a read whose epoch has been checked. Undefined: it is answered later. Throws NOT_LEADER, SERVER_BUSY, CORRUPTION
+ * and the caller's errors.
+ */
 export function readChanges(
   region: RegionView,
   pending: PendingRead,
@@ -102,7 +108,10 @@ function serveAfter(region: RegionView, pending: PendingRead, renewed: Promise<v
   );
 }
 
-/** Only a linearizable read proves that the position is wrong: a replica that has just begun to lead may be behind the watcher. */
+/**
+ * Only a linearizable read proves that the position is wrong: a replica that has just begun to lead may be behind the
+ * watcher.
+ */
 function aheadError({ regionId, changes }: RegionView, read: Read, from: LogPosition): RheaError {
   const what = `region ${regionId} is at step ${changes.head.step}, the watch at ${from.step}`;
   return read.maxStalenessMs > 0

@@ -1,4 +1,7 @@
-/** Parked watch reads on a region's leader, like etcd's synced watchers. Invariant: each has seen every change in its range up to the head. */
+/**
+ * Parked watch reads on a region's leader, like etcd's synced watchers. Invariant: each has seen every change in its
+ * range up to the head.
+ */
 import { EMPTY_BYTES, RangeTree, fromLatin1, type Rng, type Scheduler, type TimerHandle } from "@rhea/common";
 import { Read, ReadKind } from "@rhea/proto";
 import { isBefore, type LogPosition } from "../../format/changes.js";
@@ -48,7 +51,10 @@ export class WatchWaits {
     return true;
   }
 
-  /** Called for every change that the region records. Those who wait for it are served in a later event-loop iteration, as any other read. */
+  /**
+   * Called for every change that the region records. Those who wait for it are served in a later event-loop iteration,
+   * as any other read.
+   */
   onChange(change: LogPosition): void {
     if (this.#waiters === undefined) return;
     for (const waiter of this.#waiters.holding(change.key)) {

@@ -2,7 +2,10 @@ import { once } from "node:events";
 import { createServer, request as httpRequest, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** For a `describe`. The result starts a server and returns its URL. The nth handler serves the nth request, and the last one all others. */
+/**
+ * For a `describe`. The result starts a server and returns its URL. The nth handler serves the nth request, and the
+ * last one all others.
+ */
 export function serversPerTest(): (...handlers: RequestListener[]) => Promise<string> {
   const servers: ReturnType<typeof createServer>[] = [];
   afterEach(() => {
@@ -27,7 +30,10 @@ export function errorXml(code: string, fields = ""): string {
   return `<Error><Code>${code}</Code><Message>from the server</Message>${fields}</Error>`;
 }
 
-/** Proxies to `target`, keeping the signed Host header. The fault alters the upload, or strikes halfway through the response. */
+/**
+ * Proxies to `target`, keeping the signed Host header. The fault alters the upload, or strikes halfway through the
+ * response.
+ */
 export function forward(target: string, fault?: "alter" | "break" | "stall"): RequestListener {
   return (request, response) => {
     const { method, headers, url: path } = request;

@@ -65,7 +65,8 @@ export function jobStateOf(pod: Pod | undefined): JobState {
 }
 
 /**
- * Creates the pod, or deletes one that is outdated or was evicted, for the next call to replace. A pod stays while its replacement is invalid.
+ * Creates the pod, or deletes one that is outdated or was evicted, for the next call to replace. A pod stays while its
+ * replacement is invalid.
  *
  * @param ownerReferences default: the cluster
  */
@@ -119,7 +120,10 @@ async function addDefaultAnnotations(writer: Writer, pod: Pod): Promise<void> {
   await attempt(pod.metadata?.name ?? "", () => writer.patch(RESOURCES.pods, pod, { metadata: { annotations } }));
 }
 
-/** Validates a replacement by dry run: admission runs before the name conflict is detected. Deleting the old pod frees its quota. */
+/**
+ * Validates a replacement by dry run: admission runs before the name conflict is detected. Deleting the old pod frees
+ * its quota.
+ */
 async function requireValid({ deps }: JobContext, pod: Pod): Promise<void> {
   try {
     await deps.kube.create(RESOURCES.pods, pod, { isDryRun: true, isStrict: true, timeoutMs: READ_TIMEOUT_MS });

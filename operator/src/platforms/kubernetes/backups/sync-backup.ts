@@ -93,7 +93,9 @@ function canStartRestore({ objects, plan }: ReconcileContext): boolean {
   return isReady(plan.status) || (objects.object.spec.restoreFrom === undefined && isAvailable);
 }
 
-/** An image that cannot check the destination starts empty, as with its own operator. PD refuses once a restore began. */
+/**
+ * An image that cannot check the destination starts empty, as with its own operator. PD refuses once a restore began.
+ */
 async function openUnchecked({ deps, objects, reconcilerState }: ReconcileContext): Promise<JobState> {
   try {
     await pdAdmin(deps, objects, reconcilerState).endRestore("");

@@ -70,7 +70,8 @@ export async function findTarget(
   const { deletionTimestamp, finalizers = [] } = keyspace.metadata ?? {};
   if (deletionTimestamp !== undefined && !finalizers.includes(KEYSPACE_FINALIZER))
     return problem("KeyspaceNotFound", `RheaKeyspace ${spec.keyspaceName} is deleted`);
-  // The tenant's own certificate is that of etcd's root user. Tenants can edit the Secret, so its endpoints and CA are not used.
+  // The tenant's own certificate is that of etcd's root user. Tenants can edit the Secret, so its endpoints and CA are
+  // not used.
   const secret = deps.caches.secrets.store.get(`${metadata?.namespace ?? ""}/${keyspaceSecretNames(keyspace).client}`);
   const { "tls.crt": cert, "tls.key": privateKey } = secretTexts(secret ?? {});
   if (cert === undefined || privateKey === undefined) return targetWithoutSecret(deps, object, keyspace);

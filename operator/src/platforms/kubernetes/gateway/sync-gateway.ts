@@ -101,7 +101,10 @@ async function applyDeployment(context: ReconcileContext, gateway: DesiredGatewa
   reconcilerState.appliedGateway = versionOf(await uncachedWriter(context).apply(RESOURCES.deployments, wanted));
 }
 
-/** The kubelet refreshes a pod's Secrets when the pod changes, and otherwise within about 90 s, so a failure only delays. */
+/**
+ * The kubelet refreshes a pod's Secrets when the pod changes, and otherwise within about 90 s, so a failure only
+ * delays.
+ */
 async function refreshVolumes(context: ReconcileContext): Promise<void> {
   const versions = cachedSecrets(context).map(({ metadata }) => metadata?.resourceVersion);
   const annotations = { [SECRET_VERSIONS_ANNOTATION]: versions.join() };

@@ -25,7 +25,9 @@ export function buildUsersSecret(caches: Pick<Caches, "secrets">, objects: Clust
   return buildSecret(identity, gatewayName(identity), { ...files, "users.json": JSON.stringify(users) });
 }
 
-/** Reports ServiceAccounts that cannot log in. A CEL rule against duplicates would exceed the API server's cost limit. */
+/**
+ * Reports ServiceAccounts that cannot log in. A CEL rule against duplicates would exceed the API server's cost limit.
+ */
 export function serviceAccountProblems({ users = [], gateway }: RheaClusterSpec): readonly Blocked[] {
   const owners = new Map<string, string[]>();
   for (const user of users)

@@ -6,7 +6,10 @@ import { canPollPd, pdAdmin } from "../pd-connection.js";
 
 type Deps = Parameters<typeof pdAdmin>[0];
 
-/** Caches one admin connection per cluster for all its keyspaces. The cluster reconciler has its own, which it drops at every failure. */
+/**
+ * Caches one admin connection per cluster for all its keyspaces. The cluster reconciler has its own, which it drops at
+ * every failure.
+ */
 export class Connections {
   readonly #deps: Deps;
   readonly #clusters = new Map<string, { readonly podAddresses: string; readonly reconcilerState: ReconcilerState }>();

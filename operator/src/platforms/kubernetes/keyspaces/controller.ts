@@ -22,9 +22,11 @@ interface WatchedNamespace extends ClusterSource {
 export type WatchedNamespaces = Map<string | undefined, WatchedNamespace>;
 
 /**
- * Makes a controller of clusters that reconciles keyspaces too. Nothing about clusters waits for keyspaces, not even its readiness.
+ * Makes a controller of clusters that reconciles keyspaces too. Nothing about clusters waits for keyspaces, not even
+ * its readiness.
  *
- * @param watched where the controllers of one operator find each other's clusters. This one adds itself, so create all before starting any
+ * @param watched where the controllers of one operator find each other's clusters. This one adds itself, so create all
+ *   before starting any
  */
 export function withKeyspaces(options: ClusterControllerOptions, watched: WatchedNamespaces): ClusterController {
   const { kube: client, clock, scheduler, rng, logger, namespace } = options;

@@ -1,4 +1,6 @@
-/** A deleted RheaKeyspace waits for the RheaData that are deleted with it: they need its certificate to release keys. */
+/**
+ * A deleted RheaKeyspace waits for the RheaData that are deleted with it: they need its certificate to release keys.
+ */
 import { RheaError } from "@rhea/common";
 import { keyOf } from "../../../kube/index.js";
 import { DATA, DATA_FINALIZER, type RheaDataObject } from "../data/status.js";

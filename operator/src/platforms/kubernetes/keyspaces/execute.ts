@@ -105,7 +105,10 @@ export async function executeStep(
   }
 }
 
-/** Writes the status if needed, and records an event if the reason changed. Throws KUBE_CONFLICT if the object has changed since it was read. */
+/**
+ * Writes the status if needed, and records an event if the reason changed. Throws KUBE_CONFLICT if the object has
+ * changed since it was read.
+ */
 export async function writeStatus(
   context: StepContext,
   observed: ObservedKeyspace,
@@ -147,7 +150,10 @@ async function patchMetadata(
   };
 }
 
-/** Creates the Secret or patches the observed resourceVersion, so a foreign Secret is never overwritten. Entries that others added stay. */
+/**
+ * Creates the Secret or patches the observed resourceVersion, so a foreign Secret is never overwritten. Entries that
+ * others added stay.
+ */
 async function writeSecret(
   context: StepContext,
   observed: ObservedKeyspace,

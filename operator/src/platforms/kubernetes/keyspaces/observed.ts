@@ -73,7 +73,10 @@ export type Step =
   /** Takes the finalizer off. `warning`: what could not be done before. */
   | { readonly kind: "removeFinalizer"; readonly warning?: string };
 
-/** The reasons of the condition Ready. `stalled`: only a person can help. docs/operating/troubleshooting.md explains each. */
+/**
+ * The reasons of the condition Ready. `stalled`: only a person can help. docs/operating/troubleshooting.md explains
+ * each.
+ */
 export const REASONS = {
   Ready: "ready",
   Preparing: "waiting",
@@ -120,8 +123,8 @@ export function ownerText(object: RheaKeyspaceObject): string {
 }
 
 /**
- * A Secret's ownership. `terminating`: it is being deleted, or belongs to an earlier object of the same name. `isMarked`: its labels and owner are
- * right.
+ * A Secret's ownership. `terminating`: it is being deleted, or belongs to an earlier object of the same name.
+ * `isMarked`: its labels and owner are right.
  */
 export type SecretState =
   | { readonly kind: "absent" | "terminating" | "foreign" }

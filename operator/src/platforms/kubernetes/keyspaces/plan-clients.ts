@@ -16,7 +16,9 @@ const hasLevel8 = ({ settings }: KeyspaceInfo): boolean => typeof settings?.weig
 
 const sorted = (cas: readonly Uint8Array[] = []) => cas.map((der) => Buffer.from(der).toString("base64")).sort();
 
-/** The settings that differ. CAs and client names change in one step, so that a new CA never applies with the old names. */
+/**
+ * The settings that differ. CAs and client names change in one step, so that a new CA never applies with the old names.
+ */
 export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): KeyspaceChange {
   const spec: RheaKeyspaceSpec = hasLevel8(info)
     ? observed.object.spec

@@ -62,7 +62,10 @@ export function secretConflictOf(
   return undefined;
 }
 
-/** Plans a new CA or client certificate. Call it only once the keyspace trusts {@link wantedCas}, so that no client gets a certificate too early. */
+/**
+ * Plans a new CA or client certificate. Call it only once the keyspace trusts {@link wantedCas}, so that no client gets
+ * a certificate too early.
+ */
 export function planSecrets(observed: ObservedKeyspace, cluster: ObservedCluster): Step | Readiness | undefined {
   const ca = caOf(observed);
   if (ca === undefined) return secretConflictOf(observed, ["issuer"]) ?? { kind: "makeCa", old: undefined, cluster };
@@ -75,7 +78,10 @@ export function planSecrets(observed: ObservedKeyspace, cluster: ObservedCluster
   return secretConflictOf(observed, ["client"]) ?? (isGood ? undefined : { kind: "issue", ca, cluster });
 }
 
-/** Keeps the Secrets that are there up to date. Nothing here changes which CA is in use, so the keyspace need not answer. */
+/**
+ * Keeps the Secrets that are there up to date. Nothing here changes which CA is in use, so the keyspace need not
+ * answer.
+ */
 export function planRenewals(observed: ObservedKeyspace, cluster: ObservedCluster): Step | undefined {
   const refresh = (role: SecretRole, texts: Readonly<Record<string, string>>): Step | undefined => {
     const state = secretState(observed, role);
@@ -86,7 +92,8 @@ export function planRenewals(observed: ObservedKeyspace, cluster: ObservedCluste
   const ofClient = refresh("client", clientFilesOfKeyspace(cluster.url, cluster.trust, leaf.certPem, leaf.keyPem));
   if (typeof ca !== "object") return ofClient;
   if (checkKeyspaceLeaf(leaf, ca, observed.wallMs) === "due") return { kind: "issue", ca, cluster };
-  // A CA rotation of the cluster takes the client Secret as proof that both Secrets have the next CA, so it is written last.
+  // A CA rotation of the cluster takes the client Secret as proof that both Secrets have the next CA, so it is written
+  // last.
   return refresh("issuer", { "ca.crt": issuerBundle(ca.certPem, cluster) }) ?? ofClient;
 }
 

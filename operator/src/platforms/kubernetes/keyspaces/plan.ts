@@ -110,7 +110,9 @@ function restoring({ spec }: RheaKeyspaceObject): Readiness | undefined {
   return spec.restoreFrom && readiness("Restoring", "the keyspace is being restored from a backup");
 }
 
-/** A restore gives a keyspace a new ID and keeps its owner. After the loss of a namespace, the owner's UID is new too. */
+/**
+ * A restore gives a keyspace a new ID and keeps its owner. After the loss of a namespace, the owner's UID is new too.
+ */
 function isRestoredCopy(object: RheaKeyspaceObject, cluster: ObservedCluster, { owner, state }: KeyspaceInfo): boolean {
   if (state !== KeyspaceState.KEYSPACE_SERVING) return false;
   const withoutUid = ownerText({ ...object, metadata: { ...object.metadata, uid: "" } });
@@ -149,7 +151,10 @@ function planSettings(observed: ObservedKeyspace, info: KeyspaceInfo): Step | un
   return Object.keys(change).length === 0 ? undefined : { kind: "configure", keyspace: info, change };
 }
 
-/** Planned last, so that a cluster without weights still gets the other settings and the certificates. Such a cluster reports no weight. */
+/**
+ * Planned last, so that a cluster without weights still gets the other settings and the certificates. Such a cluster
+ * reports no weight.
+ */
 function planWeight({ spec }: RheaKeyspaceObject, info: KeyspaceInfo): Step | Readiness | undefined {
   const weight = weightOf(spec);
   if (weight === weightOf(info.settings)) return undefined;

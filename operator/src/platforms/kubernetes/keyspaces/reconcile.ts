@@ -48,7 +48,10 @@ export interface KeyspaceDeps extends Pick<
   readonly clustersIn: (namespace: string) => ClusterSource | undefined;
 }
 
-/** Reconciles the RheaKeyspace `namespace/name`, and returns when to requeue it, if at all. A failed step is reported in the status and rethrown. */
+/**
+ * Reconciles the RheaKeyspace `namespace/name`, and returns when to requeue it, if at all. A failed step is reported in
+ * the status and rethrown.
+ */
 export async function reconcileKeyspace(
   deps: KeyspaceDeps,
   key: string,
@@ -133,8 +136,9 @@ async function lookUp({ admin, limits }: StepContext, name: string): Promise<Loo
 }
 
 /**
- * Rereads a step's inputs from the API server. The caches may show an earlier `deletionPolicy`, or a CA that was deleted to revoke access, and they
- * lack Secrets without our labels. Undefined if the object or its cluster was recreated.
+ * Rereads a step's inputs from the API server. The caches may show an earlier `deletionPolicy`, or a CA that was
+ * deleted to revoke access, and they lack Secrets without our labels. Undefined if the object or its cluster was
+ * recreated.
  */
 async function observeUncached(
   deps: KeyspaceDeps,
@@ -166,7 +170,8 @@ async function findCluster(
   try {
     return await kube.find(CLUSTERS, { namespace: clusterNamespaceOf(object), name: object.spec.clusterName }, limits);
   } catch (error) {
-    // Deleting a watched namespace also deletes the operator's Role there, so only the cache shows that the cluster is gone.
+    // Deleting a watched namespace also deletes the operator's Role there, so only the cache shows that the cluster is
+    // gone.
     if (cluster === undefined && isCrossNamespace(object) && RheaError.from(error).code === "KUBE_FORBIDDEN")
       return undefined;
     throw error;

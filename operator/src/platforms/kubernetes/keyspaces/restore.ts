@@ -1,4 +1,7 @@
-/** Runs the pod that restores a keyspace. It lives in the cluster's namespace, so a tenant never holds the cluster's credentials. */
+/**
+ * Runs the pod that restores a keyspace. It lives in the cluster's namespace, so a tenant never holds the cluster's
+ * credentials.
+ */
 import type { Logger } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, type RheaClusterSpec } from "../../../api/index.js";
 import { describeRestore, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
@@ -53,7 +56,10 @@ export async function syncRestore(
   );
 }
 
-/** Backups hold the data of other and former tenants, and each restore runs a pod, so the cluster's owner allows each one. */
+/**
+ * Backups hold the data of other and former tenants, and each restore runs a pod, so the cluster's owner allows each
+ * one.
+ */
 function permissionProblem(object: RheaKeyspaceObject, { backup }: RheaClusterSpec): string | undefined {
   const { name, namespace } = object.metadata ?? {};
   const keyspace = object.spec.restoreFrom?.keyspace;

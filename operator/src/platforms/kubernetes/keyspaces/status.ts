@@ -9,7 +9,9 @@ import { formatTime } from "../times.js";
 import { withoutNumbers } from "../without-numbers.js";
 import { REASONS, type ObservedKeyspace, type Readiness } from "./observed.js";
 
-/** The minimum interval between writes that change only statistics. A kube-apiserver changes the revision all the time. */
+/**
+ * The minimum interval between writes that change only statistics. A kube-apiserver changes the revision all the time.
+ */
 const STATS_INTERVAL_MS = 300_000;
 const UNITS = [
   ["Gi", 2 ** 30],

@@ -5,8 +5,8 @@ import type { ClusterObjects } from "../cluster-objects.js";
 import type { Caches } from "../deps.js";
 
 /**
- * Lists the distinct CA bundles with which keyspaces' clients verify the stores. A CA rotation waits until all have the new CA. Secrets in other
- * namespaces do not count, because a tenant could otherwise block the rotation.
+ * Lists the distinct CA bundles with which keyspaces' clients verify the stores. A CA rotation waits until all have the
+ * new CA. Secrets in other namespaces do not count, because a tenant could otherwise block the rotation.
  */
 export function trustOfKeyspaces(
   { secrets }: Pick<Caches, "secrets">,

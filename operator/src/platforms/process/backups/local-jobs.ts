@@ -61,7 +61,9 @@ export class LocalJobs {
     return this.#runs.get(name)?.statusAddress;
   }
 
-  /** Starts the job, and restarts it after a change or, with backoff, a failure. A backup on demand is never restarted. */
+  /**
+   * Starts the job, and restarts it after a change or, with backoff, a failure. A backup on demand is never restarted.
+   */
   async ensure(name: string, job: Job): Promise<JobState> {
     const run = this.#runs.get(name);
     if (run !== undefined && job.kind === "once") return run.state;

@@ -1,4 +1,7 @@
-/** A running cluster `ns/demo` with the RheaKeyspace `a`. The API server and the keyspace are in memory; certificates are real. */
+/**
+ * A running cluster `ns/demo` with the RheaKeyspace `a`. The API server and the keyspace are in memory; certificates
+ * are real.
+ */
 import { KeyspaceState, type Admin, type KeyspaceAdmin, type KeyspaceInfo } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import { KeyspaceInfo as InfoCodec } from "@rhea/proto";

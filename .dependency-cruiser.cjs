@@ -69,7 +69,7 @@ const STORE_FOLDERS = [
   ["sessions", "procedures", "changelog", "key-tracking", "region"],
   ["retention", "peers", "transactions", "snapshot-reads", "merge", "expiry", "verify", "maintenance"],
   ["audit", "service", "keyspaces", "backup"],
-  ["engine", "pd-client", "recovery", "process", "status", "inspect", "env-node", "offline", "bin"],
+  ["engine", "pd-client", "latency", "recovery", "process", "status", "inspect", "env-node", "offline", "bin"],
 ].flat();
 
 const storeLayers = STORE_FOLDERS.map((folder, at) => ({

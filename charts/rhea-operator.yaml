@@ -4240,4 +4240,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 5f357391c36a2a4232d722ebae80f81801a77ecc1a8f37f1d527991c2d683397
+# checksum: 24f345434197b569a39b597a55e2bd0e81727c573fe175c8acb77bed99bda732

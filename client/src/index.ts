@@ -115,6 +115,7 @@ export type {
   Store,
   StorePressure,
   StoreState,
+  StoreLatency,
   StoreStats,
   SurveyedGap,
   User,

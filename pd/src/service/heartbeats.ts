@@ -39,8 +39,7 @@ export function serveHeartbeats(
     if (!isOpen()) return;
     requireOwnName(stream.caller, identityOf(first));
     const coordinator = (serving = leading(clusterId));
-    // Before the store counts as connected, so that a rebuild includes its timestamp floor. The metadata may also be
-    // stale undetected.
+    // Before the store counts as connected, so a rebuild includes its floor. The metadata may also be stale undetected.
     if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
     if (coordinator.loss.isLost) {
       if (!mayBegin(coordinator)) return;

@@ -68,6 +68,7 @@ export const METHOD_RULES: ReadonlyMap<string, Rule<unknown>> = new Map([
     Kept: ({ id, drop, keepMs }) => (id === 0 ? undefined : { details: { id, drop, keepMs } }),
     KeptRows: READ,
   }),
+  ...service(pb.LatencyMethods, { Ping: INTERNAL }),
   ...service(pb.MergeMethods, { Step: INTERNAL, Fates: INTERNAL }),
   ...service(pb.TransactionMethods, { ReadLock: INTERNAL, Step: INTERNAL, Locate: INTERNAL }),
   ...service(pb.VerifyMethods, { Digest: INTERNAL, Procedures: INTERNAL, Compare: fields("regionId") }),

@@ -7,8 +7,9 @@ metadata:
   name: rhea-app
 data:
   app.mjs: |
-    // A key-value store over HTTP: GET, PUT and DELETE of /KEY. It reads where the cluster is, and with what it may connect, from the Secret
-    // NAME-client, which is mounted at RHEA_CLIENT_DIR. Certificates are read again when the operator renews them.
+    // A key-value store over HTTP: GET, PUT and DELETE of /KEY. It reads where the cluster is, and with what it may
+    // connect, from the Secret NAME-client, which is mounted at RHEA_CLIENT_DIR. Certificates are read again when the
+    // operator renews them.
     import { existsSync, readFileSync } from "node:fs";
     import { createServer } from "node:http";
     import { join } from "node:path";

@@ -240,7 +240,7 @@ export interface GrpcNetOptions {
   readonly key?: ClusterKey | undefined;
   /** Called with the method's path when a server refuses a call because of the caller's identity. */
   readonly onRefused?: ((path: string) => void) | undefined;
-  /** Receives those refusals, and refused TLS handshakes. */
+  /** Receives those refusals, and refused TLS handshakes. @internal */
   readonly audit?: AuditLog | undefined;
   /**
    * Maps a logical address to the one to connect to, for tunnels. Called before each connection. Certificates are

@@ -20,7 +20,7 @@ import type { KvEngine } from "../kv/engine.js";
 export type StoreEnvironment = Environment & {
   /** For calls to a PD that has other CAs than the stores; default `net`. */
   readonly pdNet?: Environment["net"];
-  /** Absent while auditing is off. @internal */
+  /** Absent while auditing is off. */
   readonly audit?: AuditLog | undefined;
 };
 

@@ -55,18 +55,18 @@ describe("checkers with learners", () => {
   it("repair a lost voter with the learner that has caught up", () => {
     const cluster = setUp(6, [1, 2, 3], [4, 5], { caughtUpPeerIds: [701, 702, 705] });
     lose(cluster, 3);
-    assert.equal(next(cluster), "addLearner 5, promote 5, removePeer 3");
+    assert.equal(next(cluster), "addLearner 5, removePeer 3, promote 5");
   });
 
   it("promote a pinned learner only if the voter can go nowhere else, and give its place back", () => {
     const cluster = setUp(4, [1, 2, 3], [4]);
     cluster.pins.set(4, [ALL]);
     lose(cluster, 3);
-    assert.equal(next(cluster), "addLearner 4, promote 4, removePeer 3");
+    assert.equal(next(cluster), "addLearner 4, removePeer 3, promote 4");
     addSampleStore(cluster, 5, { stats: { isBusy: true } });
     assert.equal(next(cluster), undefined);
     addSampleStore(cluster, 5);
-    assert.equal(next(cluster), "addLearner 5, promote 5, removePeer 3");
+    assert.equal(next(cluster), "addLearner 5, removePeer 3, promote 5");
     addSampleRegion(cluster, { ...sampleDescriptor(7, [1, 2, 4]), confVer: 9 });
     assert.equal(next(cluster), "addLearner 5, promote 5, removePeer 4");
   });

@@ -1,6 +1,6 @@
 /**
  * Builds the steps that add and replace peers, for checkers, schedulers and API requests. A new peer starts as a
- * learner, and only a caught-up voter replaces another.
+ * learner, and replaces a voter only after it has caught up.
  */
 import {
   isLiveStore,
@@ -32,6 +32,15 @@ export function addPeerSteps(role: Role, storeId: number, peerId = 0): readonly 
 
 export function removePeerStep(peer: RegionPeer): Step {
   return { kind: "removePeer", storeId: peer.storeId, peerId: peer.peerId };
+}
+
+/**
+ * Adds the removal of `leaving` to the steps that add its successor. A voter whose disk is lost goes before the
+ * promotion: with three replicas, the quorum of four voters would otherwise need all three live ones.
+ */
+export function withRemoval(added: readonly Step[], leaving: RegionPeer, { view }: ScheduleContext): readonly Step[] {
+  const isLost = view.stores.get(leaving.storeId)?.diskLost === true;
+  return added.toSpliced(isLost ? 1 : added.length, 0, removePeerStep(leaving));
 }
 
 /** A learner is replaced after this many failures to catch up or be promoted. */
@@ -94,7 +103,7 @@ export type MovePlan =
   | { readonly kind: "none"; readonly reason: string };
 
 /**
- * Plans to get a peer out of its region without going below the wanted voters: a surplus voter is just removed,
+ * Plans to get a peer out of its region without losing a live voter's copy: a surplus voter is just removed,
  * otherwise a learner that is there or a new peer takes its place first.
  */
 export function planReplacement(region: RegionView, leaving: RegionPeer, context: ScheduleContext): MovePlan {
@@ -113,7 +122,7 @@ export function planReplacement(region: RegionView, leaving: RegionPeer, context
   }
   const learner = usableLearner(region, context, leaving);
   if (learner !== undefined && !prefersNewPeer(region, leaving, learner, context)) {
-    const steps = [...addVoterSteps(learner.storeId, learner.peerId), removePeerStep(leaving)];
+    const steps = withRemoval(addVoterSteps(learner.storeId, learner.peerId), leaving, context);
     return { kind: "steps", steps, rationale: `learner ${learner.peerId} on store ${learner.storeId} takes its place` };
   }
   return planMove(region, leaving, context);
@@ -156,6 +165,6 @@ export function planMove(
 ): MovePlan {
   const placement = chooseStore(region, [leaving.peerId], context, role);
   if (placement.kind === "none") return placement;
-  const steps = [...addPeerSteps(role, placement.store.storeId), removePeerStep(leaving)];
+  const steps = withRemoval(addPeerSteps(role, placement.store.storeId), leaving, context);
   return { kind: "steps", steps, rationale: `its place goes to ${placement.rationale}` };
 }

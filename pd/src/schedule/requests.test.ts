@@ -41,11 +41,12 @@ describe("planRequest", () => {
     assert.equal(setUp().kinds({ kind: "split", splitKey: "y" }), "done");
   });
 
-  it("replaces a dead peer: add, promote, remove", () => {
+  it("removes a replaced voter after the promotion, or before it if its disk is lost", () => {
     const { cluster, kinds } = setUp();
+    assert.equal(kinds({ kind: "replace-peer", fromStoreId: 3, storeId: 4 }), "addLearner promote removePeer");
     cluster.stores.setDesiredState(3, { diskLost: true, diskLostReason: "test" });
-    assert.equal(kinds({ kind: "replace-peer", fromStoreId: 3, storeId: 5 }), "addLearner promote removePeer");
-    assert.equal(kinds({ kind: "replace-peer", fromStoreId: 3 }), "addLearner promote removePeer");
+    assert.equal(kinds({ kind: "replace-peer", fromStoreId: 3, storeId: 5 }), "addLearner removePeer promote");
+    assert.equal(kinds({ kind: "replace-peer", fromStoreId: 3 }), "addLearner removePeer promote");
   });
 
   it("only removes when an earlier replacement has added the new voter already", () => {

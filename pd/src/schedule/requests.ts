@@ -13,6 +13,7 @@ import {
   surplusLearners,
   votersOf,
   type ClusterView,
+  type RegionPeer,
   type RegionView,
 } from "../cluster/index.js";
 import {
@@ -30,7 +31,15 @@ import {
 } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { planRequestedMerge } from "./merge-plan.js";
-import { addPeerSteps, addVoterSteps, planMove, planReplacement, removePeerStep, usableLearner } from "./move-steps.js";
+import {
+  addPeerSteps,
+  addVoterSteps,
+  planMove,
+  planReplacement,
+  removePeerStep,
+  usableLearner,
+  withRemoval,
+} from "./move-steps.js";
 import { changePin, pinChanges, type PinChange } from "./pin-changes.js";
 import { chooseStore, placementRefusal } from "./placement.js";
 
@@ -134,7 +143,7 @@ function planAdd(request: OperationRequest, region: RegionView, context: Schedul
     if (placement.kind === "none") refuse(region, placement.reason);
     return propose(request, addVoterSteps(placement.store.storeId), `adding a peer on ${placement.rationale}`);
   }
-  return proposeOn(request, region, [], `adding a peer on store ${request.storeId}`, context);
+  return proposeOn(request, region, undefined, `adding a peer on store ${request.storeId}`, context);
 }
 
 /** A learner that is there already is only pinned. */
@@ -189,28 +198,27 @@ function doneWithoutPin(
 function proposeOn(
   request: OperationRequest,
   region: RegionView,
-  after: readonly Step[],
+  leaving: RegionPeer | undefined,
   rationale: string,
   context: ScheduleContext,
 ): RequestOutcome {
   const present = peerOnStore(region, request.storeId);
   if (present !== undefined && isVoter(present)) {
-    if (after.length === 0)
+    if (leaving === undefined)
       return doneWithoutPin(
         region,
         present.storeId,
         `store ${present.storeId} has voter ${present.peerId} of the region`,
         context,
       );
-    return propose(request, after, rationale);
+    return propose(request, [removePeerStep(leaving)], rationale);
   }
-  const leavingIds = after.flatMap((step) => (step.kind === "removePeer" ? [step.peerId] : []));
+  const leavingIds = leaving === undefined ? [] : [leaving.peerId];
   const violation = isolationRefusal(region, request.storeId, leavingIds, context.view);
   if (violation !== undefined) refuse(region, `store ${request.storeId} is ${violation}`);
-  if (present !== undefined)
-    return propose(request, [...addVoterSteps(present.storeId, present.peerId), ...after], rationale);
-  requireCapacity(region, request.storeId, context);
-  return propose(request, [...addVoterSteps(request.storeId), ...after], rationale);
+  if (present === undefined) requireCapacity(region, request.storeId, context);
+  const added = addVoterSteps(request.storeId, present?.peerId);
+  return propose(request, leaving === undefined ? added : withRemoval(added, leaving, context), rationale);
 }
 
 function planRemove(request: OperationRequest, region: RegionView, context: ScheduleContext): RequestOutcome {
@@ -251,7 +259,7 @@ function planReplace(request: OperationRequest, region: RegionView, context: Sch
     refuse(region, `store ${storeId} has voter ${present.peerId} already, so the region would lose a voter`);
   }
   if (storeId !== 0 && !hasSurplus)
-    return proposeOn(request, region, [removePeerStep(leaving)], `${rationale} with one on store ${storeId}`, context);
+    return proposeOn(request, region, leaving, `${rationale} with one on store ${storeId}`, context);
   // A learner that goes while voters are missing is not just removed: a voter elsewhere takes its place.
   const plan =
     isVoter(leaving) || hasSurplus || isReadReplica

@@ -194,7 +194,7 @@ function doneWithoutPin(
   return { kind: "done", rationale, pins: changePin(regionId, storeId, false, view) };
 }
 
-/** Adds a voter on the store that was named, then continues with `after`. Done if it is a voter and nothing follows. */
+/** Adds a voter on the named store, in place of `leaving` if that is given. */
 function proposeOn(
   request: OperationRequest,
   region: RegionView,

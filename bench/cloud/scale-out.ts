@@ -27,7 +27,7 @@ const seconds = wholeNumber("seconds", flags.seconds);
 const KEYS = 12_000;
 const CALLS_PER_STORE = 256;
 /** Without a quota, so that the stores' code is compiled before it is measured. */
-const WARMUP_SECONDS_PER_STORE = { get: 2, put: 5 } as const;
+const WARMUP_SECONDS_PER_STORE = { get: 2, put: 5, turn: 1.5 } as const;
 
 /** Returns the calls per second. */
 type Peak = (op: "put" | "get") => Promise<number>;
@@ -42,6 +42,8 @@ function withStores(replicas: number, use: (peak: Peak) => Promise<void>): Promi
       for (const op of ["get", "put"] as const)
         await measure(subject, { outstanding, seconds: WARMUP_SECONDS_PER_STORE[op] * replicas }, workload[op]);
       await use(async (op) => {
+        // A cluster that has been idle during the other's turn starts several times slower.
+        await measure(subject, { outstanding, seconds: WARMUP_SECONDS_PER_STORE.turn * replicas }, workload[op]);
         const limits = [...stores.values()].map((pid) => limitCpu(pid, cores));
         try {
           const { perSecond, cpuUsByProcess } = await measure(subject, { outstanding, seconds }, workload[op]);

@@ -16,7 +16,7 @@ export interface Route {
   readonly regionId: number;
   /** Latin-1, inclusive. */
   readonly start: string;
-  /** Latin-1, exclusive; empty: the end of the keyspace. */
+  /** Latin-1, exclusive; empty means no upper bound. */
   readonly end: string;
   readonly confVer: number;
   readonly version: number;

@@ -60,6 +60,7 @@ export class Sender {
 
 /** The responses of one call. */
 export class SendQueue {
+  /** Whether the response's HEADERS frame has been written. */
   hasHead = false;
   readonly #streamId: number;
   readonly #sender: Sender;

@@ -66,11 +66,11 @@ export class Replica implements WatchedReplica {
   readonly proposals: Proposals;
   /** Renewals, expiries, sweeps and administrators' commands, which must not wait behind a tenant's flood of writes. */
   readonly urgent: Proposals;
-  /** Snapshots that are being sent. */
+  /** Running calls of etcd's Maintenance.Snapshot, counted to limit them. These are not raft snapshots. */
   snapshots = 0;
-  /** Permission grants that are proposed but not applied. */
+  /** Permission grants that are proposed but not applied. They count towards `MAX_PERMISSIONS`. */
   grants = 0;
-  /** The same for all changes of auth. */
+  /** Auth changes that are proposed but not applied. While there are any, a caller may lose root before apply. */
   authChanges = 0;
   /** Users whose bcrypt hash is being added. */
   readonly rehashing = new Set<string>();
@@ -159,6 +159,7 @@ export class Replica implements WatchedReplica {
     return this.state.read(version);
   };
 
+  /** Encodes etcd's ResponseHeader: cluster ID (the keyspace's), member ID (the store's), revision and raft term. */
   header(revision: number): Reply {
     const { state, host, group } = this;
     return new Reply().number(1, state.record.id).number(2, host.storeId).number(3, revision).number(4, group.term);

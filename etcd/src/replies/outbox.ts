@@ -1,6 +1,9 @@
 /**
  * The response queue of one call. It sends in order, subject to the client's backpressure and the keyspace's share of
  * CPU time.
+ *
+ * `queue` reserves memory for a response in the `Backlog`, and `pump` schedules a job that encodes and writes one chunk
+ * per step. Backpressure stops the job until `onDrain`. The memory is released after the last chunk.
  */
 import type { TransientSet } from "@rhea/common";
 import { Queue, type Tenant } from "@rhea/common/admission";
@@ -57,7 +60,12 @@ export class Outbox implements QueuedCall {
   readonly #isWatch: boolean;
   readonly #replies = new Queue<Reply>();
   #sending: Sending | undefined;
+  /** The encoded size of `#replies` and `#sending`. */
   #bytes = 0;
+  /**
+   * Their estimated memory in bytes, reserved in the backlog. It can be far below `#bytes`, because values are read
+   * only while they are sent. Invariant: until the call is over, it is 0 exactly when nothing is left to send.
+   */
   #weight = 0;
   #state: "open" | "ending" | "over" = "open";
   #isBlocked = false;
@@ -114,7 +122,7 @@ export class Outbox implements QueuedCall {
     return this.#weight === 0 && !this.isOver && this.call.write(new ReplyReader(reply, this.#sender.read).next());
   }
 
-  /** Ends the call at once. */
+  /** Ends the call at once with any status, including OK, and drops the unsent responses. */
   fail(status: Status): void {
     if (this.isOver) return;
     this.cancel();
@@ -161,12 +169,14 @@ export class Outbox implements QueuedCall {
     this.pump();
   }
 
+  /** False if the call is blocked and has sent nothing since the last check. The backlog polls this. */
   hasProgressed(): boolean {
     const hasProgressed = this.#hasProgressed || !this.#isBlocked;
     this.#hasProgressed = false;
     return hasProgressed;
   }
 
+  /** Called by the backlog if the call has stalled while memory is short. */
   abort(): void {
     this.fail(ERRORS.slowConsumer);
   }

@@ -46,6 +46,7 @@ function createMemberReconciler(host: Coordinator, options: CoordinatorOptions):
 export class Coordinator {
   readonly cluster: Cluster;
   readonly operations: OperationTable;
+  /** The stores' streams to PD, not the client sessions that deduplicate writes. */
   readonly sessions: SessionTable;
   readonly planner: Planner;
   readonly keyspaces: KeyspacePlacer;
@@ -190,6 +191,7 @@ export class Coordinator {
     // The record of a merged region is deleted after the merge target's is written: an earlier leader may have ended in
     // between.
     for (const { regionId } of known) if (!this.cluster.regions.get(regionId)) this.writeBehind.removeRegion(regionId);
+    // Pins are the key ranges for which an administrator has placed a learner on a store.
     for (const [storeId, ranges] of pins) this.cluster.pins.set(storeId, ranges);
     for (const operation of operations) this.operations.resume(operation);
   }

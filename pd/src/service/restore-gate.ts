@@ -9,6 +9,10 @@ import type { SessionTable } from "./sessions.js";
 
 const MAX_BACKUP_LENGTH = 4_096;
 
+/**
+ * `restore` is null while the cluster is open. Its `backup` is empty if the cluster was bootstrapped closed and no
+ * restore has begun. `restoredFrom` names the backup of a finished restore, for the operator and the backup agent.
+ */
 type RestoreState = Pick<PdBootstrapRecord, "restore" | "restoredFrom">;
 
 interface Dependencies {

@@ -14,6 +14,7 @@ const CAUGHT_UP_LAG = 256;
 export interface StatusInputs {
   readonly groupId: number;
   readonly peerId: PeerId;
+  /** "follower" stands for a group that has yet to start or restart its core. */
   readonly lifecycle: "running" | "error" | "shutting" | "shutdown" | "follower";
   readonly error: RheaError | undefined;
   /** Absent while an interrupted install is resumed. */

@@ -26,6 +26,7 @@ export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): K
   const { passwordLogin = false, clientNames = [] } = spec;
   const live = clientSettingsOf(info.settings);
   const given = readClientCas(spec.clientCA);
+  // The issuer Secret's CAs, plus spec.clientCA if valid. If that Secret is unreadable or foreign, the live CAs stay.
   const certificates = wantedCas(observed)?.concat(typeof given === "string" ? [] : given);
   const keepsCas =
     certificates === undefined ||

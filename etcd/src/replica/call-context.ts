@@ -92,7 +92,7 @@ export class CallContext implements CallListener {
   *begin(isLocal = false): Work<Authorizer> {
     if (isLocal) {
       this.replica.noteRequest(this.outbox.call);
-      return yield* this.replica.admit(this.outbox.call);
+      return yield* this.replica.prepareRead(this.outbox.call);
     }
     yield* this.replica.health.catchUp();
     return new Authorizer(this.replica.state, this.outbox.call.caller);

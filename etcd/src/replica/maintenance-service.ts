@@ -68,7 +68,7 @@ const SNAPSHOT_WRITE_LIMIT = new EtcdError(
 );
 
 export function* status(context: CallContext): Work<Reply> {
-  (yield* context.replica.admitAsMember(context.outbox.call)).requireUser();
+  (yield* context.replica.prepareMemberCall(context.outbox.call)).requireUser();
   return statusNow(context);
 }
 
@@ -77,7 +77,7 @@ export function* status(context: CallContext): Work<Reply> {
  */
 export function probe(kind: "member" | "serializable" | "linearizable"): Service {
   return function* (context) {
-    if (kind === "member") yield* context.replica.admitAsMember(context.outbox.call);
+    if (kind === "member") yield* context.replica.prepareMemberCall(context.outbox.call);
     else yield* context.begin(kind === "serializable");
     return statusNow(context);
   };
@@ -120,7 +120,7 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
 }
 
 export function* defragment(context: CallContext): Work<Reply> {
-  (yield* context.replica.admitAsMember(context.outbox.call)).requireRoot();
+  (yield* context.replica.prepareMemberCall(context.outbox.call)).requireRoot();
   const { logger, name } = context.replica;
   logger.log("info", "defragmentation does nothing: compaction gives space back by itself", { keyspace: name });
   return context.reply(HeaderResponse, {});
@@ -133,7 +133,7 @@ export function* defragment(context: CallContext): Work<Reply> {
 function* beginWithoutQuorum(context: CallContext): Work<boolean> {
   const { replica, outbox } = context;
   const isLeaderless = replica.health.isLeaderless && !(yield* waitFor(replica.health.checkIsolation()));
-  (yield* isLeaderless ? replica.admitAsMember(outbox.call) : context.begin()).requireRoot();
+  (yield* isLeaderless ? replica.prepareMemberCall(outbox.call) : context.begin()).requireRoot();
   return isLeaderless;
 }
 
@@ -181,7 +181,7 @@ export function* moveLeader(context: CallContext, request: Uint8Array): Work<Rep
 /** Needs no user and ignores an invalid token, because clients discover the endpoints before they log in. */
 export function* listMembers(context: CallContext): Work<Reply> {
   const { caller } = context.outbox.call;
-  yield* context.replica.admitAsMember({ caller: caller && { ...caller, token: "" } });
+  yield* context.replica.prepareMemberCall({ caller: caller && { ...caller, token: "" } });
   const { group, host } = context.replica;
   const stores = host.stores();
   const described = group.members.map(async ({ storeId: id, isLearner }) => {

@@ -187,7 +187,7 @@ export class Replica implements WatchedReplica {
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
 
-  /** Call before {@link Replica.admit}. A forwarding store may have acknowledged writes that this replica lacks. */
+  /** Call before {@link Replica.prepareRead}. A forwarding store may have acknowledged writes that this replica lacks. */
   noteRequest({ isRelayed }: ReplicaCall): void {
     if (isRelayed === true && !this.group.isLeader && !this.health.isLeaderless) this.health.onServedElsewhere();
   }
@@ -196,16 +196,16 @@ export class Replica implements WatchedReplica {
    * Prepares a serializable read or a watch. Like an etcd member, the replica must have every write acknowledged
    * through its store, even before a restart.
    */
-  *admit(call: ReplicaCall): Work<Authorizer> {
+  *prepareRead(call: ReplicaCall): Work<Authorizer> {
     if (!this.health.hasCaughtUp) yield* this.health.catchUp();
     if (this.health.isLeaderless) this.health.checkIsolationIfDue();
-    const authorizer = yield* this.admitAsMember(call);
+    const authorizer = yield* this.prepareMemberCall(call);
     if (this.health.isIsolated) throw ERRORS.misdirected;
     return authorizer;
   }
 
   /** Prepares a call about this member, such as Status, which must work without a quorum. */
-  *admitAsMember({ caller }: Pick<ReplicaCall, "caller">): Work<Authorizer> {
+  *prepareMemberCall({ caller }: Pick<ReplicaCall, "caller">): Work<Authorizer> {
     const acknowledgedWrites = this.health.waitForAcknowledged();
     if (acknowledgedWrites !== undefined) yield acknowledgedWrites;
     try {

@@ -39,7 +39,7 @@ export interface WatchedReplica extends Sender {
   header(revision: number): Reply;
   noteRequest(call: ReplicaCall): void;
   /** Waits until the replica has the writes acknowledged through this store, and authenticates the caller. */
-  admit(call: ReplicaCall): Work<Authorizer>;
+  prepareRead(call: ReplicaCall): Work<Authorizer>;
   readonly health: { catchUp(): Work<void>; onServedElsewhere(): void };
 }
 
@@ -307,7 +307,7 @@ export class WatchStream implements CallListener, Listener {
       // It may have been the last unsynced watcher.
       if (this.#progressRequests !== undefined) this.#replica.hub.notifyProgress(this);
     } else if (progressRequest !== null) {
-      yield* this.#refusal(this.#replica.admit(this.outbox.call));
+      yield* this.#refusal(this.#replica.prepareRead(this.outbox.call));
       const last = this.#replica.state.revision;
       this.#progressRequests = { first: this.#progressRequests?.first ?? last, last };
       this.#replica.hub.notifyProgress(this);
@@ -337,7 +337,7 @@ export class WatchStream implements CallListener, Listener {
     if (isTorn) yield* health.catchUp();
     else if (!this.#isTakenOver) {
       health.onServedElsewhere();
-      yield* this.#replica.admit(this.outbox.call);
+      yield* this.#replica.prepareRead(this.outbox.call);
     }
     this.#isTakenOver = true;
     return new Authorizer(this.#replica.state, this.outbox.call.caller);
@@ -364,7 +364,7 @@ export class WatchStream implements CallListener, Listener {
     const hasId = isResumed || watchId !== 0n;
     const span = spanOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd: request.rangeEnd });
     let cancelReason = yield* this.#refusal(
-      isResumed ? this.#takeOver(resendThrough > 0) : this.#replica.admit(this.outbox.call),
+      isResumed ? this.#takeOver(resendThrough > 0) : this.#replica.prepareRead(this.outbox.call),
       span,
     );
     if (span.start >= span.end) cancelReason ??= "mvcc: watcher range is empty";

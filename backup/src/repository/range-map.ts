@@ -12,7 +12,7 @@
  *
  * Restoring [m, z) reads C1, D1 and D2 in that order, and skips their rows below "m".
  */
-import { firstWhere, overlaps, type KeyRange } from "@rhea/common";
+import { coversRange, firstWhere, overlaps, type KeyRange } from "@rhea/common";
 import type { RangeState } from "../cut/cut.js";
 import { corruptObject } from "../objects/object-header.js";
 import { byStart, describeRange, endsAfter } from "../cut/key-ranges.js";
@@ -49,8 +49,7 @@ export class RangeMap {
   /** The archived range that contains all of `range`. */
   containing({ start, end }: KeyRange): ArchivedRange | undefined {
     const found = this.#ranges[firstWhere(this.#ranges, (each) => endsAfter(each, start))];
-    if (found === undefined || found.start > start) return undefined;
-    return found.end === "" || (end !== "" && end <= found.end) ? found : undefined;
+    return found !== undefined && coversRange(found, start, end) ? found : undefined;
   }
 
   apply({ updates, entry }: Manifest): void {

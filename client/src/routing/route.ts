@@ -1,5 +1,5 @@
 /** One region as the client knows it: its key range, epoch and replicas. */
-import type { RegionDetail } from "@rhea/common";
+import { isInRange, type RegionDetail } from "@rhea/common";
 import { PeerRole, type Region } from "@rhea/proto";
 
 export interface Replica {
@@ -40,7 +40,7 @@ export function toRoute(region: Region | RegionDetail): Route {
 
 /** Whether `key` (Latin-1) lies in the region. */
 export function covers(route: Route, key: string): boolean {
-  return key >= route.start && (route.end === "" || key < route.end);
+  return isInRange(key, route.start, route.end);
 }
 
 /** Whether `a` has a later epoch than `b`. The regions must be the same or overlap. */

@@ -14,7 +14,7 @@
  *    the write, so store 1 keeps waiting for store 2 or PD.
  * 5. Store 2 has seen 6 and rejects 5 with STALE_IDENTITY, so store 1 never votes.
  */
-import { RheaError, type Caller, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
+import { RheaError, callOnce, type Caller, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import {
   RaftMethods,
   type AdmissionRequest,
@@ -379,14 +379,13 @@ export class StaleDiskCheck {
     const { handshaker, net, resolve, membersOf } = this.#options;
     const address = resolve(storeId);
     if (address === undefined) return new RheaError("UNAVAILABLE", `store ${storeId} has no known address`);
-    const channel = net.connect(address);
     try {
       const groups = (this.#requirements.isCopy ? [...this.#waiting.keys()] : groupIds).map((groupId) => ({
         groupId,
         confVer: membersOf(groupId, this.#storeId)?.confVer ?? 0,
       }));
       const request = { handshake: handshaker.handshake(storeId), groups, wantsLogEnds: this.#requirements.isCopy };
-      const { handshake, later, logEnds } = await channel.unary(RaftMethods.Admission, request, { timeoutMs: CALL_MS });
+      const { handshake, later, logEnds } = await callOnce(net, address, RaftMethods.Admission, request, CALL_MS);
       if (handshake === null) return new RheaError("INTERNAL", `store ${storeId} answered without a handshake`);
       // Ignore a responder whose own disk is stale. It finds that out from its own probes.
       const refusal = handshaker.checkReply(handshake, storeId);
@@ -401,8 +400,6 @@ export class StaleDiskCheck {
       }));
     } catch (error) {
       return RheaError.from(error);
-    } finally {
-      channel.close();
     }
   }
 

@@ -3,7 +3,7 @@
  * precede those for all keys. Steps (changelog positions) are not renumbered, because they only need to increase per
  * key. Pure.
  */
-import { overlaps, type KeyRange } from "@rhea/common";
+import { intersection, overlaps, type KeyRange } from "@rhea/common";
 import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
 
 /** Beyond this many, the segments that ended first are dropped, and positions in them are COMPACTED. */
@@ -80,11 +80,9 @@ function segmentsOf({ range, recording, shiftMs }: Side, step: number): KeyedSeg
   return (recording?.segments ?? []).flatMap((segment) => {
     const { keys = range } = segment;
     if (!overlaps(keys, range)) return [];
-    const start = keys.start > range.start ? keys.start : range.start;
-    const end = range.end === "" || (keys.end !== "" && keys.end < range.end) ? keys.end : range.end;
     return {
       ...segment,
-      keys: { start, end },
+      keys: intersection(keys, range),
       fromStamp: segment.fromStamp + shiftMs,
       previousFrom: Math.max(segment.previousFrom ?? 0, previousFrom),
     };

@@ -1,5 +1,13 @@
 /** Reads values, lists of keys and pages of ranges, from a region's applied state or from a pinned one. */
-import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1, type KeyRange } from "@rhea/common";
+import {
+  EMPTY_BYTES,
+  RheaError,
+  fromLatin1,
+  intersection,
+  prefixedLatin1,
+  toLatin1,
+  type KeyRange,
+} from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createYielder, eachInSlices } from "../base/time-slices.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
@@ -227,9 +235,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
 }
 
 function clampToRegion(region: RegionView, range: KeyRange): KeyRange {
-  const { descriptor } = region;
-  const start = range.start > descriptor.start ? range.start : descriptor.start;
-  const end = range.end === "" || (descriptor.end !== "" && descriptor.end < range.end) ? descriptor.end : range.end;
+  const { start, end } = intersection(range, region.descriptor);
   if (end !== "" && start >= end) throw keyError(region, range.start);
   return { start, end };
 }

@@ -1,4 +1,4 @@
-import { toLatin1 } from "@rhea/common";
+import { overlaps, toLatin1 } from "@rhea/common";
 import type { Placement } from "../../api.js";
 import type { RegionSummary } from "../../cluster/regions.js";
 import type { CommandBuilder } from "../commands.js";
@@ -28,7 +28,7 @@ export function placementView(
   const matching = regions
     .filter((region) => regionId === undefined || region.regionId === regionId)
     .filter(({ replicas }) => storeId === undefined || replicas.some((replica) => replica.storeId === storeId))
-    .filter((region) => (region.end === "" || start < region.end) && (end === "" || region.start < end))
+    .filter((region) => overlaps(region, { start, end }))
     .sort((a, b) => score(b) - score(a));
   const page = paginate(matching, query, PAGE_SIZE);
   const rows = page.rows.map((region) => ({

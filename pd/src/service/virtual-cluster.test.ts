@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
 import { ClusterConfig, StepKind } from "@rhea/proto";
+import { isVoter } from "../cluster/index.js";
 import { header, listRequest, operationRequest, overWire, storeRequest } from "../testing/requests.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
@@ -119,6 +120,27 @@ describe("virtual cluster", () => {
     assert.ok(sim.isHealthy());
     await assertQuiet(sim);
   });
+
+  for (const kind of ["ADD_LEARNER", "REMOVE_PEER", "PROMOTE"] as const) {
+    it(`keeps a live majority if a lost disk's successor dies after ${kind} @slow`, async () => {
+      const { sim, stores } = await VirtualCluster.settled(3, 1, { maxDownTimeMs: 60_000 });
+      const lost = stores[0]!;
+      sim.kill(lost);
+      await reportDiskLost(sim.leading, { header, storeId: lost.storeId, origin: "operator", reason: "volume gone" });
+      const successor = await sim.addStore();
+      let alive: boolean[] = [];
+      sim.onStep = (region, step) => {
+        if (step.kind !== StepKind[kind] || !successor.isAlive) return;
+        sim.kill(successor);
+        alive = region.peers.filter(isVoter).map((peer) => sim.stores.get(peer.storeId)!.isAlive);
+      };
+      await sim.time.advance(30_000);
+      assert.ok(alive.filter(Boolean).length > alive.length / 2, `voters alive: ${alive.join()}`);
+      await sim.addStore();
+      await sim.time.advance(900_000);
+      assert.deepEqual([sim.peersOn(lost.storeId), sim.peersOn(successor.storeId), sim.isHealthy()], [0, 0, true]);
+    });
+  }
 
   it("leaves a dead store's peers to the operator, whose replace-peer is idempotent @slow", async () => {
     const { sim, stores } = await VirtualCluster.settled(3, 4, { repair: "operator", maxDownTimeMs: 60_000 });

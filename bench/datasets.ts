@@ -30,6 +30,7 @@ const anonymousMiB = ({ pids }: System): number =>
 
 async function measureAll(systems: readonly System[]): Promise<void> {
   const lines = [JSON.stringify({ event: "machine", ...probeMachine() })];
+  say(lines.join());
   for (let round = 1; round <= rounds; round++) {
     let rate: number | undefined;
     for (const load of LOADS) {

@@ -90,7 +90,9 @@ describe("forced recovery", () => {
     await mustRun("cp", ["-a", volume.spec.local.path, path]).finally(() => killContainer(pod, "SIGCONT"));
     volumes.push(volumeName);
     const ours = Object.fromEntries(Object.entries(annotations).filter(([key]) => !key.includes("kubernetes.io/")));
-    const spec = { ...volume.spec, local: { path }, claimRef: undefined, persistentVolumeReclaimPolicy: "Retain" };
+    // Reserved, or a claim of a spec that runs beside this one could bind it.
+    const claimRef = { namespace: lane.namespace, name };
+    const spec = { ...volume.spec, local: { path }, claimRef, persistentVolumeReclaimPolicy: "Retain" };
     return [
       { apiVersion: "v1", kind: "PersistentVolume", metadata: { name: volumeName }, spec },
       {

@@ -28,6 +28,7 @@ interface Durable {
 export class DurabilityChecker {
   readonly #storeId: number;
   readonly #checker: ConsensusChecker;
+  readonly #onViolation: (error: Error) => void;
   #durable: LogModel = new Map();
   #pending: (readonly LogRecord[])[] = [];
   #incarnation = 0;
@@ -35,9 +36,10 @@ export class DurabilityChecker {
   /** Indexes of membership changes in each group's log. */
   readonly #changes = new Map<number, number[]>();
 
-  constructor(storeId: number, checker: ConsensusChecker) {
+  constructor(storeId: number, checker: ConsensusChecker, onViolation: (error: Error) => void) {
     this.#storeId = storeId;
     this.#checker = checker;
+    this.#onViolation = onViolation;
   }
 
   /**
@@ -97,17 +99,19 @@ export class DurabilityChecker {
         }
         const appended = log.append(records);
         this.#pending.push(records);
-        appended.then(
-          () => {
-            if (own !== this.#incarnation) return;
-            for (const record of this.#pending.shift() ?? []) {
-              applyRecord(this.#durable, record);
-              this.#recordDurable(record.groupId);
-              if (record.kind === "install") onInstall();
-            }
-          },
-          () => undefined,
-        );
+        appended
+          .then(
+            () => {
+              if (own !== this.#incarnation) return;
+              for (const record of this.#pending.shift() ?? []) {
+                applyRecord(this.#durable, record);
+                this.#recordDurable(record.groupId);
+                if (record.kind === "install") onInstall();
+              }
+            },
+            () => undefined,
+          )
+          .catch(this.#onViolation);
         return appended;
       },
     };

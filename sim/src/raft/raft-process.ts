@@ -68,7 +68,7 @@ export class RaftProcess extends SimProcess<Running> {
     super(context, `s${storeId}`, context.params.driftRatio);
     this.#context = context;
     this.storeId = storeId;
-    this.durability = new DurabilityChecker(storeId, context.checker);
+    this.durability = new DurabilityChecker(storeId, context.checker, context.onViolation);
   }
 
   /** Undefined while down or starting. */

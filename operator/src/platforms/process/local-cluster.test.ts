@@ -53,6 +53,21 @@ describe("local cluster", () => {
     assert.match(await shown(), /! backup: none are taken without an operator/);
   });
 
+  it("logs what blocks it once, and again when that returns @slow", async () => {
+    const lines: string[] = [];
+    const reasons = ["no quorum for 1 s", "no quorum for 2.5 s", undefined, "no quorum for 3 s"];
+    const cluster = await start({
+      onEvent: (line) => lines.push(line),
+      decide: (observed, desired, now) => {
+        const reason = reasons.shift();
+        const blocked = [{ object: "regions", reason: reason ?? "catching up", isWaiting: reason === undefined }];
+        return { ...plan(observed, desired, now), actions: [], blocked };
+      },
+    });
+    await cluster.until("all reasons are planned", 60_000, () => reasons.length === 0).finally(() => cluster.stop());
+    assert.deepEqual(lines, ["Blocked: regions: no quorum for 1 s", "Blocked: regions: no quorum for 3 s"]);
+  });
+
   it("sets no isolation level, which stores without labels could never meet, and says so", async () => {
     const [levels, lines] = [new Set<string>(), [] as string[]];
     const cluster = await start({

@@ -9,7 +9,7 @@ import {
   type DesiredCluster,
   type RheaCluster,
 } from "../../api/index.js";
-import { describeStep, plan, type Plan } from "../../plan/index.js";
+import { describeBlocked, describeStep, plan, type Plan } from "../../plan/index.js";
 import { diskFullMessage, isReady } from "../conditions.js";
 import { createWakeup } from "./wakeup.js";
 import { LocalBackups } from "./backups/local-backups.js";
@@ -102,6 +102,8 @@ class Operator implements LocalCluster {
   readonly #listeners = new Set<(status: LocalStatus, iteration: number) => void>();
   /** Actions that failed when they were tried last, by description. */
   #failures = new Map<string, string>();
+  /** What blocked the last plan, without the numbers, which may count up. */
+  #blocked = new Set<string>();
   #desired: DesiredCluster;
   #status: LocalStatus | undefined;
   /** Number of reconciles started. */
@@ -255,6 +257,7 @@ class Operator implements LocalCluster {
     const decided = await this.#backups.sync(planned, observed.view);
     if (decided.mode === "Reconcile") await this.#gateway?.sync(this.#desired);
     this.#platform.saveAutoscaleState(decided.autoscale);
+    this.#reportBlocked(decided);
     this.#publish(decided, iteration);
     if (decided.mode === "Reconcile" && decided.actions.length > 0) {
       await this.#executeAll(decided);
@@ -314,6 +317,14 @@ class Operator implements LocalCluster {
       }
     }
     this.#failures = failures;
+  }
+
+  /** Logs what newly needs a person. Without a terminal, events are all that the user sees. */
+  #reportBlocked({ blocked }: Plan): void {
+    const lines = blocked.filter(({ isWaiting }) => isWaiting !== true).map(describeBlocked);
+    const keyOf = (line: string): string => line.replace(/ [\d.]+/g, "");
+    for (const line of lines) if (!this.#blocked.has(keyOf(line))) this.#emit(`Blocked: ${line}`);
+    this.#blocked = new Set(lines.map(keyOf));
   }
 
   #publish(decided: Plan, iteration: number): void {

@@ -81,6 +81,14 @@ describe("status table", () => {
     ]);
   });
 
+  it("wraps a problem that is wider than the terminal", () => {
+    assert.deepEqual(renderStatus(STATUS, "/", 34).slice(-3), [
+      "  ! the cluster file was rejected:",
+      "    c.yaml:7:5: unknown key",
+      "    spec.store",
+    ]);
+  });
+
   it("gives things to try that fit the cluster", () => {
     const hints = renderHints(STATUS, "examples/rheacluster.yaml", undefined).join("\n");
     assert.match(hints, /\.\/rheactl put a 1 && \.\/rheactl get a/);

@@ -36,7 +36,7 @@ export function renderStatus(status: LocalStatus, from: string, columns = Infini
       : ["", `backup: restorable from ${since ?? to} to ${to}; last verified: ${lastVerifiedTime}`]),
     ...(planned.length + problems.length > 0 ? [""] : []),
     ...planned,
-    ...problems.map((problem) => `  ! ${problem}`),
+    ...problems.flatMap((problem) => problemLines(problem, columns)),
   ];
 }
 
@@ -76,6 +76,19 @@ export function renderHints(
     `  kill -9 ${victim?.pid ?? "PID"}   (${victim?.name ?? "a store"}: writes continue, and it is restarted)`,
     ...etcd,
   ];
+}
+
+/** Wraps a problem, because a terminal would cut off its end, which says what to do. */
+function problemLines(problem: string, columns: number): readonly string[] {
+  const [first = "", ...words] = problem.split(" ");
+  const lines: string[] = [];
+  let line = `  ! ${first}`;
+  for (const word of words) {
+    const fits = line.length + 1 + word.length <= columns;
+    if (!fits) lines.push(line);
+    line = fits ? `${line} ${word}` : `    ${word}`;
+  }
+  return [...lines, line];
 }
 
 function gatewayLines({ gateway }: LocalStatus): readonly string[] {

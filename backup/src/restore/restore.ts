@@ -76,8 +76,9 @@ async function planFrom(
     warnings.push(`the unfinished restore was of another point: to continue that one, use --id ${unfinished}`);
   if (scope.kind === "prefix" && !(await checkPrefixKeys(request, source))) {
     const problem = `restore point ${point.id} has no keys with prefix ${JSON.stringify(fromLatin1(scope.from).toString())}`;
-    const message = `${problem}: if they were deleted, choose an earlier point with --at (rheactl backup history KEY finds one)`;
-    if (sequenceCount === 0) throw new RheaError("NOT_FOUND", message);
+    const message = `${problem}: choose a point at which they existed with --at (rheactl backup history KEY finds one)`;
+    // A warning may be the real cause: the point can be much older than the one that was asked for.
+    if (sequenceCount === 0) throw new RheaError("NOT_FOUND", [message, ...warnings].join("; "));
     warnings.push(message);
   }
   const keyspaces = await planKeyspaces({ dependencies, request, source, target, nowMs, warnings });

@@ -385,6 +385,13 @@ describe("a restore", function () {
       assert.match(await warningsOf({ scope: { kind: "prefix", from: "p/", to: "p/" } }), /no keys with prefix "p\/"/);
       const newest = await backup(200_000);
       assert.match(await warningsOf({ selector: { atMs: Date.parse(newest.time) - 10_000 } }), /3 min before --at/);
+      await assert.rejects(
+        warningsOf({
+          selector: { atMs: Date.parse(newest.time) - 10_000 },
+          scope: { kind: "prefix", from: "q/", to: "q/" },
+        }),
+        { code: "NOT_FOUND", message: /no keys with prefix "q\/".*3 min before --at/ },
+      );
       for await (const { name } of repository.store.list("manifests/"))
         if (name.includes(newest.id)) await repository.store.put(name, Buffer.from("damaged"));
       assert.match(await warningsOf(REPLACE_A), /rights revoked .* the newest point is unreadable/);

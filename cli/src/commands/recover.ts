@@ -148,7 +148,7 @@ function describeResets({ regions, stores, regionCount, resetsAll, ...margins }:
     "Later writes may be lost, even if they were acknowledged. An old time can also mean that the region was idle or down.",
     "Transactions across regions may be left partly applied: check the data that they keep consistent.",
     "Locks may be granted twice, and revoked access may return: repeat recent revocations and password changes.",
-    `Revisions rise by at least ${margins.revisionMargin} and sequences by at least ${margins.sequenceMargin}. Watches must start again.`,
+    `In these regions, revisions rise by at least ${margins.revisionMargin} and sequences by at least ${margins.sequenceMargin}. Watches must start again.`,
     "Take a new backup afterwards. Restoring an older one needs margins above these, or numbers may repeat.",
   ];
 }

@@ -17,7 +17,7 @@ export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => b
   if (pd.restoreGate.state.restore !== null)
     throw new RheaError(
       "SERVER_BUSY",
-      "the cluster is being restored from a backup: retry when the restore has finished",
+      "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later",
     );
   if (pd.sessions.size === 0 && pd.nowMs() - pd.timestamps.sinceMs < STORE_WAIT_MS)
     throw new RheaError("SERVER_BUSY", `PD's new leader waits up to ${STORE_WAIT_MS} ms to hear from a store: retry`);

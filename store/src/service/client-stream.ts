@@ -393,7 +393,8 @@ export class ClientStream {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
     if (engine.restoreGate.isClosed && !this.#isRestoreClient) {
-      const why = "the cluster is being restored from a backup: retry when the restore has finished";
+      const why =
+        "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later";
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });
     }
     return undefined;

@@ -187,7 +187,7 @@ export class Replica implements WatchedReplica {
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
 
-  /** Call before {@link Replica.prepareRead}. A forwarding store may have acknowledged writes that this replica lacks. */
+  /** Call before `prepareRead`. A forwarding store may have acknowledged writes that this replica lacks. */
   noteRequest({ isRelayed }: ReplicaCall): void {
     if (isRelayed === true && !this.group.isLeader && !this.health.isLeaderless) this.health.onServedElsewhere();
   }

@@ -42,6 +42,9 @@ export interface RaftProcessOptions extends SimContext {
   onDropped(context: unknown, error: RheaError): void;
 }
 
+/** Most frames here are smaller than a real sector, so a crash would hardly ever tear one. */
+const SECTOR_BYTES = 64;
+
 /** What one incarnation has opened. */
 interface Running {
   readonly boot: Incarnation;
@@ -65,7 +68,7 @@ export class RaftProcess extends SimProcess<Running> {
   #hasIdentity = false;
 
   constructor(context: RaftProcessOptions, storeId: number) {
-    super(context, `s${storeId}`, context.params.driftRatio);
+    super(context, `s${storeId}`, context.params.driftRatio, SECTOR_BYTES);
     this.#context = context;
     this.storeId = storeId;
     this.durability = new DurabilityChecker(storeId, context.checker, context.onViolation);

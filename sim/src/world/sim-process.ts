@@ -37,12 +37,12 @@ export abstract class SimProcess<Running> {
   readonly #driftRatio: number;
   #present: { readonly time: ProcessTime; readonly network: { kill(): void } } | undefined;
 
-  /** Its clock runs at 1 - `driftRatio` to 1 + `driftRatio`. */
-  constructor(sim: SimContext, node: string, driftRatio: number) {
+  /** Its clock runs at 1 - `driftRatio` to 1 + `driftRatio`. A crash tears writes at multiples of `sectorBytes`. */
+  constructor(sim: SimContext, node: string, driftRatio: number, sectorBytes?: number) {
     this.#sim = sim;
     this.#driftRatio = driftRatio;
     this.node = node;
-    this.disk = createSimDisk(sim.queue, sim.random);
+    this.disk = createSimDisk(sim.queue, sim.random, sectorBytes);
   }
 
   /** Runs at each start, and sets `running`. */

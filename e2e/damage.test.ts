@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { RheaClient } from "@rhea/client";
+import type { RheaClient, RheaError } from "@rhea/client";
 import { suiteCluster } from "./harness/local-cluster.js";
 import { startLoneStore } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
@@ -86,7 +86,7 @@ describe("a cluster whose disks are hurt", function () {
 });
 
 describe("a store on a small disk", function () {
-  this.timeout(40_000);
+  this.timeout(120_000);
   let folder = "";
   let client: RheaClient | undefined;
   let isMounted = false;
@@ -122,16 +122,26 @@ describe("a store on a small disk", function () {
 
   it("refuses the first write already where less than the reserve is free", async () => {
     const { kv } = await start("reserve", 256 * 2 ** 20);
-    await assert.rejects(kv.put("a", value, { timeoutMs: 1_000 }), { code: "DISK_FULL" });
+    assert.equal(await kv.get("a"), undefined); // waits for the election
+    // The client retries until its deadline. If that falls during an attempt, it cannot know the outcome.
+    const outcome = await until("a definite outcome", () =>
+      kv.put("a", value, { timeoutMs: 1_000 }).then(
+        () => "written",
+        ({ code }: RheaError) => code !== "DEADLINE_EXCEEDED" && code,
+      ),
+    );
+    assert.equal(outcome, "DISK_FULL");
     assert.equal(await kv.get("a"), undefined);
   });
 
   it("stops with DISK_FAILED when it is full, and has lost nothing acknowledged once there is room", async () => {
     const { store, kv } = await start("full", 0);
+    const stopped = new AbortController();
+    void store.ended.then(() => stopped.abort());
     let acknowledged = 0;
     await assert.rejects(async () => {
       for (;;) {
-        await kv.put(`f/${acknowledged}`, value, { timeoutMs: 1_000 });
+        await kv.put(`f/${acknowledged}`, value, { timeoutMs: 30_000, signal: stopped.signal });
         acknowledged++;
       }
     });

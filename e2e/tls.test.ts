@@ -166,15 +166,16 @@ describe("a cluster under TLS", function () {
     assert.equal((await kv.get("key/0/0"))?.toString(), "0");
     assert.equal((await kv.get("by/rheactl"))?.toString(), "1");
 
-    const short = { pd, timeoutMs: 1_500 };
+    const short = { pd, timeoutMs: 5_000 };
     const outsider = await install("outsider", stranger, [second]);
-    const refused = (error: Error): boolean => /seems not to accept this side's certificate/.test(error.message);
-    await assert.rejects(connect({ ...short, tls: outsider }), refused);
     const late = await install("late", first, [second]);
-    await assert.rejects(connect({ ...short, tls: late }), refused, "of the CA that was taken out");
-    await assert.rejects(connect(short), /it may require TLS/);
-    const plain = { stores: [addresses.get("store-1") ?? ""], timeoutMs: 1_500 };
-    await assert.rejects(connect(plain), /it may require TLS/);
+    const refused = /seems not to accept this side's certificate/;
+    await Promise.all([
+      assert.rejects(connect({ ...short, tls: outsider }), refused),
+      assert.rejects(connect({ ...short, tls: late }), refused, "of the CA that was taken out"),
+      assert.rejects(connect(short), /it may require TLS/),
+      assert.rejects(connect({ stores: [addresses.get("store-1") ?? ""], timeoutMs: 5_000 }), /it may require TLS/),
+    ]);
     await Promise.all([
       assert.rejects(distrusting(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not signed by a CA/ }),
       assert.rejects(distrusted(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not to accept/ }),

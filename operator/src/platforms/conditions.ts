@@ -21,7 +21,7 @@ export function withTimes(
   });
 }
 
-/** The Ready condition's message if regions accept only deletes, else undefined. */
-export function diskFullMessage(status: Pick<Plan["status"], "conditions"> | undefined): string | undefined {
-  return status?.conditions.find(({ type, reason }) => type === "Ready" && reason === "DiskFull")?.message;
+/** Whether the cluster is not Ready because regions accept only reads and deletes. */
+export function isDiskFull(status: Pick<Plan["status"], "conditions">): boolean {
+  return status.conditions.some(({ type, reason }) => type === "Ready" && reason === "DiskFull");
 }

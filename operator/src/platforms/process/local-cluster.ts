@@ -10,7 +10,7 @@ import {
   type RheaCluster,
 } from "../../api/index.js";
 import { describeBlocked, describeStep, plan, type Plan } from "../../plan/index.js";
-import { diskFullMessage, isReady } from "../conditions.js";
+import { isDiskFull, isReady } from "../conditions.js";
 import { createWakeup } from "./wakeup.js";
 import { LocalBackups } from "./backups/local-backups.js";
 import { LocalJobs } from "./backups/local-jobs.js";
@@ -264,7 +264,7 @@ class Operator implements LocalCluster {
       this.#publish(decided, iteration); // with the processes and ports that are there now
     }
     // Removing a keyspace or declared keys from the cluster file is a way to free space.
-    const isServing = isReady(decided.status) || diskFullMessage(decided.status) !== undefined;
+    const isServing = isReady(decided.status) || isDiskFull(decided.status);
     if (decided.mode === "Reconcile" && isServing && (await this.#keyspaces.applyNext())) this.#wakeup.notify();
     // Unlike keyspaces, data are also synced while the cluster is degraded or scaling.
     this.#hasBeenReady ||= isServing;
@@ -346,9 +346,6 @@ class Operator implements LocalCluster {
       problems,
     });
     const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);
-    const diskFull = diskFullMessage(status.cluster);
-    if (diskFull !== undefined && diskFullMessage(this.#status?.cluster) === undefined)
-      this.#emit(`DiskFull: ${diskFull}`);
     this.#status = status;
     this.#options.onStatus?.(status);
     for (const listener of [...this.#listeners]) listener(status, iteration);

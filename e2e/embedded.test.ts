@@ -33,7 +33,7 @@ describe("an embedded node", function () {
     }
   });
 
-  it("runs three times from the guide's file, and again on the same folders after a kill", async () => {
+  it("runs three times from the guide's file, and again on the same folders after a kill @long", async () => {
     const ports = (await freeAddresses(3)).map(portOf);
     const file = GUIDE.replace(/:818(\d)/g, (_, i: string) => `:${ports[Number(i) - 1]}`);
     for (const port of ports) writeFileSync(at(`${port}.yaml`), file.replace("port: 8181", `port: ${port}`));

@@ -121,7 +121,7 @@ describe("a placement driver that lost all of its data", function () {
   };
 
   for (const count of [1, 3]) {
-    it(`${count} members: wiped while the stores run, which serve all the while${count === 1 ? " @long" : ""}`, async () => {
+    it(`${count} members: wiped while the stores run, which serve all the while${count === 3 ? " @long" : ""}`, async () => {
       await prepare(count);
       await stopAll(pds, "SIGKILL");
       await wipePds();

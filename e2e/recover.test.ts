@@ -49,7 +49,7 @@ describe("rheactl recover", function () {
     return copies;
   }
 
-  it("starts from stale volume copies, and then survives the loss of two stores and PD", async () => {
+  it("starts from stale volume copies, and then survives the loss of two stores and PD @long", async () => {
     pd = await ready(launchMember("pd", at("pd"), []), 60_000);
     const originals = await startStores("a", "b", "c");
     await withClient(async (kv) => {

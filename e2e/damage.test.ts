@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { RheaClient, RheaError } from "@rhea/client";
+import { RheaError, type RheaClient } from "@rhea/client";
 import { suiteCluster } from "./harness/local-cluster.js";
 import { startLoneStore } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
@@ -127,7 +127,10 @@ describe("a store on a small disk", function () {
     const outcome = await until("a definite outcome", () =>
       kv.put("a", value, { timeoutMs: 1_000 }).then(
         () => "written",
-        ({ code }: RheaError) => code !== "DEADLINE_EXCEEDED" && code,
+        (error: unknown) => {
+          const { code } = RheaError.from(error);
+          return code !== "DEADLINE_EXCEEDED" && code;
+        },
       ),
     );
     assert.equal(outcome, "DISK_FULL");

@@ -175,8 +175,6 @@ describe("a cluster under TLS", function () {
       assert.rejects(connect({ ...short, tls: late }), refused, "of the CA that was taken out"),
       assert.rejects(connect(short), /it may require TLS/),
       assert.rejects(connect({ stores: [addresses.get("store-1") ?? ""], timeoutMs: 5_000 }), /it may require TLS/),
-    ]);
-    await Promise.all([
       assert.rejects(distrusting(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not signed by a CA/ }),
       assert.rejects(distrusted(), { code: "PERMISSION_DENIED", message: /cannot reconnect.*not to accept/ }),
     ]);

@@ -80,7 +80,7 @@ describe("examples/gitops under Flux", function () {
 
   function edit(file: string, old: string | RegExp, text: string): void {
     const before = readFileSync(pathOf(file), "utf8");
-    assert.notEqual(before.replace(old, text), before);
+    assert.ok(typeof old === "string" ? before.includes(old) : before.match(old), `${file} lacks ${String(old)}`);
     writeFileSync(pathOf(file), before.replace(old, text));
   }
 

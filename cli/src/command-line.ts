@@ -1,7 +1,6 @@
 /** What the command lines of `rheactl` and `kubectl rhea` have in common: options, error output and exit codes. */
-import { createRequire } from "node:module";
 import { Command, CommanderError, Option } from "commander";
-import { ERROR_CODES, RheaError } from "@rhea/common";
+import { ERROR_CODES, RheaError, VERSION } from "@rhea/common";
 import { COMPLETE, renderCandidates } from "./completion/candidates.js";
 import type { CliEnvironment } from "./environment.js";
 import { checkRepeatedFlags, expandPaths } from "./flag-rules.js";
@@ -19,8 +18,7 @@ export class ExitStatus extends Error {
 }
 
 export function createProgram(name: string, description: string): Command {
-  const { version } = createRequire(import.meta.url)("../package.json") as { version: string };
-  return new Command(name).description(description).version(version).helpCommand(false);
+  return new Command(name).description(description).version(VERSION).helpCommand(false);
 }
 
 export function outputOption(): Option {

@@ -58,6 +58,7 @@ export { TokenBucket } from "./token-bucket.js";
 export { tlsFiles } from "./tls-files.js";
 export { silentLogger } from "./logger.js";
 export { rateLimitedLogger } from "./rate-limited-logger.js";
+export { VERSION } from "./version.js";
 export { writeError } from "./write-error.js";
 export type { LogLevel, Logger } from "./logger.js";
 export { errorFromJson, errorToJson } from "./error-json.js";

@@ -10,8 +10,7 @@ const OUTSIDE_PACKAGE_JSON = [
   ["charts/rhea/Chart.yaml", "version", /^version: "?([^"\s]+)/m],
   ["charts/rhea/Chart.yaml", "appVersion", /^appVersion: "?([^"\s]+)/m],
   ["charts/rhea-operator.yaml", "image", / image: rhea:(\S+)/],
-  ["pd/src/env-node/start-pd.ts", "VERSION", /const VERSION = "(.*)"/],
-  ["store/src/process/start-store.ts", "VERSION", /const VERSION = "(.*)"/],
+  ["common/src/version.ts", "VERSION", /const VERSION = "(.*)"/],
 ];
 
 /**

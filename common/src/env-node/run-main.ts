@@ -1,7 +1,7 @@
 /** The entry-point wrapper of every Rhea process: signals, exit codes and fatal errors. */
-import { createRequire } from "node:module";
 import { errorToJson } from "../error-json.js";
 import { ERROR_CODES, type RheaError } from "../errors.js";
+import { VERSION } from "../version.js";
 import { writeError } from "../write-error.js";
 
 /** One Ctrl-C arrives twice under npm: from the terminal, and passed on. */
@@ -33,9 +33,7 @@ function printFatalError(name: string, error: RheaError): void {
  */
 export function runMain(name: string, main: (context: MainContext) => Promise<void>): void {
   if (process.argv.includes("--version")) {
-    // all packages have the same
-    const { version } = createRequire(import.meta.url)("../../package.json") as { version: string };
-    process.stdout.write(`${version}\n`);
+    process.stdout.write(`${VERSION}\n`);
     return;
   }
   // All files are private to the process's user, including those that libraries create.

@@ -1,6 +1,6 @@
 /** Puts a PD member together from Node's environment. */
 import { readFileSync } from "node:fs";
-import { type ConfigOf, type Logger, RheaError, decodeLeniently } from "@rhea/common";
+import { type ConfigOf, type Logger, RheaError, VERSION, decodeLeniently } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeRng, nodeScheduler, type ProcessAuditLog } from "@rhea/common/env-node";
 import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
 import { FEATURE_LEVEL } from "@rhea/proto";
@@ -21,9 +21,6 @@ import { statusPages } from "./status-pages.js";
 
 /** The values of `rhea-pd`'s keys. */
 export type PdConfig = ConfigOf<typeof PD_CONFIG>;
-
-/** Version of this build, as ClusterInfo shows it. */
-const VERSION = "0.1.0";
 
 /** Starts a member on this machine: see `startMember`. */
 export async function startPd(

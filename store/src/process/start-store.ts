@@ -2,7 +2,15 @@
  * Starts a store in order (identity, engine, services, PD client) and closes it in reverse. The Node entry point and
  * the simulator call it.
  */
-import { RheaError, openMemberPorts, rateLimitedLogger, withClosers, type Closers, type Disk } from "@rhea/common";
+import {
+  RheaError,
+  VERSION,
+  openMemberPorts,
+  rateLimitedLogger,
+  withClosers,
+  type Closers,
+  type Disk,
+} from "@rhea/common";
 import { FEATURE_LEVEL, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
@@ -96,7 +104,6 @@ export interface RunningStore {
   close(): Promise<void>;
 }
 
-const VERSION = "0.1.0";
 const SERVER_GRACE_MS = 200;
 const PLACE_MS = 3_000;
 

@@ -18,7 +18,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -43,7 +43,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 automountServiceAccountToken: true
 ---
 # Source: rhea/templates/crds.yaml
@@ -58,7 +58,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
   name: rheabackups.rheakv.io
 spec:
   group: rheakv.io
@@ -215,7 +215,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
   name: rheaclusters.rheakv.io
 spec:
   group: rheakv.io
@@ -3094,7 +3094,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
   name: rheadata.rheakv.io
 spec:
   group: rheakv.io
@@ -3369,7 +3369,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
   name: rheakeyspaces.rheakv.io
 spec:
   group: rheakv.io
@@ -3703,7 +3703,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
   name: rheastores.rheakv.io
 spec:
   group: rheakv.io
@@ -3915,7 +3915,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -3975,7 +3975,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -3991,7 +3991,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -4016,7 +4016,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -4038,7 +4038,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4059,7 +4059,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4077,7 +4077,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -4097,7 +4097,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -4118,7 +4118,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -4141,7 +4141,7 @@ metadata:
     app.kubernetes.io/instance: rhea
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -4159,7 +4159,7 @@ spec:
         app.kubernetes.io/instance: rhea
         app.kubernetes.io/name: rhea-operator
         app.kubernetes.io/part-of: rhea
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
     spec:
       serviceAccountName: rhea-operator
       automountServiceAccountToken: true
@@ -4173,11 +4173,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: rhea:0.1.0
+          image: rhea:0.2.0
           imagePullPolicy: IfNotPresent
           command: [rhea-operator]
           args:
-            - --default-image=rhea:0.1.0
+            - --default-image=rhea:0.2.0
             - --leader-election-namespace=$(POD_NAMESPACE)
             - --health-address=0.0.0.0:8081
             - --log-level=info
@@ -4240,4 +4240,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 24f345434197b569a39b597a55e2bd0e81727c573fe175c8acb77bed99bda732
+# checksum: 3e24657a9c8bf546886e38f144d3bef2dff06e22f0698187b64512b6d9f749be

@@ -1,12 +1,12 @@
 // What a release refuses. e2e/release.test.ts makes a whole one.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { chartArchive, plainManifest } from "./release/chart.mjs";
-import { commonVersion, declaredVersions } from "./release/versions.mjs";
+import { commonVersion, declaredVersions, writeVersion } from "./release/versions.mjs";
 import { ROOT } from "./setup.mjs";
 
 describe("release versions", () => {
@@ -17,13 +17,59 @@ describe("release versions", () => {
   it("are refused with every place that differs", () => {
     const versions = declaredVersions(ROOT).map(({ place }) => ({
       place,
-      version: /^client|appVersion/.test(place) ? "1.0.0" : "2.0.0",
+      version: /^client|Chart/.test(place) ? "1.0.0" : "2.0.0",
     }));
     assert.throws(() => commonVersion(versions), {
       message:
-        "package.json has version 2.0.0, but\n  client/package.json has 1.0.0\n  charts/rhea/Chart.yaml (appVersion) has 1.0.0",
+        "package.json has version 2.0.0, but\n  client/package.json has 1.0.0\n  charts/rhea/Chart.yaml has 1.0.0",
     });
   });
+});
+
+describe("a new version", () => {
+  let root = "";
+  const read = (/** @type {string} */ file) => readFileSync(join(root, file), "utf8");
+  const edit = (/** @type {string} */ file, /** @type {RegExp} */ old, /** @type {string} */ text) =>
+    writeFileSync(join(root, file), read(file).replace(old, text));
+
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), "rhea-version-"));
+    for (const file of new Set(declaredVersions(ROOT).map(({ place }) => place.replace(/ .*/, ""))))
+      cpSync(join(ROOT, file), join(root, file));
+  });
+  afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+  it("is written everywhere but in the generated manifest and the changelog", () => {
+    writeVersion(root, "99.0.0-rc.1");
+    const behind = declaredVersions(root).filter(({ version }) => version !== "99.0.0-rc.1");
+    assert.deepEqual(
+      behind.map(({ place }) => place),
+      ["charts/rhea-operator.yaml", "CHANGELOG.md (its first section)"],
+    );
+  });
+
+  it("changes all of our packages in the lock file, and no others", () => {
+    const before = JSON.parse(read("package-lock.json")).packages;
+    writeVersion(root, "99.0.0");
+    for (const [path, entry] of Object.entries(JSON.parse(read("package-lock.json")).packages)) {
+      if (path.includes("node_modules/")) assert.deepEqual(entry, before[path]);
+      else assert.equal(entry.version, "99.0.0", path);
+    }
+  });
+
+  /** @type {[what: string, file: string, old: RegExp, text: string][]} */
+  const omissions = [
+    ["a section in the changelog", "CHANGELOG.md", /^## .*/m, "## 0.0.1"],
+    ["a dependency on a workspace", "cli/package.json", /(?<="@rhea\/store": ")[^"]+/, "0.0.1"],
+    ["the chart's appVersion", "charts/rhea/Chart.yaml", /^appVersion: .*/m, 'appVersion: "0.0.1"'],
+    ["one of an example's images", "examples/app/job.yaml", /image: .*/, "image: rhea:0.0.1"],
+  ];
+  for (const [what, file, old, text] of omissions) {
+    it(`is refused if it misses ${what}`, () => {
+      edit(file, old, text);
+      assert.throws(() => commonVersion(declaredVersions(root)), new RegExp(`but\n  ${file}.* has 0\\.0\\.1$`));
+    });
+  }
 });
 
 describe("a release's image repository", () => {

@@ -1,32 +1,60 @@
-// Checks that every part of a release declares the same version.
-import { readFileSync } from "node:fs";
+// The places that declare Rhea's version: checks that they agree, and rewrites them.
+import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { workspaces } from "../setup/workspaces.mjs";
 
 /** @typedef {{ place: string, version: string | undefined }} Declaration */
+/** @typedef {readonly [file: string, pattern: RegExp]} Place Each match of the global pattern is a version. */
 
-/** @type {readonly (readonly [file: string, field: string, pattern: RegExp])[]} */
-const OUTSIDE_PACKAGE_JSON = [
-  ["charts/rhea/Chart.yaml", "version", /^version: "?([^"\s]+)/m],
-  ["charts/rhea/Chart.yaml", "appVersion", /^appVersion: "?([^"\s]+)/m],
-  ["charts/rhea-operator.yaml", "image", / image: rhea:(\S+)/],
-  ["common/src/version.ts", "VERSION", /const VERSION = "(.*)"/],
-];
+/** The version of one of our packages, or of a dependency on one. */
+const IN_PACKAGE = /(?<="name": "(?:rhea|@rhea\/[\w-]+)",\s+"version": "|"@rhea\/[\w-]+": ")[^"]+/g;
+const IMAGE_TAG = /(?<=image[:=] ?(?:\S+\/)?rhea:)[\w.-]+/g;
+
+const read = (/** @type {string} */ root, /** @type {string} */ file) => readFileSync(join(root, file), "utf8");
+
+/**
+ * @param {string} root
+ * @returns {Place[]} the root package's first; no generated files
+ */
+function places(root) {
+  const packages = ["package.json", "package-lock.json", ...workspaces(root).map((name) => `${name}/package.json`)];
+  const examples = readdirSync(join(root, "examples"), { recursive: true })
+    .map((name) => `examples/${String(name)}`)
+    .filter((file) => file.endsWith(".yaml") && read(root, file).match(IMAGE_TAG))
+    .sort();
+  return [
+    ...packages.map((file) => /** @type {const} */ ([file, IN_PACKAGE])),
+    ["common/src/version.ts", /(?<=const VERSION = ")[^"]+/g],
+    ["charts/rhea/Chart.yaml", /(?<=^(?:version|appVersion): "?)[^"\s]+/gm],
+    ["examples/kubernetes/full.yaml", /(?<=^ {2}version: )\S+/gm],
+    ...examples.map((file) => /** @type {const} */ ([file, IMAGE_TAG])),
+  ];
+}
 
 /**
  * @param {string} root
  * @returns {Declaration[]} the root package's first
  */
 export function declaredVersions(root) {
-  const read = (/** @type {string} */ file) => readFileSync(join(root, file), "utf8");
-  const manifests = ["package.json", "package-lock.json", ...workspaces(root).map((name) => `${name}/package.json`)];
+  /** @type {Place[]} */
+  const all = [...places(root), ["charts/rhea-operator.yaml", IMAGE_TAG]];
   return [
-    ...manifests.map((place) => ({ place, version: JSON.parse(read(place)).version })),
-    ...OUTSIDE_PACKAGE_JSON.map(([file, field, pattern]) => ({
-      place: `${file} (${field})`,
-      version: pattern.exec(read(file))?.[1],
-    })),
+    ...all.flatMap(([place, pattern]) =>
+      [...new Set(read(root, place).match(pattern) ?? [undefined])].map((version) => ({ place, version })),
+    ),
+    { place: "CHANGELOG.md (its first section)", version: /^## (\S+)/m.exec(read(root, "CHANGELOG.md"))?.[1] },
   ];
+}
+
+/**
+ * Writes the version to every place but the changelog and the generated manifest.
+ *
+ * @param {string} root
+ * @param {string} version
+ */
+export function writeVersion(root, version) {
+  for (const [file, pattern] of places(root))
+    writeFileSync(join(root, file), read(root, file).replace(pattern, version));
 }
 
 /**

@@ -7,7 +7,7 @@ import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, typ
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { ClusterKey, grpcNet } from "@rhea/rpc";
 import { STORE_CONFIG, startStore, type RunningStore, type StoreConfig } from "@rhea/store";
-import { openStoreKv, readProcedures } from "@rhea/store/env-node";
+import { logRepair, openStoreKv, readProcedures } from "@rhea/store/env-node";
 import { KillSwitch } from "../kill-switch.js";
 import { killableDisk, killableNet, openKillableKv } from "../killable-env.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
@@ -65,7 +65,8 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
       net,
       logger,
     };
-    const openKv = (directory: string) => openKillableKv(killSwitch, () => openStoreKv(config, directory));
+    const openKv = (directory: string) =>
+      openKillableKv(killSwitch, () => openStoreKv(config, directory, undefined, logRepair(logger)));
     store = await unlessFailed(
       startStore(config, { env, openKv, procedures, fakePd: plan.fakePd, statusAddress: "", onFatal }),
     );

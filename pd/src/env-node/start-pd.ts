@@ -5,7 +5,7 @@ import { nodeClock, nodeDisk, nodeRng, nodeScheduler, type ProcessAuditLog } fro
 import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { auditedNet } from "@rhea/store";
-import { openLevelKv } from "@rhea/store/env-node";
+import { logRepair, openLevelKv } from "@rhea/store/env-node";
 import {
   DEFAULT_SETTINGS,
   mergeSettings,
@@ -37,7 +37,8 @@ export async function startPd(
   return startMember(member, {
     env: { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, logger },
     plugins: await loadPlugins(config.plugins, logger),
-    openKv: (directory) => openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20 }),
+    openKv: (directory) =>
+      openLevelKv({ directory, cacheBytes: 8 << 20, writeBufferBytes: 8 << 20, onRepair: logRepair(logger) }),
     openStatus: (pd) =>
       startStatusServer({ address: config.statusAddress, hasDebugPages, routes: statusPages(pd, stats) }),
     onFatal,

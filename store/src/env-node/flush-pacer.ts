@@ -9,6 +9,7 @@ import { open, readdir, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freeGradually } from "@rhea/common/env-node";
+import { newestFile } from "./leveldb/files.js";
 
 /**
  * The raft log's fsync waits for whatever LevelDB has written since the last step. Listing a large store's tables costs
@@ -23,14 +24,6 @@ interface Log {
   /** Keeps the file's blocks allocated when LevelDB deletes it. */
   readonly file: FileHandle;
   bytes: number;
-}
-
-/** LevelDB numbers its files in order of creation. */
-function newest(names: readonly string[], extension: string): string | undefined {
-  let found: string | undefined;
-  for (const name of names)
-    if (name.endsWith(extension) && Number.parseInt(name) > Number.parseInt(found ?? "0")) found = name;
-  return found;
 }
 
 async function syncInSteps(path: string): Promise<void> {
@@ -86,7 +79,7 @@ export class FlushPacer {
       log.bytes = size;
       if (isCurrent) return;
     }
-    const name = newest(await readdir(this.#directory), ".log");
+    const name = newestFile(await readdir(this.#directory), ".log");
     if (name === undefined || name === log?.name) return;
     if (log === undefined) {
       this.#log = { name, file: await open(join(this.#directory, name), "r+"), bytes: 0 };
@@ -103,7 +96,7 @@ export class FlushPacer {
     for (let listing = 0; listing < MAX_LISTINGS && this.#isEnabled; listing++) {
       const names = await readdir(this.#directory);
       if (!names.includes(log.name)) return;
-      const name = newest(names, ".ldb");
+      const name = newestFile(names, ".ldb");
       if (name === undefined) await sleep(SYNC.stepMs * SYNC.stepsPerListing);
       else await syncInSteps(join(this.#directory, name));
     }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mock } from "node:test";
 import { ClassicLevel } from "classic-level";
 import { randomBytes } from "node:crypto";
-import { readdirSync, rmSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
@@ -14,20 +14,6 @@ describeKvEngine("leveldb", (directory) => openLevelKv({ directory }));
 
 describe("leveldb engine", () => {
   const inFolder = folderPerTest();
-
-  it("refuses tables whose file CURRENT is missing with CORRUPTION, and deletes none of them", async () => {
-    const directory = inFolder();
-    const engine = await openLevelKv({ directory });
-    const batch = engine.batch();
-    batch.put("a", Buffer.from("1"));
-    await engine.write(batch);
-    await engine.reclaim("", "");
-    await engine.close();
-    rmSync(join(directory, "CURRENT"));
-    const before = readdirSync(directory);
-    await assert.rejects(openLevelKv({ directory }), { code: "CORRUPTION" });
-    assert.deepEqual(readdirSync(directory), before);
-  });
 
   it("compacts into small tables, which the log's fsync does not wait long for @slow", async () => {
     const directory = inFolder();
@@ -126,8 +112,8 @@ describe("leveldb engine", () => {
 
     it("shows a batch's cached and uncached rows together", async () => {
       const written = write({ a: "new", b: "new" });
-      // Without yielding, so that LevelDB has the batch before its callback runs.
-      while (read("b") === undefined);
+      // Without yielding to the event loop, so that LevelDB has the batch before its callback runs.
+      while (read("b") === undefined) await Promise.resolve();
       assert.equal(read(), "new");
       await written;
     });

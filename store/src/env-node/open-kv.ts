@@ -4,6 +4,7 @@ import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import type { StoreConfig } from "../process/config.js";
 import { openLevelKv } from "./leveldb-engine.js";
+import type { RepairListener } from "./leveldb/repair.js";
 
 /** Like the other memory budgets it follows the heap limit, which the operator derives from the pod's memory. */
 const defaultCacheBytes = (): number => Math.max(32 << 20, Math.floor(getHeapStatistics().heap_size_limit / 16));
@@ -15,7 +16,12 @@ const defaultCacheBytes = (): number => Math.max(32 << 20, Math.floor(getHeapSta
 const withJitter = (bytes: number): number => bytes - nodeRng.int(Math.floor(bytes / 4));
 
 /** Opens the engine that a store's configuration names, and locks its directory. */
-export async function openStoreKv(config: StoreConfig, directory: string, onFlush?: () => void): Promise<KvEngine> {
+export async function openStoreKv(
+  config: StoreConfig,
+  directory: string,
+  onFlush?: () => void,
+  onRepair?: RepairListener,
+): Promise<KvEngine> {
   if (config.engine === "leveldb") {
     const { totalBytes } = await nodeDisk.space(config.dataDir);
     return openLevelKv({
@@ -28,6 +34,7 @@ export async function openStoreKv(config: StoreConfig, directory: string, onFlus
       ),
       compression: config["leveldb.compression"],
       onFlush,
+      onRepair,
     });
   }
   // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.

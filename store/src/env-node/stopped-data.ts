@@ -21,6 +21,7 @@ import { Findings, reasonOf } from "../inspect/findings.js";
 import { readRegions, type LoggedGroup } from "../inspect/stopped-regions.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
 import { openLevelKv } from "./leveldb-engine.js";
+import { SPILL_DIRECTORY } from "./leveldb/spill.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
 /** One replica's data in a stopped store. */
@@ -111,7 +112,8 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
     for (const name of readdirSync(directory)) {
       // Table files are immutable, so symlinks are enough. If LevelDB deletes a table, it removes only the link.
       if (/\.(ldb|sst)$/.test(name)) symlinkSync(join(directory, name), join(scratch, name));
-      else if (!/^(LOCK|LOG.*)$/.test(name)) copyFileSync(join(directory, name), join(scratch, name));
+      else if (!/^(LOCK|LOG.*)$/.test(name) && name !== SPILL_DIRECTORY)
+        copyFileSync(join(directory, name), join(scratch, name));
     }
     const opening =
       engine === "memory" ? openMemoryKv({ disk: nodeDisk, directory: scratch }) : openLevelKv({ directory: scratch });

@@ -29,6 +29,7 @@ import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { watchBackgroundThreads } from "./background-threads.js";
 import { keepHeapSmall } from "./gc-tuning.js";
+import { logRepair } from "./leveldb/repair-log.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
 import { optimizeSooner } from "./jit-tuning.js";
@@ -81,7 +82,8 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     bcrypt: bcryptInWorker(threads.exemptNew),
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,
-    openKv: (directory) => ballast.during(() => openStoreKv(config, directory, () => void threads.lowerNew())),
+    openKv: (directory) =>
+      ballast.during(() => openStoreKv(config, directory, () => void threads.lowerNew(), logRepair(logger, onPhase))),
     openEtcdPort: etcdPortOf(config, logger, audit),
     onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
     onPhase,

@@ -38,10 +38,17 @@ export async function* inSlices(iterator: KvIterator, max: number): AsyncGenerat
   }
 }
 
-/** A consistent state of the engine at the moment it was taken. */
-export interface KvSnapshot {
+/** A readable state of an engine. */
+export interface KvView {
   get(key: string): Buffer | undefined;
   iterate(range: KvRange): KvIterator;
+}
+
+/**
+ * A consistent state of the engine at the moment it was taken. It and its iterators may be read until it is closed.
+ * Reads throw SNAPSHOT_EXPIRED if the engine could not keep the state, as on a full disk.
+ */
+export interface KvSnapshot extends KvView {
   close(): Promise<void>;
 }
 
@@ -58,8 +65,11 @@ export interface KvEngine {
   write(batch: KvBatch): Promise<void>;
   /** Scans the state of this moment. */
   iterate(range: KvRange): KvIterator;
-  /** Pins the state of this moment. */
-  snapshot(): KvSnapshot;
+  /**
+   * Pins the state of this moment, which includes every resolved write. Only keys in `range` may be read, by default
+   * all. Writes to them cost more while the snapshot is open.
+   */
+  snapshot(range?: KeyRange): KvSnapshot;
   /**
    * Deletes [start, end) in slices, each a batch of its own, so that other work can run in between; durable when
    * resolved.

@@ -4,16 +4,9 @@
  * guarantees are those of the interface.
  */
 import { createOrderedMap, RheaError, type Disk, type DiskFile, type OrderedMap } from "@rhea/common";
-import {
-  inSlices,
-  type KvBatch,
-  type KvEngine,
-  type KvEntry,
-  type KvIterator,
-  type KvRange,
-  type KvSnapshot,
-} from "./engine.js";
+import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot } from "./engine.js";
 import { decodeFrame, encodeFrame, hasFrameAfter, type JournalOperation } from "./journal.js";
+import { iterateTree } from "./tree-iterator.js";
 
 type Tree = OrderedMap<Buffer>;
 
@@ -126,12 +119,12 @@ class MemoryKv implements KvEngine {
   }
 
   iterate(range: KvRange): KvIterator {
-    return iterateTree(this.#tree.clone(), range);
+    return iterateRows(this.#tree.clone(), range);
   }
 
   snapshot(): KvSnapshot {
     const tree = this.#tree.clone();
-    return { get: (key) => tree.get(key), iterate: (range) => iterateTree(tree, range), close: async () => undefined };
+    return { get: (key) => tree.get(key), iterate: (range) => iterateRows(tree, range), close: async () => undefined };
   }
 
   async clearRange(start: string, end: string): Promise<void> {
@@ -203,7 +196,7 @@ class MemoryKv implements KvEngine {
     const file = await this.#disk.open(temporary, { create: true, exclusive: true });
     let bytes = 0;
     let sequence = 0;
-    const iterator = iterateTree(this.#tree.clone(), { start: "", end: "" });
+    const iterator = iterateRows(this.#tree.clone(), { start: "", end: "" });
     for await (const slice of inSlices(iterator, SLICE)) {
       const frame = encodeFrame(++sequence, slice);
       await file.write(bytes, [frame]);
@@ -242,30 +235,6 @@ class MemoryKv implements KvEngine {
   }
 }
 
-function iterateTree(tree: Tree, range: KvRange): KvIterator {
-  const { start, end } = range;
-  const entries =
-    range.reverse === true
-      ? tree.entriesReversed(end === "" ? undefined : end, undefined, true)
-      : tree.entries(start === "" ? undefined : start);
-  let isDone = false;
-  return {
-    next: async (max) => {
-      const rows: KvEntry[] = [];
-      while (!isDone && rows.length < max) {
-        const item = entries.next();
-        if (item.done === true) {
-          isDone = true;
-          break;
-        }
-        const [key, value] = item.value as [string, Buffer];
-        if (key < start || (end !== "" && key >= end)) isDone = true;
-        else rows.push({ key, value });
-      }
-      return rows;
-    },
-    close: async () => {
-      isDone = true;
-    },
-  };
+function iterateRows(tree: Tree, range: KvRange): KvIterator {
+  return iterateTree(tree, range, (value) => value);
 }

@@ -226,21 +226,20 @@ export class Overlay {
 
   /** Reads keys as applied at this moment, until it is closed. */
   pin(): KvSnapshot {
-    return this.#pinWith(this.#sealedLayers());
+    return this.#pinWith(this.#sealedLayers(), this.#kv.snapshot());
   }
 
-  /** Like {@link Overlay.pin}, for a long time: it keeps in memory only the `bytes` of buffered writes in the range. */
+  /** Like {@link Overlay.pin}, for one range and a long time: it keeps only the `bytes` of buffered writes in it. */
   pinRange({ start, end }: KvRange): KvSnapshot & { readonly bytes: number } {
     const own = new MapLayer();
     for (const layer of this.#sealed)
       for (let at = lowerBound(layer, start); at < layer.size && isInRange(layer.keyAt(at), start, end); at++)
         own.put(layer.keyAt(at), layer.get(layer.keyAt(at)));
     for (const [key, value] of this.#current.entries()) if (isInRange(key, start, end)) own.put(key, value);
-    return { ...this.#pinWith([own]), bytes: own.bytes };
+    return { ...this.#pinWith([own], this.#kv.snapshot({ start, end })), bytes: own.bytes };
   }
 
-  #pinWith(layers: readonly Layer[]): KvSnapshot {
-    const below = this.#kv.snapshot();
+  #pinWith(layers: readonly Layer[], below: KvSnapshot): KvSnapshot {
     return {
       get: (key) => (layers.findLast((layer) => layer.has(key)) ?? below).get(key),
       iterate: (range) => mergeIterator(layers, below.iterate(range), range),

@@ -1,0 +1,156 @@
+/** The leveldb engine on a disk that is full, damaged or loses power. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { mock } from "node:test";
+import { nodeDisk } from "@rhea/common/env-node";
+import { folderPerTest } from "@rhea/testkit";
+import { inSlices, type KvEngine, type KvEntry } from "../kv/engine.js";
+import { openLevelKv, type LevelKvOptions } from "./leveldb-engine.js";
+import { newestFile } from "./leveldb/files.js";
+import { SPILL_DIRECTORY } from "./leveldb/spill.js";
+
+const onLinux = process.platform === "linux" ? it : it.skip;
+
+/** Runs `work` while no file of this process can grow beyond `bytes`. Node ignores the signal, so the write fails. */
+async function withFileSizeLimit(bytes: number, work: () => Promise<void>): Promise<void> {
+  const limit = (size: number | string) => execFileSync("prlimit", [`--pid=${process.pid}`, `--fsize=${size}:`]);
+  limit(bytes);
+  try {
+    await work();
+  } finally {
+    limit("unlimited");
+  }
+}
+
+describe("leveldb engine under faults", () => {
+  const inFolder = folderPerTest();
+  let engine: KvEngine;
+  afterEach(async () => {
+    mock.restoreAll();
+    await engine.close();
+  });
+
+  const open = async (options: Partial<LevelKvOptions> = {}) =>
+    (engine = await openLevelKv({ directory: inFolder("kv"), cacheBytes: 0, ...options }));
+  const names = () => readdirSync(inFolder("kv"));
+  const pathOf = (pattern: RegExp) => join(inFolder("kv"), names().find((name) => pattern.test(name)) ?? "");
+
+  function put(key: string, value: Uint8Array): Promise<void> {
+    const batch = engine.batch();
+    batch.put(key, value);
+    return engine.write(batch);
+  }
+
+  onLinux("fails every write after a failed append, which LevelDB would then lose (needs prlimit)", async () => {
+    await open();
+    await put("before", Buffer.alloc(5_000));
+    const failure = { code: "DISK_FAILED", message: /File too large.*the process must stop/ };
+    await withFileSizeLimit(9_000, () => assert.rejects(put("torn", Buffer.alloc(8_000)), failure));
+    await assert.rejects(put("after", Buffer.alloc(1)), failure);
+    await assert.rejects(engine.clearRange("", ""), failure);
+    await assert.rejects(engine.reclaim("", ""), failure);
+    await engine.close();
+    await open();
+    assert.deepEqual(
+      [engine.get("before")?.length, engine.get("torn"), engine.get("after")],
+      [5_000, undefined, undefined],
+    );
+  });
+
+  onLinux("fails the next write after a reclaim that did not fit, and loses nothing (needs prlimit)", async () => {
+    await open();
+    const value = randomBytes(100_000);
+    await put("before", value);
+    await withFileSizeLimit(50_000, () => engine.reclaim("", ""));
+    await assert.rejects(put("after", value), { code: "DISK_FAILED", message: /File too large/ });
+    await engine.close();
+    await open();
+    assert.deepEqual(engine.get("before"), value);
+  });
+
+  it("ends its snapshots, and goes on writing, when their old rows cannot be kept", async () => {
+    await open({ undoBytes: 0 });
+    await put("a", Buffer.from("1"));
+    const snapshot = engine.snapshot();
+    const iterator = snapshot.iterate({ start: "", end: "" });
+    writeFileSync(join(inFolder("kv"), SPILL_DIRECTORY), "not a directory");
+    await put("a", Buffer.from("2"));
+    const expired = { code: "SNAPSHOT_EXPIRED", message: /could not keep the snapshot's rows: .*undo/ };
+    assert.throws(() => snapshot.get("a"), expired);
+    await assert.rejects(iterator.next(1), expired);
+    assert.equal(engine.snapshot().get("a")?.toString(), "2");
+  });
+
+  it("removes the old rows that a killed process has left", async () => {
+    mkdirSync(join(inFolder("kv"), SPILL_DIRECTORY, "1"), { recursive: true });
+    await open();
+    assert.ok(!names().includes(SPILL_DIRECTORY));
+  });
+
+  it("has synced the name of every log before it acknowledges a batch in it, and only then", async () => {
+    const synced: (string | undefined)[] = [];
+    const syncDir = nodeDisk.syncDir.bind(nodeDisk);
+    mock.method(nodeDisk, "syncDir", (path: string) => {
+      if (path === inFolder("kv")) synced.push(newestFile(names(), ".log"));
+      return syncDir(path);
+    });
+    await open({ writeBufferBytes: 65_536 });
+    assert.notDeepEqual(synced, [], "CURRENT is synced");
+    for (let round = 0; round < 30; round++) {
+      if (round === 15) await engine.reclaim("", "");
+      await put(`k${round}`, Buffer.alloc(20_000));
+      assert.equal(synced.at(-1), newestFile(names(), ".log"));
+    }
+    assert.ok(new Set(synced).size > 5 && synced.length < 15, synced.join());
+  });
+
+  it("starts afresh after a power cut that emptied the first manifest", async () => {
+    mkdirSync(inFolder("kv"));
+    writeFileSync(join(inFolder("kv"), "CURRENT"), "MANIFEST-000001\n");
+    writeFileSync(join(inFolder("kv"), "MANIFEST-000001"), "");
+    await open();
+    assert.equal(engine.get("a"), undefined);
+  });
+
+  for (const file of [/^CURRENT$/, /^MANIFEST/]) {
+    it(`refuses tables whose file ${file.source} is missing with CORRUPTION, and deletes none of them`, async () => {
+      await open();
+      await put("a", Buffer.from("1"));
+      await engine.reclaim("", "");
+      await engine.close();
+      rmSync(pathOf(file));
+      const before = names().filter((name) => !name.startsWith("LOG"));
+      await assert.rejects(open(), { code: "CORRUPTION", message: /replace this store/ });
+      assert.deepEqual(
+        names().filter((name) => !name.startsWith("LOG")),
+        before,
+      );
+    });
+  }
+
+  it("reports an undecodable block to a get and at the end of a scan, but not to a scan that stops early", async () => {
+    await open();
+    const batch = engine.batch();
+    for (const key of "abcdef") batch.put(key, Buffer.alloc(5_000, key));
+    await engine.write(batch);
+    await engine.reclaim("", "");
+    await engine.close();
+    // Each row fills a compressed block, and the first byte of the table is in the length of the first.
+    const bytes = readFileSync(pathOf(/\.ldb$/));
+    bytes.writeUInt8(bytes.readUInt8(0) ^ 1);
+    writeFileSync(pathOf(/\.ldb$/), bytes);
+    await open();
+    assert.throws(() => engine.get("a"), { code: "CORRUPTION" });
+    const rows: KvEntry[] = [];
+    await assert.rejects(
+      async () => {
+        for await (const slice of inSlices(engine.iterate({ start: "", end: "" }), 2)) rows.push(...slice);
+      },
+      { code: "CORRUPTION" },
+    );
+    assert.equal(rows[0]?.key, "b", "docs/limitations.md states this limit");
+  });
+});

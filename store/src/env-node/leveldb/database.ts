@@ -1,0 +1,195 @@
+/**
+ * One open LevelDB, restricted to what is safe in version 1.20. Nothing else may call classic-level on Rhea's data.
+ *
+ * While a snapshot is open, a compaction keeps several versions of a key and can end a table between them. The newer
+ * version may then move down alone, and gets find the older one (google/leveldb issues 320 and 887).
+ *
+ * Invariant: no LevelDB snapshot is alive across more than one batch, or across a batch and the start of a manual
+ * compaction. All rows that are newer than a live snapshot are then in the mutable memtable, so every compaction keeps
+ * one version of each key. To ensure this, batches and compactions start from one queue, and no snapshot leaves this
+ * file for longer than its batch. classic-level's iterators and asynchronous gets would take snapshots of their own.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { ClassicLevel, type ChainedBatch, type DatabaseOptions } from "classic-level";
+import { asBuffer, fromLatin1, type RheaError } from "@rhea/common";
+import type { KvBatch, KvIterator, KvRange, KvView } from "../../kv/engine.js";
+import { openError, readError, writeError } from "./errors.js";
+import { LogTracker, prepareDirectory } from "./files.js";
+import { Iterators, type Level, type LevelSnapshot } from "./iterator.js";
+
+export type Tuning = Pick<
+  DatabaseOptions<Buffer, Buffer>,
+  "cacheSize" | "writeBufferSize" | "maxFileSize" | "compression" | "maxOpenFiles"
+>;
+
+/**
+ * Runs around one batch, before the next one starts. It must call `commit`, which writes the batch. `before` shows the
+ * state without the batch until the hook ends, and iterators on it stay valid afterwards.
+ */
+export type WriteHook = (before: KvView, commit: () => Promise<void>) => Promise<void>;
+
+const SWITCH_POLL_MS = 2;
+
+/** One buffer for each length of a short key. */
+const SCRATCH_KEYS = Array.from({ length: 64 }, (_, length) => Buffer.allocUnsafeSlow(length));
+
+/** Encodes a key into a buffer that the next call may overwrite. Only for LevelDB calls that do not keep the buffer. */
+function scratchKey(key: string): Buffer {
+  const bytes = SCRATCH_KEYS[key.length];
+  if (bytes === undefined) return fromLatin1(key);
+  for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i);
+  return bytes;
+}
+
+export class DatabaseBatch implements KvBatch {
+  readonly chained: ChainedBatch<Level, Buffer, Buffer>;
+
+  constructor(level: Level) {
+    this.chained = level.batch();
+  }
+
+  put(key: string, value: Uint8Array): void {
+    this.chained.put(scratchKey(key), asBuffer(value));
+  }
+
+  delete(key: string): void {
+    this.chained.del(scratchKey(key));
+  }
+}
+
+export class Database implements KvView {
+  readonly directory: string;
+  readonly #level: Level;
+  readonly #iterators: Iterators;
+  readonly #logs: LogTracker;
+  /** The end of the queue. Never rejects. */
+  #tail: Promise<unknown> = Promise.resolve();
+  /**
+   * The first failed write. LevelDB would go on appending behind a torn record, report success, and drop those batches
+   * when it opens again.
+   */
+  #failure: RheaError | undefined;
+
+  private constructor(level: Level) {
+    this.directory = level.location;
+    this.#level = level;
+    this.#iterators = new Iterators(level);
+    this.#logs = new LogTracker(level.location);
+  }
+
+  /** Opens or creates a database. Throws LOCKED if another process has it, CORRUPTION or DISK_FAILED. */
+  static async open(directory: string, tuning: Tuning): Promise<Database> {
+    try {
+      await prepareDirectory(directory);
+      const level: Level = new ClassicLevel(directory, { ...tuning, keyEncoding: "buffer", valueEncoding: "buffer" });
+      await level.open();
+      return new Database(level);
+    } catch (error) {
+      throw openError(directory, error);
+    }
+  }
+
+  get(key: string): Buffer | undefined {
+    try {
+      return this.#level.getSync(scratchKey(key));
+    } catch (error) {
+      throw readError(this.directory, error);
+    }
+  }
+
+  /**
+   * Scans the state of this moment, and keeps its tables and memtables until the iterator is closed. With `keysOnly`,
+   * values are empty and blocks are not cached.
+   */
+  iterate(range: KvRange, { keysOnly = false } = {}): KvIterator {
+    const snapshot = this.#level.snapshot();
+    try {
+      return this.#iterators.open(range, snapshot, keysOnly);
+    } finally {
+      void snapshot.close(); // releases it before it returns
+    }
+  }
+
+  /** LevelDB's own listing of the tables in each level. */
+  describeTables(): string {
+    return this.#level.getProperty("leveldb.sstables");
+  }
+
+  batch(): DatabaseBatch {
+    return new DatabaseBatch(this.#level);
+  }
+
+  /**
+   * Writes a batch after all earlier ones. With `sync`, it is durable when this resolves. Rejects with DISK_FAILED, as
+   * do all later writes and compactions.
+   */
+  write(batch: DatabaseBatch, { sync, hook }: { readonly sync: boolean; readonly hook?: WriteHook }): Promise<void> {
+    const commit = async (): Promise<void> => {
+      await batch.chained.write({ sync });
+      if (sync) await this.#logs.afterWrite();
+    };
+    return this.#enqueue("write a batch", async () => {
+      if (hook === undefined) return commit();
+      const snapshot = this.#level.snapshot();
+      try {
+        await hook(this.#viewOf(snapshot), commit);
+      } finally {
+        await snapshot.close();
+      }
+    });
+  }
+
+  /**
+   * Flushes the memtable and compacts [start, end], where an empty `end` is no bound. Writes wait only until the
+   * memtable is switched. LevelDB reports a failed compaction at the next write.
+   */
+  async compact(start: string, end: string): Promise<void> {
+    const { compaction } = await this.#enqueue("compact a range", async () => {
+      await this.#logs.findNewLog();
+      // A run of 0xff bytes sorts after every stored key.
+      const running = this.#level.compactRange(fromLatin1(start), fromLatin1(end || "\xff".repeat(16)));
+      const ended = running.then(() => true);
+      while (!(await Promise.race([ended, sleep(SWITCH_POLL_MS, false)])) && !(await this.#logs.findNewLog()));
+      return { compaction: running };
+    });
+    await compaction;
+  }
+
+  /** Finishes the queued writes first. Idempotent. */
+  async close(): Promise<void> {
+    await this.#tail;
+    await this.#level.close();
+  }
+
+  #enqueue<T>(what: string, step: () => Promise<T>): Promise<T> {
+    const done = this.#tail.then(async () => {
+      if (this.#failure !== undefined) throw this.#failure;
+      try {
+        return await step();
+      } catch (error) {
+        throw (this.#failure = writeError(this.directory, what, error));
+      }
+    });
+    this.#tail = done.catch(() => undefined);
+    return done;
+  }
+
+  #viewOf(snapshot: LevelSnapshot): KvView {
+    // Without the encodings, every read would copy the options.
+    const options = { snapshot, keyEncoding: "buffer", valueEncoding: "buffer" };
+    return {
+      get: (key) => {
+        try {
+          return this.#level.getSync(scratchKey(key), options);
+        } catch (error) {
+          throw readError(this.directory, error);
+        }
+      },
+      iterate: (range) => {
+        snapshot.ref(); // throws if it is closed, where LevelDB would read freed memory
+        snapshot.unref();
+        return this.#iterators.open(range, snapshot);
+      },
+    };
+  }
+}

@@ -1,0 +1,48 @@
+/** Translates the errors of classic-level. */
+import { RheaError } from "@rhea/common";
+
+function codeOf(error: unknown): string {
+  return error instanceof Error && "code" in error ? String(error.code) : "";
+}
+
+function messageOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.cause instanceof Error ? `${error.message}: ${error.cause.message}` : error.message;
+}
+
+/** The error for files that cannot be opened because they are damaged or missing. */
+export function damagedError(file: string, problem: string, cause?: unknown): RheaError {
+  return new RheaError("CORRUPTION", `${file}: ${problem}; replace this store, do not repair the files`, {
+    cause,
+    details: { file },
+  });
+}
+
+export function openError(directory: string, error: unknown): RheaError {
+  if (error instanceof RheaError && error.code !== "INTERNAL") return error;
+  const code = codeOf(error instanceof Error && error.cause !== undefined ? error.cause : error);
+  if (code === "LEVEL_LOCKED") {
+    return new RheaError("LOCKED", `${directory}: another process has this directory open; stop it first`, {
+      cause: error,
+    });
+  }
+  // LevelDB reports a missing manifest as an I/O error.
+  const lacksManifest = /\/MANIFEST-\d+: No such file/.test(messageOf(error));
+  if (code === "LEVEL_CORRUPTION" || lacksManifest) return damagedError(directory, messageOf(error), error);
+  return new RheaError("DISK_FAILED", `${directory}: could not open: ${messageOf(error)}`, { cause: error });
+}
+
+export function readError(directory: string, error: unknown): RheaError {
+  const code = codeOf(error) === "LEVEL_CORRUPTION" ? "CORRUPTION" : "DISK_FAILED";
+  return new RheaError(code, `${directory}: could not read: ${messageOf(error)}`, {
+    cause: error,
+    details: { file: directory },
+  });
+}
+
+/** `what` completes "could not". */
+export function writeError(directory: string, what: string, error: unknown): RheaError {
+  return new RheaError("DISK_FAILED", `${directory}: could not ${what}: ${messageOf(error)}; the process must stop`, {
+    cause: error,
+  });
+}

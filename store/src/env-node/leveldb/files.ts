@@ -1,0 +1,73 @@
+/** The files in LevelDB's directory, where LevelDB itself does not check or sync them. */
+import { statSync } from "node:fs";
+import { readFile, readdir, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { nodeDisk } from "@rhea/common/env-node";
+import { damagedError } from "./errors.js";
+
+/** The manifest with which LevelDB creates a database. It is not synced, and the first open replaces it. */
+const FIRST_MANIFEST = "MANIFEST-000001\n";
+
+/** Returns the name that ends in `extension` and was created last. LevelDB numbers its files in order of creation. */
+export function newestFile(names: readonly string[], extension: string): string | undefined {
+  let found: string | undefined;
+  for (const name of names)
+    if (name.endsWith(extension) && Number.parseInt(name) > Number.parseInt(found ?? "0")) found = name;
+  return found;
+}
+
+/** Returns the text of a file, or undefined if there is none. */
+export async function readIfPresent(directory: string, name: string): Promise<string | undefined> {
+  try {
+    return await readFile(join(directory, name), "latin1");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Creates the directory durably, and undoes an interrupted creation of the database. Throws CORRUPTION for tables
+ * without CURRENT, which LevelDB would take for a new database and delete.
+ */
+export async function prepareDirectory(directory: string): Promise<void> {
+  await nodeDisk.mkdir(directory);
+  const current = await readIfPresent(directory, "CURRENT");
+  if (current !== undefined && current !== FIRST_MANIFEST) return;
+  const file = join(directory, "CURRENT");
+  if ((await readdir(directory)).some((name) => /\.(ldb|sst)$/.test(name)))
+    throw damagedError(file, "it is missing or outdated, but tables are there");
+  await rm(file, { force: true });
+  await nodeDisk.syncDir(dirname(directory));
+}
+
+/**
+ * Syncs the directory whenever LevelDB has started a new log, which it does with every memtable. LevelDB syncs only the
+ * log's contents, so a power cut could otherwise lose the file with batches that were reported as durable.
+ */
+export class LogTracker {
+  readonly #directory: string;
+  #path: string | undefined;
+  #bytes = 0;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** Call it after each batch. If the known log has grown, the batch went there. */
+  async afterWrite(): Promise<void> {
+    const bytes = this.#path === undefined ? 0 : (statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0);
+    if (bytes > this.#bytes) this.#bytes = bytes;
+    else await this.findNewLog();
+  }
+
+  /** Returns whether there is a log that was not known before. Its name is then durable. No batch may be in flight. */
+  async findNewLog(): Promise<boolean> {
+    const path = join(this.#directory, newestFile(await readdir(this.#directory), ".log") ?? "");
+    if (path === this.#path) return false;
+    await nodeDisk.syncDir(this.#directory);
+    this.#bytes = (await stat(path)).size;
+    this.#path = path;
+    return true;
+  }
+}

@@ -1,0 +1,31 @@
+import type { OrderedMap } from "@rhea/common";
+import type { KvEntry, KvIterator, KvRange } from "./engine.js";
+
+/** Scans an ordered map, which must not change meanwhile. */
+export function iterateTree<V>(tree: OrderedMap<V>, range: KvRange, toBuffer: (value: V) => Buffer): KvIterator {
+  const { start, end } = range;
+  const entries =
+    range.reverse === true
+      ? tree.entriesReversed(end === "" ? undefined : end, undefined, true)
+      : tree.entries(start === "" ? undefined : start);
+  let isDone = false;
+  return {
+    next: async (max) => {
+      const rows: KvEntry[] = [];
+      while (!isDone && rows.length < max) {
+        const item = entries.next();
+        if (item.done === true) {
+          isDone = true;
+          break;
+        }
+        const [key, value] = item.value;
+        if (key < start || (end !== "" && key >= end)) isDone = true;
+        else rows.push({ key, value: toBuffer(value) });
+      }
+      return rows;
+    },
+    close: async () => {
+      isDone = true;
+    },
+  };
+}

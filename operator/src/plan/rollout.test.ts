@@ -129,6 +129,20 @@ describe("rollout over the stores", () => {
     assert.equal(conditions.find(({ type }) => type === "Stalled")?.status, "True");
   });
 
+  it("waits for a store that takes long to open its data, unless its settings are reverted or it never ends", () => {
+    const away = { state: "disconnected", heartbeatMsAgo: 4_000_000, evictLeadersMsLeft: 50_000 } as const;
+    const seen = (runningMs: number, more = {}) => {
+      const process = { kind: "running", sinceMs: NOW - runningMs, isReady: false, ...more } as const;
+      return observed(stores([{ process }, away], [{ process: OLD }], [{}]));
+    };
+    assert.deepEqual(actionsOf(seen(1_000_000)), []);
+    assert.match(blockedOf(seen(1_000_000)), /demo-store-0: it is starting with its new settings; 1 more/);
+    const { conditions } = plan(seen(1_000_000), wanted(), NOW).status;
+    assert.equal(conditions.find(({ type }) => type === "Stalled")?.status, "False");
+    assert.deepEqual(actionsOf(seen(1_000_000, { outdated: "image v2 -> v1" })), ["restart demo-store-0"]);
+    assert.deepEqual(actionsOf(seen(2_000_000)), ["restart demo-store-0"]);
+  });
+
   it("restarts the broken one first when the settings change again, though it is unwell", () => {
     const broken = { state: "disconnected", heartbeatMsAgo: 30_000 } as const;
     const seen = observed(stores([{ process: noImage("image v2 -> v3") }, broken], [{ process: OLD }], [{}]));

@@ -76,7 +76,8 @@ function rollStores(context: Context): PlanPart {
   const isInProgress = (store: RegisteredStore) => {
     const { process, host } = store.record;
     if (store.pd.evictLeadersMsLeft === 0 || host?.isCordoned === true) return false;
-    return isOutdated(store) || process.kind !== "running" || now - process.sinceMs < RECENT_RUN_MS;
+    if (isOutdated(store) || store.health.kind === "starting") return true;
+    return process.kind !== "running" || now - process.sinceMs < RECENT_RUN_MS;
   };
   const inProgress = members.filter(isInProgress);
   const outdated = members.filter(isOutdated);

@@ -17,6 +17,8 @@ import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observe
 
 /** An older view of PD is not acted on. */
 const VIEW_FRESH_MS = 5_000;
+/** Time for a store that is alive but not ready to check its data and replay its log, before it contacts PD. */
+const OPENING_GRACE_MS = 1_800_000;
 
 /** The health of a store. `why` goes into the status, so it contains no elapsed times. */
 export type StoreHealth =
@@ -238,8 +240,11 @@ function classifyStore(
   if (process.kind !== "running") return { kind: "down", why: describeProcessState(record) };
   if (pd === undefined || view === undefined) return { kind: "starting" };
   const hasHeartbeatSinceStart = now - heartbeatAgeMs >= process.sinceMs;
-  if (!hasHeartbeatSinceStart)
-    return now - process.sinceMs < START_GRACE_MS ? { kind: "starting" } : unresponsive(record);
+  if (!hasHeartbeatSinceStart) {
+    const isOpeningData = process.isReady === false && process.outdated === undefined && !hostLossOf(record);
+    const graceMs = isOpeningData ? OPENING_GRACE_MS : START_GRACE_MS;
+    return now - process.sinceMs < graceMs ? { kind: "starting" } : unresponsive(record);
+  }
   return pd.state === "up" ? { kind: "live" } : unresponsive(record);
 }
 

@@ -4,7 +4,14 @@ import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { asTexts, asYaml, type DesiredCluster } from "../../api/index.js";
-import { FRESH_POLL_MS, type Action, type AutoscaleState, type Observed, type ProcessState } from "../../plan/index.js";
+import {
+  FRESH_POLL_MS,
+  type Action,
+  type AutoscaleState,
+  type Observed,
+  type ProcessState,
+  type StoreRecord,
+} from "../../plan/index.js";
 import { isPdAction, executeOnPd } from "../pd-actions.js";
 import { buildIdOf } from "./build-id.js";
 import { directoryState, hasPdMetadata, requireDirectory, writeClusterFile } from "./data-files.js";
@@ -21,6 +28,7 @@ import {
   startedWith,
 } from "./process-config.js";
 import { findProcess, type ProcessIdentity } from "./process-identity.js";
+import { withReadiness } from "./starting-stores.js";
 import { writeState, type OperatorState, type PdEntry, type ProcessEntry, type StoreEntry } from "./state-file.js";
 import { Supervisor } from "./supervisor.js";
 import { startWatchdog, type Watchdog } from "./watchdog.js";
@@ -102,6 +110,7 @@ export class Platform {
     if (this.#state.pds.some(({ name }) => this.supervisor.state(name).kind === "running"))
       await this.#pd.refresh(this.#state, isReadOnly ? INSPECTION_TIMEOUT_MS : POLL_TIMEOUT_MS);
     await this.#markInitialised();
+    const stores = await Promise.all(this.#state.stores.map((entry) => this.#observeStore(entry, desired)));
     return {
       pds: this.#state.pds.map((entry) => ({
         name: entry.name,
@@ -114,17 +123,7 @@ export class Platform {
       nextPdOrdinal: this.#state.nextPdOrdinal,
       ...(this.#autoscale === undefined ? {} : { autoscale: this.#autoscale }),
       wallMs: nodeClock.wallMs(),
-      stores: this.#state.stores.map((entry) => ({
-        name: entry.name,
-        ordinal: entry.ordinal,
-        initialised: entry.initialised,
-        drainedByOperator: entry.drainedByOperator,
-        wantsDrain: false,
-        removeFirst: false,
-        wasCreatedEmpty: true, // directories that were found are entered as initialised
-        process: this.#processOf(entry, startedWith(this.#state, desired)),
-        directory: directoryState(layout.storeDir(entry.name)),
-      })),
+      stores,
       nextOrdinal: this.#state.nextOrdinal,
       view: this.#pd.view,
     };
@@ -253,6 +252,20 @@ export class Platform {
       isNewlyInitialised(entry) ? { ...entry, initialised: true } : entry;
     if ([...pds, ...stores].some(isNewlyInitialised))
       await this.update({ pds: pds.map(marked), stores: stores.map(marked) });
+  }
+
+  async #observeStore(entry: StoreEntry, desired: DesiredCluster): Promise<StoreRecord> {
+    return {
+      name: entry.name,
+      ordinal: entry.ordinal,
+      initialised: entry.initialised,
+      drainedByOperator: entry.drainedByOperator,
+      wantsDrain: false,
+      removeFirst: false,
+      wasCreatedEmpty: true, // directories that were found are entered as initialised
+      directory: directoryState(this.#options.layout.storeDir(entry.name)),
+      process: await withReadiness(this.#processOf(entry, startedWith(this.#state, desired)), entry, this.#pd.view),
+    };
   }
 
   #processOf(entry: ProcessEntry, wanted: Readonly<Record<string, string>>): ProcessState {

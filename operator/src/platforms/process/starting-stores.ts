@@ -1,0 +1,27 @@
+/** Tells a store that is slow to start from one that hangs, as the readiness and liveness probes do on Kubernetes. */
+import { nodeClock } from "@rhea/common/env-node";
+import { START_GRACE_MS, type PdView, type ProcessState } from "../../plan/index.js";
+import { localAddress } from "./ports.js";
+import type { StoreEntry } from "./state-file.js";
+
+const TIMEOUT_MS = 800;
+
+/** Marks a store as not ready if PD has long waited for its first heartbeat, and the store says that it is starting. */
+export async function withReadiness(
+  process: ProcessState,
+  { name, statusPort }: Pick<StoreEntry, "name" | "statusPort">,
+  view: PdView | undefined,
+): Promise<ProcessState> {
+  if (process.kind !== "running" || view === undefined) return process;
+  const runningMs = nodeClock.monotonicMs() - process.sinceMs;
+  const hasReported = view.stores.some((store) => store.name === name && store.heartbeatMsAgo + view.ageMs < runningMs);
+  if (hasReported || runningMs < START_GRACE_MS / 2) return process;
+  try {
+    const response = await fetch(`http://${localAddress(statusPort)}/readyz`, {
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    });
+    return (await response.text()).startsWith("starting") ? { ...process, isReady: false } : process;
+  } catch {
+    return process; // it does not answer, so the plan takes it for unresponsive
+  }
+}

@@ -1,9 +1,8 @@
 /**
  * From the previous release to this build, process by process, under load from clients of both: no call fails or is
  * done twice, the new feature level comes into force with the last process and not before, and all replicas are equal
- * in the end. What is new (snapshots, versions and caches) is refused while an old process runs, and works afterwards
- * on rows that old stores wrote. The old programs come from the repository's history; a clone without it skips this.
- * `RHEA_UPGRADE_FROM` names another commit of that level.
+ * in the end. The stores then compare their replicas by themselves. The old programs come from the repository's
+ * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -23,7 +22,7 @@ import { untilHealthy } from "./smoke/fixture.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** The last release of the feature level before. */
-const PREVIOUS_RELEASE = "36656d43";
+const PREVIOUS_RELEASE = "0f97fa44";
 const COUNTERS = 30;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
@@ -53,17 +52,6 @@ function previousRelease(): string | undefined {
 async function mergeLast(admin: Admin) {
   const { routes } = await admin.regions();
   return admin.merge(routes.at(-1)?.region?.regionId ?? 0);
-}
-
-async function requireRefusals(kv: RheaClient): Promise<void> {
-  const range = { prefix: "t/" };
-  const refusal = { code: "VERSION_UNSUPPORTED", message: new RegExp(`feature level ${FEATURE_LEVEL}`) };
-  await assert.rejects(kv.snapshot(range), refusal);
-  await assert.rejects(kv.cache(range), refusal);
-  await assert.rejects(kv.watch({ ...range, atomic: true }), refusal);
-  await assert.rejects(kv.scan({ ...range, consistent: true }), refusal);
-  // A write is retried until its timeout, which on a busy machine can come before any response.
-  await assert.rejects(kv.put("z/8", "new", { version: "v1-1", timeoutMs: 1_000 }));
 }
 
 /** Uses a snapshot and a version of a row that an old store wrote. */
@@ -130,6 +118,10 @@ describe("an upgrade from the feature level before", function () {
   /** The feature level that a store writes; builds without that figure are of level 1. */
   const levelOf = async (name: string): Promise<number> =>
     Number(/^rhea_store_feature_level (\d+)$/m.exec(await page(name, "/metrics"))?.[1] ?? 1);
+  const comparisons = async (): Promise<number> => {
+    const pages = await Promise.all(STORES.map((name) => page(name, "/metrics")));
+    return pages.reduce((sum, text) => sum + Number(/^rhea_store_comparisons_total (\d+)$/m.exec(text)?.[1]), 0);
+  };
   const regionsOf = async (name: string) =>
     JSON.parse(await page(name, "/debug/regions")) as {
       regionId: number;
@@ -181,7 +173,7 @@ describe("an upgrade from the feature level before", function () {
     const options = { pd: MEMBERS.map(addressOf), timeoutMs: 120_000 };
     const both = [await previous.connect(options), await connect(options)] as const;
     clients.push(...both);
-    assert(!("snapshot" in both[0]), "the previous client is this build's");
+    assert.notEqual(previous.connect, connect, "the previous client is this build's");
     return both;
   };
   const untilLevel = (wanted: number) =>
@@ -203,13 +195,14 @@ describe("an upgrade from the feature level before", function () {
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
-      if (name === order[0] || name === order.at(-1)) await requireRefusals(kv);
       await mixed.untilProgress();
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
       await start(name, PROGRAMS);
     }
     await untilLevel(FEATURE_LEVEL);
+    const regionCount = (await calls().regions()).routes.length;
+    await until("the replicas are compared", async () => (await comparisons()) >= regionCount, 120_000);
     await mixed.useSnapshots();
     await useOldRow(kv);
     await mixed.untilProgress();

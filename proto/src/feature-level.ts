@@ -7,9 +7,10 @@
  * 1: the first version. 2: commands' keys are also checked at apply. 3: sessions expire, and what an entry reads and
  * leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the changelog that watches
  * read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces. 8: what backup,
- * restore and recovery need, and transactions. 9: snapshot reads and versions.
+ * restore and recovery need, and transactions. 9: snapshot reads and versions. 10: no store may compact beside a
+ * LevelDB snapshot any more.
  */
-export const FEATURE_LEVEL = 9;
+export const FEATURE_LEVEL = 10;
 
 /** From this level on regions merge. */
 export const MERGE_LEVEL = 6;
@@ -39,6 +40,8 @@ export const VERSIONS_LEVEL = 9;
 export const TRANSACTION_IDS_LEVEL = 9;
 /** Stores that support this level answer round-trip probes. */
 export const LATENCY_PING_LEVEL = 9;
+/** From this level on every store has repaired its LevelDB, and no build that makes it read stale rows can return. */
+export const REPAIRED_ENGINE_LEVEL = 10;
 
 /** The message for a feature that the cluster cannot use yet. Pass the cluster's `activeLevel` if it is known. */
 export function needsLevel(feature: string, level: number, activeLevel?: number): string {

@@ -5,6 +5,7 @@ import type { PeerTable } from "../peers/peer-table.js";
 import { RetentionManager } from "../retention/retention-manager.js";
 import { Merges } from "../merge/merges.js";
 import { Comparisons } from "../verify/comparisons.js";
+import { UpgradeComparisons } from "../verify/upgrade-comparisons.js";
 import { PinnedStates } from "../region/verify/pinned-states.js";
 import { ActiveRegions, expireSessions } from "../maintenance/active-regions.js";
 import { DiskReservations } from "../base/disk-reservations.js";
@@ -42,6 +43,7 @@ export class BackgroundTasks {
   readonly comparisons: Comparisons;
   readonly activeRegions = new ActiveRegions();
   readonly #sweeper: Sweeper;
+  readonly #upgradeComparisons: UpgradeComparisons;
   readonly #parts: EngineParts;
   readonly #store: Store;
 
@@ -92,16 +94,25 @@ export class BackgroundTasks {
     this.pinnedStates = new PinnedStates(options.env);
     this.sizeChecker = new SizeChecker(options.env);
     this.#sweeper = new Sweeper(options.env);
-    this.comparisons = new Comparisons({
+    const compared = {
       env: options.env,
+      regions: () => table.regions.values(),
+      isBusy: () => this.busyReasons().length > 0,
+    };
+    this.comparisons = new Comparisons({
+      ...compared,
       clusterId: options.clusterId,
       storeId: options.storeId,
       states: this.pinnedStates,
       intervalMs: options.compareIntervalMs ?? 0,
       resolveStore: (storeId) => options.resolveStore(storeId),
       region: (regionId) => table.regions.get(regionId),
-      regions: () => table.regions.values(),
-      isBusy: () => this.busyReasons().length > 0,
+    });
+    this.#upgradeComparisons = new UpgradeComparisons({
+      ...compared,
+      overlay,
+      featureLevel: () => parts.level.level,
+      compare: (regionId) => this.comparisons.compare(regionId),
     });
   }
 
@@ -111,6 +122,7 @@ export class BackgroundTasks {
     await this.space.check().catch(this.#warnUnmeasured);
     this.#scheduleTick(onTick);
     this.comparisons.start();
+    if ((this.#parts.options.compareIntervalMs ?? 0) > 0) this.#upgradeComparisons.start();
   }
 
   /** Why writes are currently refused or stalled. */
@@ -126,6 +138,7 @@ export class BackgroundTasks {
     this.transactions.router.close();
     await this.retention.close();
     this.comparisons.close();
+    this.#upgradeComparisons.close();
     await this.pinnedStates.close();
   }
 

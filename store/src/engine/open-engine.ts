@@ -3,7 +3,7 @@
  * their groups.
  */
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
-import { FEATURE_LEVEL } from "@rhea/proto";
+import { FEATURE_LEVEL, REPAIRED_ENGINE_LEVEL } from "@rhea/proto";
 import { LifeBook as IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { finishMerges } from "../merge/merges.js";
 import { Overlay } from "../overlay/overlay.js";
@@ -13,6 +13,7 @@ import { EngineCounters } from "../base/counters.js";
 import { ActiveFeatureLevel, readFeatureLevel } from "../base/feature-level.js";
 import { loadRegions } from "../peers/load-regions.js";
 import { planStartup } from "../peers/startup-plan.js";
+import { requireUpgradeComparisons } from "../verify/upgrade-comparisons.js";
 import { StoreEngineCore } from "./store-engine.js";
 import { FlushQueue } from "../base/flush-queue.js";
 
@@ -72,6 +73,8 @@ export async function openEngine(
     startWriteTimer: () => counters.engineWriteTimes.startTimer(env.clock),
     onFailed: fatal,
   });
+  const comparesReplicas = options.compareIntervalMs !== undefined;
+  if (comparesReplicas && storedLevel < REPAIRED_ENGINE_LEVEL && stored.length > 0) requireUpgradeComparisons(overlay);
   const replies = new FlushQueue(env.scheduler);
   const level = new ActiveFeatureLevel(storedLevel, overlay);
   const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
@@ -99,12 +102,7 @@ export async function openEngine(
     },
     onUnknownPeer: (message) => engine.lifecycle.onUnknownPeer(message),
     onNewerPeer: (message) => engine.lifecycle.onNewerPeer(message),
-    describeGroup: (groupId) => {
-      const region = engine.internal(groupId);
-      if (region === undefined) return undefined;
-      const { epoch, start, end } = region.descriptor;
-      return { epoch, startKey: fromLatin1(start), endKey: fromLatin1(end) };
-    },
+    describeGroup: (groupId) => describeGroup(engine, groupId),
     onFatal: fatal,
     observer: options.observer,
   });
@@ -113,6 +111,13 @@ export async function openEngine(
   markers.settle(check); // the affected peers are now durably marked corrupt
   host.start();
   return engine;
+}
+
+function describeGroup(engine: StoreEngineCore, groupId: number) {
+  const region = engine.internal(groupId);
+  if (region === undefined) return undefined;
+  const { epoch, start, end } = region.descriptor;
+  return { epoch, startKey: fromLatin1(start), endKey: fromLatin1(end) };
 }
 
 /** Opens the raft log, verifies that it matches the data directory, and sets up the stale-disk check. */

@@ -33,6 +33,8 @@ const CHANGE_CHUNK = `${LOCAL}w`;
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
 /** Present while the cluster is being restored. */
 export const RESTORE_GATE_KEY = `${LOCAL}b`;
+/** Present until this store has compared its regions' replicas after the upgrade to feature level 10. */
+export const UPGRADE_COMPARISONS_KEY = `${LOCAL}u`;
 /**
  * A constant part of session keys. The tables of a merged region differ in their record IDs instead
  * (`sessions/region-sessions.ts`).

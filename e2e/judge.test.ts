@@ -1,7 +1,7 @@
 /**
  * Real processes under faults: what clients saw of a cluster that is split, moved, stopped and killed must have an
  * order, and nothing that was acknowledged may be missing. What the simulator does with thousands of seeds, once on
- * LevelDB, gRPC and real disks.
+ * LevelDB, gRPC and real disks, while LevelDB compacts and the backup agent runs.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -10,6 +10,9 @@ import { createRandom } from "@rhea/testkit";
 import { startCounters } from "./consistency/counters.js";
 import { findStrayCommands } from "./consistency/ranges.js";
 import { chooseSplitKey, startWorkload } from "./consistency/workload.js";
+import { startBackupAgent } from "./harness/backup-agent.js";
+import { DeepCompactions, SMALL_BUFFERS } from "./harness/compactions.js";
+import { freeAddresses } from "./harness/hand-cluster.js";
 import { busiestStore, createFixture, storesOf } from "./smoke/fixture.js";
 
 const COUNTERS = 200;
@@ -17,16 +20,22 @@ const COUNTER_SPLITS = 120;
 const CLIENTS = 24;
 const STIRS = 30;
 const READY_MS = 60_000;
+/** Each store makes so many compactions below level 1 before the first fault. */
+const COMPACTIONS = 6;
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 describe("clients of a cluster that is split, moved, stopped and killed", function () {
-  this.timeout(300_000);
+  this.timeout(600_000);
   const choose = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1)).int;
-  const fixture = createFixture({ stores: 3 });
+  const fixture = createFixture({ stores: 3 }, SMALL_BUFFERS);
+  const cleanups: (() => Promise<unknown>)[] = [];
   before(async () => {
     await fixture.start();
     await fixture.cluster().ready(READY_MS);
+  });
+  afterEach(async () => {
+    for (const cleanup of cleanups.splice(0)) await cleanup();
   });
   after(async () => {
     await fixture.cleanUp(false);
@@ -87,7 +96,17 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
 
   it("get answers that one copy of the data could have given, and lose nothing", async () => {
     const admin = await fixture.admin();
-    const workload = await startWorkload(fixture.cluster().status().pd, CLIENTS, choose);
+    const { pd, dataDir } = fixture.cluster().status();
+    const stores = storesOf(fixture.cluster().status()).map(({ name }) => name);
+    const compactions = new DeepCompactions(stores, (name) => join(dataDir, "stores", name));
+    const [status = ""] = await freeAddresses(1);
+    const agent = await startBackupAgent(pd, join(dataDir, "..", "archive"), status);
+    cleanups.push(() => agent.stop());
+    const workload = await startWorkload(pd, choose);
+    cleanups.push(() => workload.close());
+    await compactions.force(await fixture.client(), COMPACTIONS);
+    await agent.untilArchived();
+    workload.addClients(CLIENTS);
     await workload.untilMore(500);
     for (let i = 0; i < STIRS; i++) await stir(admin, chooseSplitKey(choose, CLIENTS), i % 3 > 0);
     await stall(busiestStore(fixture.cluster().status()).name, 2_500);

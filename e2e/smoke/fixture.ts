@@ -1,9 +1,11 @@
 import { mkdtempSync, cpSync, rmSync, writeFileSync, existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster, type LocalStatus, type ProcessRow } from "@rhea/operator/env-node";
+import { PROGRAMS } from "../harness/process.js";
 
 /** What the cluster file of the smoke test can say. */
 export interface Wanted {
@@ -33,11 +35,12 @@ export interface Fixture {
   cleanUp(keepLogs: boolean): Promise<string | undefined>;
 }
 
-/** Creates the fixture; nothing runs yet. */
-export function createFixture(first: Wanted): Fixture {
+/** Creates the fixture; nothing runs yet. `storeFlags` are for settings that a cluster file cannot express. */
+export function createFixture(first: Wanted, storeFlags: readonly string[] = []): Fixture {
   const folder = mkdtempSync(join(tmpdir(), "rhea-smoke-"));
   const file = join(folder, "rheacluster.yaml");
   const dataDir = join(folder, "data");
+  const programs = storeFlags.length > 0 && { programs: programsWith(storeFlags, folder) };
   const events: string[] = [];
   let cluster: LocalCluster | undefined;
   let client: RheaClient | undefined;
@@ -61,7 +64,7 @@ export function createFixture(first: Wanted): Fixture {
     want,
     async start() {
       const onEvent = (line: string) => void events.push(`${new Date().toISOString()} ${line}`);
-      cluster = await startLocalCluster({ dataDir, source: { file }, ports: "free", onEvent });
+      cluster = await startLocalCluster({ dataDir, source: { file }, ports: "free", onEvent, ...programs });
     },
     write: (text) => writeFileSync(file, text),
     async letGo() {
@@ -90,6 +93,14 @@ export function createFixture(first: Wanted): Fixture {
       return kept;
     },
   };
+}
+
+/** The operator passes no `RHEA_` variable on, so its stores start through a script that adds the flags. */
+function programsWith(storeFlags: readonly string[], folder: string): { store: string; pd: string } {
+  const store = join(folder, "rhea-store.mjs");
+  const program = JSON.stringify(pathToFileURL(PROGRAMS.store).href);
+  writeFileSync(store, `process.argv.push(...${JSON.stringify(storeFlags)});\nawait import(${program});\n`);
+  return { store, pd: PROGRAMS.pd };
 }
 
 function clusterFile({ stores, operationLimit, regions }: Wanted): string {

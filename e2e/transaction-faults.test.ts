@@ -1,6 +1,6 @@
 /**
  * List appends, bank transfers, consistent reads and a cache, on real processes that are killed while regions split and
- * merge. `RHEA_TRANSACTION_SECONDS` sets the length.
+ * merge, LevelDB compacts and the backup agent runs. `RHEA_TRANSACTION_SECONDS` sets the least length.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -18,7 +18,10 @@ import {
 } from "@rhea/history";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
+import { paddingOf } from "./consistency/padding.js";
+import { startBackupAgent, type BackupAgent } from "./harness/backup-agent.js";
 import { regionsOf, setBoundary } from "./harness/boundaries.js";
+import { DeepCompactions, SMALL_BUFFERS } from "./harness/compactions.js";
 import { freeAddresses, HandCluster } from "./harness/hand-cluster.js";
 import { until } from "./harness/process.js";
 
@@ -31,6 +34,10 @@ const CALLERS = 8;
 /** So many of the callers only make consistent reads. */
 const READERS = 2;
 const COMMITS_BETWEEN_KILLS = 20;
+/** For each element of a list. Every scan of the range reads all of them. */
+const PADDING_BYTES = 1_024;
+/** Each store makes so many compactions below level 1. */
+const COMPACTIONS = 5;
 const WAIT_MS = 120_000;
 
 /**
@@ -56,12 +63,13 @@ describe("transactions on processes that are killed", function () {
   let folder: string;
   let cluster: HandCluster;
   let pd: string[];
+  let agent: BackupAgent | undefined;
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), "rhea-transactions-"));
     writeFileSync(join(folder, "update.mjs"), TRANSACTION_PROCEDURE);
     cluster = new HandCluster(folder, "txn", 1);
-    cluster.storeFlags = ["--procedures", join(folder, "update.mjs")];
+    cluster.storeFlags = ["--procedures", join(folder, "update.mjs"), ...SMALL_BUFFERS];
     const addresses = await freeAddresses(cluster.members.length);
     pd = addresses.slice(0, 1);
     await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
@@ -74,9 +82,12 @@ describe("transactions on processes that are killed", function () {
       WAIT_MS,
     );
     await setBoundary(admin, BOUNDARY, true);
+    const [status = ""] = await freeAddresses(1);
+    agent = await startBackupAgent(pd, join(folder, "archive"), status);
   });
 
   after(async () => {
+    await agent?.stop();
     await cluster.close();
     await cluster.stop(cluster.members, "SIGKILL");
     rmSync(folder, { recursive: true, force: true });
@@ -84,7 +95,9 @@ describe("transactions on processes that are killed", function () {
 
   it("are strictly serializable, keep the bank's total, and leave no key locked", async () => {
     const clock = { monotonicMs: () => performance.now(), wallMs: () => Date.now() };
-    const workload = new TransactionWorkload({ prefixes: PREFIXES, clock, choose: random.int });
+    const padding = (element: number) => paddingOf(String(element), PADDING_BYTES);
+    const workload = new TransactionWorkload({ prefixes: PREFIXES, clock, choose: random.int, paddingOf: padding });
+    const compactions = new DeepCompactions(cluster.part("store"), (store) => cluster.dataDirOf(store));
     const main = { name: "main", client: await cluster.client() };
     // This client resends requests early, and gives up on some whose outcome stays unknown.
     const hasty = await connect({ pd, timeoutMs: 3_000, attemptTimeoutMs: 100 });
@@ -104,6 +117,8 @@ describe("transactions on processes that are killed", function () {
         await sleep(random.int(20));
       }
     });
+    const compacting = compactions.force(main.client, COMPACTIONS, { signal: stop.signal });
+    compacting.catch(() => undefined); // awaited after the faults
     const untilProgress = () => {
       const wanted = counts.crossRegionCommits + COMMITS_BETWEEN_KILLS;
       return until("transactions commit across regions", async () => counts.crossRegionCommits >= wanted, WAIT_MS);
@@ -122,11 +137,14 @@ describe("transactions on processes that are killed", function () {
         if (round % 2 === 0) await untilProgress();
         await cluster.start(victims);
       }
+      await compacting;
+      await agent?.untilArchived();
       await untilProgress();
     } finally {
-      console.log(`    ${JSON.stringify({ ...counts, cacheSamples: workload.cacheSamples, outcomes })}`);
+      const { cacheSamples } = workload;
+      console.log(`    ${JSON.stringify({ ...counts, cacheSamples, compactions: compactions.counts(), outcomes })}`);
       stop.abort();
-      await Promise.all(callers).finally(() => hasty.close());
+      await Promise.all([...callers, compacting]).finally(() => hasty.close());
     }
     await until("every key is readable", () => succeeds(workload.readBack(main)), WAIT_MS);
     assert.equal(workload.check(), undefined);

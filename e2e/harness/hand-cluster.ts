@@ -45,9 +45,17 @@ export class HandCluster {
     return [...this.#pds, ...this.#stores];
   }
 
+  get pdAddresses(): string[] {
+    return this.#pds.map((name) => this.#addresses[name] ?? "");
+  }
+
   /** Members of one kind, or all. */
   part(kind: "pd" | "store" | "all"): readonly string[] {
     return kind === "all" ? this.members : this.members.filter((member) => member.startsWith(kind));
+  }
+
+  dataDirOf(member: string): string {
+    return join(this.#folder, this.#name, member);
   }
 
   /** Starts members; those that are not told another address come back at their last one. */
@@ -78,8 +86,7 @@ export class HandCluster {
 
   /** The one client of this cluster, for as long as it keeps its addresses. */
   async client(): Promise<RheaClient> {
-    const pd = this.#pds.map((name) => this.#addresses[name] ?? "");
-    return (this.#client ??= await connect({ pd, timeoutMs: 30_000 }));
+    return (this.#client ??= await connect({ pd: this.pdAddresses, timeoutMs: 30_000 }));
   }
 
   async write(count: number): Promise<void> {
@@ -149,9 +156,9 @@ export class HandCluster {
   }
 
   #launch(member: string): Running {
-    const pds = this.#pds.map((name) => this.#addresses[name] ?? "");
+    const pds = this.pdAddresses;
     const common = [
-      ...["--name", `${this.#name}-${member}`, "--data-dir", join(this.#folder, this.#name, member)],
+      ...["--name", `${this.#name}-${member}`, "--data-dir", this.dataDirOf(member)],
       ...["--address", this.#addresses[member] ?? "", "--status-address", "127.0.0.1:0", "--log-level", "warn"],
       ...(this.flags[member] ?? []),
     ];

@@ -62,6 +62,8 @@ interface Options {
   readonly clock: Clock;
   /** Returns a whole number in [0, bound). */
   readonly choose: (bound: number) => number;
+  /** Text to store after a list's element, to make values large. It has no comma and begins with no digit. */
+  readonly paddingOf?: (element: number) => string;
 }
 
 interface Caller {
@@ -76,12 +78,16 @@ interface CallReport {
   readonly outcome: string;
 }
 
+/** Without their padding. */
+const elementsOf = (list: string | undefined): number[] =>
+  list ? list.split(",").map((element) => Number.parseInt(element)) : [];
+
 function listsOf(keys: readonly string[], values: Values): Lists {
-  return Object.fromEntries(keys.map((key, i) => [key, values[i] ? values[i].split(",").map(Number) : []]));
+  return Object.fromEntries(keys.map((key, i) => [key, elementsOf(values[i])]));
 }
 
-const appended = (list: string | undefined, element: number): string =>
-  list === undefined ? String(element) : `${list},${element}`;
+const appended = (list: string | undefined, element: string): string =>
+  list === undefined ? element : `${list},${element}`;
 
 export class TransactionWorkload {
   /** How many states of caches have been recorded. */
@@ -137,7 +143,7 @@ export class TransactionWorkload {
       const rows = rowsOf(state.cache.entries());
       for (const [key, list] of state.rows)
         if (this.#listKeys.has(key) && rows.get(key)?.startsWith(list) !== true)
-          this.#anomaly ??= `a cache went back from [${list}] to [${rows.get(key) ?? ""}] in ${key}`;
+          this.#anomaly ??= `a cache went back from [${elementsOf(list).join()}] to [${elementsOf(rows.get(key)).join()}] in ${key}`;
       state.rows = rows;
       const id = this.#invokeRead(`${name}'s cache`);
       this.#intervals.set(id, { from, to: id });
@@ -178,9 +184,7 @@ export class TransactionWorkload {
    */
   checkSnapshot(rows: ReadonlyMap<string, string>): string | undefined {
     for (const { op } of this.#history.operations()) {
-      const present = Object.entries(op.appends).map(([key, element]) =>
-        (rows.get(key) ?? "").split(",").includes(String(element)),
-      );
+      const present = Object.entries(op.appends).map(([key, element]) => elementsOf(rows.get(key)).includes(element));
       if (new Set(present).size > 1) return `only some of the appends ${JSON.stringify(op.appends)} are present`;
     }
     return this.#checkBalances(this.#accounts.map((key) => rows.get(key)));
@@ -230,9 +234,7 @@ export class TransactionWorkload {
       case "snapshot":
         return this.#readSnapshot(caller, keys).then(() => true);
       case "merge":
-        return this.#record(caller, { writes: keys }, (element) =>
-          client.merge(key, String(element), {}).then(() => []),
-        );
+        return this.#record(caller, { writes: keys }, (element) => client.merge(key, element, {}).then(() => []));
       case "executeAppend":
         return this.#record(caller, { gets: keys, writes: keys }, (element) => execute(client, keys, { element }));
       case "interactiveAppend":
@@ -390,12 +392,12 @@ export class TransactionWorkload {
   async #record(
     { name }: Caller,
     { gets = [], writes = [], checks = {} }: { gets?: readonly string[]; writes?: readonly string[]; checks?: Lists },
-    send: (element: number) => Promise<Values | undefined>,
+    send: (element: string) => Promise<Values | undefined>,
   ): Promise<boolean> {
     const element = writes.length > 0 ? ++this.#lastElement : 0;
     const id = this.#history.invoke(name, { appends: Object.fromEntries(writes.map((key) => [key, element])), checks });
     try {
-      const values = await send(element);
+      const values = await send(`${element}${this.#options.paddingOf?.(element) ?? ""}`);
       this.#history.complete(id, values === undefined ? "checkFailed" : listsOf(gets, values));
       return values !== undefined;
     } catch (error) {

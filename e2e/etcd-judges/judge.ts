@@ -42,12 +42,13 @@ export function reportOf(judge: Judge): string {
  * failure its folder stays.
  */
 export async function withCluster(
-  { stores, spare = 0, canCut = false, firstProgram = PROGRAMS.store }: Shape,
+  { stores, spare = 0, canCut = false, firstProgram = PROGRAMS.store, storeFlags = [] }: Shape,
   use: (cluster: KeyspaceCluster) => Promise<void>,
 ): Promise<void> {
   const cluster = new KeyspaceCluster({ canCut });
   const failedBefore = total.failed;
   try {
+    cluster.useStoreFlags(storeFlags);
     cluster.useStoreProgram(firstProgram);
     await cluster.open(stores, spare);
     cluster.useStoreProgram(PROGRAMS.store);
@@ -65,6 +66,7 @@ interface Shape {
   readonly stores: number;
   readonly spare?: number;
   readonly canCut?: boolean;
+  readonly storeFlags?: readonly string[];
   /** What the first stores run until they restart. */
   readonly firstProgram?: string | undefined;
 }

@@ -1,15 +1,22 @@
-/** Runs the traffic and model of etcd's robustness tests on a keyspace under faults. */
+/**
+ * Runs the traffic and model of etcd's robustness tests on a keyspace under faults, with padded values, while LevelDB
+ * compacts and the backup agent runs.
+ */
 import { randomInt } from "node:crypto";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { DeepCompactions, SMALL_BUFFERS } from "../harness/compactions.js";
 import type { KeyspaceCluster } from "../harness/keyspace-cluster.js";
 import { until } from "../harness/process.js";
 import { serveKeyspace } from "../harness/proxy.js";
-import { hear, withCluster, withCommand } from "./judge.js";
+import { hear, say, withCluster, withCommand } from "./judge.js";
 
 /** Several election timeouts: the others go on without the victim, and it has to catch up. */
 const AWAY_MS = 2_500;
 const BETWEEN_MS = 1_000;
+const PADDING_BYTES = 4_096;
+/** Compactions below level 1 during a run. Each takes the next of that level's five or six tables. */
+const COMPACTIONS = 6;
 
 const anyOf = (stores: readonly string[]): string => stores[randomInt(stores.length)] ?? "";
 
@@ -74,9 +81,20 @@ export function planRuns(count: number): Run[] {
 
 async function judgeRun(cluster: KeyspaceCluster, name: string, { stores, traffic, fault }: Run): Promise<void> {
   const keyspace = await cluster.create(name);
-  const endpoints = await Promise.all(
-    cluster.stores.map((store) => serveKeyspace(name, () => [cluster.endpointOf(store)])),
-  );
+  const compactions = new DeepCompactions(cluster.stores, (store) => cluster.dataDirOf(store));
+  // With four stores, one voter may have no replica of the ballast.
+  const isEnough = async (done: readonly string[]) =>
+    done.length >= 2 && (await cluster.placementOf(name)).voters.filter((voter) => done.includes(voter)).length >= 2;
+  const stop = new AbortController();
+  const client = await cluster.client();
+  let compacting: Promise<void> | undefined;
+  // The ballast begins with the traffic's first connection, because the judge may have to be built first.
+  const onConnection = (store: string) => {
+    compacting ??= compactions.force(client, COMPACTIONS, { isEnough, signal: stop.signal });
+    compacting.catch(() => undefined); // awaited after the faults
+    return [cluster.endpointOf(store)];
+  };
+  const endpoints = await Promise.all(cluster.stores.map((store) => serveKeyspace(name, () => onConnection(store))));
   // First the leader, then any other store.
   const hurt = async (_word: string, socket: Socket) => {
     await FAULTS[fault](cluster, (await cluster.placementOf(name)).leader, name);
@@ -84,25 +102,35 @@ async function judgeRun(cluster: KeyspaceCluster, name: string, { stores, traffi
     const { leader } = await cluster.placementOf(name);
     const other = anyOf(cluster.stores.filter((store) => store !== leader));
     await FAULTS[fault](cluster, other, name);
+    await compacting; // the traffic goes on until this command ends
     socket.end(`${fault}: the leader, then ${other}\n`);
   };
   try {
     await withCommand(hurt, (command) => {
-      const args = ["--traffic", traffic, "--hurt", command, endpoints.map(({ address }) => address).join()];
+      const addresses = endpoints.map(({ address }) => address).join();
+      const args = ["--traffic", traffic, "--pad", String(PADDING_BYTES), "--hurt", command, addresses];
       const title = `${name}: traffic ${traffic}, ${stores} stores, ${fault}`;
       return hear(cluster, { judge: "etcd-robustness", title, args });
     });
   } finally {
+    stop.abort();
     for (const endpoint of endpoints) endpoint.close();
   }
+  say(`    compactions below level 1: ${JSON.stringify(compactions.counts())}`);
   await (await cluster.admin()).keyspaces.delete(keyspace);
 }
 
 export async function judgeRobustness(runs: readonly Run[]): Promise<void> {
   let count = 0;
   for (const stores of new Set(runs.map((run) => run.stores))) {
-    await withCluster({ stores, canCut: true }, async (cluster) => {
-      for (const run of runs) if (run.stores === stores) await judgeRun(cluster, `run-${++count}`, run);
+    await withCluster({ stores, canCut: true, storeFlags: SMALL_BUFFERS }, async (cluster) => {
+      const agent = await cluster.startBackupAgent();
+      try {
+        for (const run of runs) if (run.stores === stores) await judgeRun(cluster, `run-${++count}`, run);
+        await agent.untilArchived();
+      } finally {
+        await agent.stop();
+      }
     });
   }
 }

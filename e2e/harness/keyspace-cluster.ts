@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { Admin, RheaClient } from "@rhea/client";
 import { pickPort } from "@rhea/operator/env-node";
 import { PeerRole, keyspaceRange, type KeyspaceInfo, type KeyspaceSettingsInit, type StoreInfo } from "@rhea/proto";
+import { startBackupAgent, type BackupAgent } from "./backup-agent.js";
 import { HandCluster } from "./hand-cluster.js";
 import { Network } from "./network.js";
 import { until } from "./process.js";
@@ -72,6 +73,15 @@ export class KeyspaceCluster {
     return this.#ports.get(member)?.status ?? assert.fail(`there is no ${member}`);
   }
 
+  dataDirOf(member: string): string {
+    return this.#hand.dataDirOf(member);
+  }
+
+  /** Archives into {@link folder} until it is stopped. */
+  async startBackupAgent(): Promise<BackupAgent> {
+    return startBackupAgent(this.#hand.pdAddresses, join(this.folder, "archive"), await freeAddress());
+  }
+
   client(): Promise<RheaClient> {
     return this.#hand.client();
   }
@@ -83,6 +93,11 @@ export class KeyspaceCluster {
   /** For the stores that start from now on. */
   useStoreProgram(program: string): void {
     this.#hand.storeProgram = program;
+  }
+
+  /** For the stores that start from now on. */
+  useStoreFlags(flags: readonly string[]): void {
+    this.#hand.storeFlags = flags;
   }
 
   /** For the members that start from now on. */

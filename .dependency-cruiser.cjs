@@ -115,6 +115,20 @@ module.exports = {
       to: { path: "^operator/" },
     },
     {
+      name: "leveldb-through-database",
+      comment: "LevelDB returns stale rows unless it is used through Database (docs/internals/storage-engine.md).",
+      severity: "error",
+      from: {
+        path: "^[^/]+/src/",
+        pathNot: [
+          "^store/src/env-node/(?:leveldb/(?:database|iterator)|stopped-store)\\.ts$",
+          "\\.test\\.ts$",
+          "/testing/",
+        ],
+      },
+      to: { path: "node_modules/classic-level/" },
+    },
+    {
       name: "no-cycles",
       comment:
         "Files do not import each other in a circle, not even for types: move what both need, or name what the lower one needs in an interface.",

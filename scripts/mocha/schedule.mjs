@@ -12,7 +12,13 @@ import { availableParallelism } from "node:os";
 const IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec env -u NODE_EXTRA_CA_CERTS "$@"', "-"];
 
 /** These install packages, so they need the machine's network. */
-const NEEDS_REGISTRY = ["e2e/install.test.ts", "e2e/packages.test.ts", "e2e/release.test.ts", "e2e/upgrade.test.ts"];
+const NEEDS_REGISTRY = [
+  "e2e/install.test.ts",
+  "e2e/large-data.test.ts",
+  "e2e/packages.test.ts",
+  "e2e/release.test.ts",
+  "e2e/upgrade.test.ts",
+];
 /** These assert response times, so nothing runs beside them. */
 const EXCLUSIVE = ["e2e/abuse/limits.test.ts"];
 

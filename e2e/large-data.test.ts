@@ -1,0 +1,189 @@
+/**
+ * Right answers on more data than LevelDB's buffers hold, with default settings. `RHEA_LARGE_MB` sets the size of the
+ * first test. The second needs the repository's history.
+ */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { startLocalCluster } from "@rhea/operator/env-node";
+import { PROGRAMS, killAll, launch, run, until } from "./harness/process.js";
+
+const ROOT = fileURLToPath(new URL("..", import.meta.url));
+/** The last release whose LevelDB compacted beside snapshots. */
+const FAULTY_RELEASE = "0f97fa44";
+const LONG_MS = 1_800_000;
+const VALUE_BYTES = 16 << 10;
+const CONCURRENCY = 64;
+const NOISE = randomBytes(1 << 20);
+
+/** Spreads consecutive numbers over the key space. */
+const keyOf = (index: number): string => `doc/${(Math.imul(index, 0x9e3779b1) >>> 0).toString(16).padStart(8, "0")}`;
+
+/** Incompressible, and different for each key and version. */
+function valueOf(key: string, version: number): Buffer {
+  const at = createHash("md5").update(`${key} ${version}`).digest().readUInt32LE() % (NOISE.length - VALUE_BYTES);
+  return Buffer.concat([Buffer.from(`${key} ${version} `), NOISE.subarray(at, at + VALUE_BYTES)]);
+}
+
+async function forEach<T>(items: readonly T[], work: (item: T, at: number) => Promise<unknown>): Promise<void> {
+  const queue = items.entries();
+  const worker = async () => {
+    for (const [at, item] of queue) await work(item, at);
+  };
+  await Promise.all(Array.from({ length: CONCURRENCY }, worker));
+}
+
+/** The version of each key. */
+type Versions = Map<string, number>;
+
+function assertValue(key: string, value: Uint8Array | undefined, versions: Versions): void {
+  const version = versions.get(key);
+  const isRight = version === undefined ? value === undefined : value && valueOf(key, version).equals(value);
+  assert.ok(
+    isRight,
+    `${key} should have version ${version}, but is ${value && Buffer.from(value).subarray(0, 15).toString()}`,
+  );
+}
+
+const assertGets = (kv: RheaClient, keys: readonly string[], versions: Versions) =>
+  forEach(keys, async (key) => assertValue(key, await kv.get(key), versions));
+
+describe("large data", function () {
+  this.timeout(2 * LONG_MS);
+  let folder: string;
+  const cleanups: (() => unknown)[] = [];
+  beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "rhea-large-"))));
+  afterEach(async () => {
+    await killAll();
+    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  async function startCluster(name: string, start = startLocalCluster) {
+    const source = { file: join(ROOT, "examples/rheacluster.yaml") };
+    const cluster = await start({ dataDir: join(folder, name), source, ports: "free" });
+    cleanups.push(() => cluster.stop());
+    const { pd } = await cluster.ready(180_000);
+    const kv = await connect({ pd, timeoutMs: 120_000 });
+    cleanups.push(() => kv.close());
+    const flags = ["--pd", pd.join(), "--timeout", "10m"];
+    const rheactl = async (...args: string[]) => {
+      const { code, out, err } = await run(PROGRAMS.rheactl, [...flags, ...args], { timeoutMs: LONG_MS });
+      assert.equal(code, 0, out + err);
+      return out;
+    };
+    return { cluster, kv, flags, rheactl };
+  }
+
+  /** Starts an export that keeps its snapshot until the returned function reads and checks its output. */
+  async function startExport(flags: readonly string[], versions: Versions): Promise<() => Promise<void>> {
+    const expected = new Map(versions);
+    const child = spawn(process.execPath, [PROGRAMS.rheactl, ...flags, "export"], {
+      stdio: ["ignore", "pipe", "inherit"],
+      env: { ...process.env, RHEA_CACHE_DIR: "" },
+    });
+    cleanups.push(() => child.kill("SIGKILL"));
+    const ended = once(child, "exit");
+    await once(child.stdout, "readable");
+    return async () => {
+      for await (const line of createInterface(child.stdout)) {
+        const { key, valueBase64 } = JSON.parse(line) as { key?: string; valueBase64?: string };
+        if (key === undefined) continue;
+        assertValue(key, Buffer.from(valueBase64 ?? "", "base64"), expected);
+        expected.delete(key);
+      }
+      assert.deepEqual([(await ended)[0], expected.size], [0, 0]);
+    };
+  }
+
+  it("reads every key right beside continuous backup and exports, and restores the same @long", async () => {
+    const count = Math.ceil((Number(process.env["RHEA_LARGE_MB"] ?? 1_024) * 2 ** 20) / VALUE_BYTES);
+    const keys = Array.from({ length: count }, (_, index) => keyOf(index));
+    const { cluster, kv, flags, rheactl } = await startCluster("source");
+    const backups = join(folder, "backups");
+    const agent = launch(PROGRAMS.rheactl, [...flags, "backup", "run", "--to", backups]);
+    const versions: Versions = new Map();
+    /** Also reads a key that the same pass wrote a while ago. */
+    const write = (some: readonly string[], version: number | undefined) =>
+      forEach(some, async (key, at) => {
+        await (version === undefined ? kv.delete(key) : kv.put(key, valueOf(key, version)));
+        if (version === undefined) versions.delete(key);
+        else versions.set(key, version);
+        const earlier = some[at >> 1] ?? key;
+        if (versions.get(earlier) === version) assertValue(earlier, await kv.get(earlier), versions);
+      });
+
+    await write(keys.slice(0, count >> 3), 1);
+    const checkEarlyExport = await startExport(flags, versions);
+    await write(keys, 2);
+    await assertGets(kv, keys, versions);
+    const checkFullExport = await startExport(flags, versions);
+    await write(keys.slice(0, count >> 1), 3);
+    await write(keys.slice(count >> 2, 3 * (count >> 2)), undefined);
+    await assertGets(kv, keys, versions);
+    await checkEarlyExport();
+    await checkFullExport();
+    await assertGets(kv, keys, versions);
+    await rheactl("verify");
+
+    const writtenMs = Date.now();
+    const hasLastPoint = async () => {
+      const chains = JSON.parse(await rheactl("-o", "json", "backup", "list", "--from", backups)) as {
+        latestTime: string;
+      }[];
+      return chains.some(({ latestTime }) => Date.parse(latestTime) > writtenMs);
+    };
+    await kv.put("~end", "");
+    await until("the backup has every write", hasLastPoint, LONG_MS);
+    await agent.stop("SIGTERM");
+    await cluster.stop();
+    const target = await startCluster("target");
+    await target.rheactl("restore", "--from", backups, "--yes");
+    await assertGets(target.kv, keys, versions);
+    assert.equal((await target.kv.scan({ prefix: "doc/", returnValue: false })).length, versions.size);
+  });
+
+  it("is right after an upgrade of data on which the last release has returned stale values @long", async () => {
+    const checkout = join(folder, "release");
+    const built = await run(join(ROOT, "images/check-out.mjs"), [FAULTY_RELEASE, checkout], { timeoutMs: LONG_MS });
+    assert.equal(built.code, 0, built.err);
+    const entry = pathToFileURL(join(checkout, "operator/dist/platforms/process/index.js")).href;
+    const release = (await import(entry)) as { startLocalCluster: typeof startLocalCluster };
+    const old = await startCluster("data", release.startLocalCluster);
+    await old.kv.put("report", "");
+    const snapshot = await old.kv.snapshot({ prefix: "report", maxAgeMs: Infinity });
+    const versions: Versions = new Map();
+    // Only drafts have a TTL, so that a stale key shows without fetching every value.
+    for (let isStale = false; !isStale;) {
+      assert.ok(versions.size < 40_000, "the release has returned no stale value");
+      await forEach(
+        Array.from({ length: 300 }, (_, at) => keyOf(versions.size + at)),
+        async (key) => {
+          await old.kv.put(key, "draft", { ttlMs: 2 * LONG_MS });
+          await old.kv.put(key, valueOf(key, 1));
+          versions.set(key, 1);
+        },
+      );
+      isStale = (await Promise.all([...versions.keys()].map((key) => old.kv.ttl(key)))).some(Number.isFinite);
+    }
+    await snapshot.close();
+    await old.cluster.stop();
+
+    const { kv, rheactl } = await startCluster("data");
+    await assertGets(kv, [...versions.keys()], versions);
+    const logs = () =>
+      [0, 1, 2].map((n) => readFileSync(join(folder, "data", "logs", `demo-store-${n}.log`), "utf8")).join("");
+    assert.match(logs(), /checked its data for stale rows.*repairedKeys\W+[1-9]/);
+    const isCompared = async () => /after the upgrade.*divergentRegions\W+0.*regionsLeft\W+0/.test(logs());
+    await until("the stores compare their replicas", isCompared, LONG_MS);
+    await rheactl("verify");
+  });
+});

@@ -24,8 +24,8 @@ const OPENING_GRACE_MS = 1_800_000;
 export type StoreHealth =
   /** Running, and PD has had a heartbeat since it started. */
   | { readonly kind: "live" }
-  /** Running, with no heartbeat yet. */
-  | { readonly kind: "starting" }
+  /** Running, with no heartbeat yet. `isSlow`: it has been opening its data for longer than a start usually takes. */
+  | { readonly kind: "starting"; readonly isSlow?: true }
   /** Unresponsive: running, but its heartbeats do not reach PD. The CRD status calls this Silent. */
   | { readonly kind: "silent"; readonly why: string }
   /** Created, but unable to start. A pending store is never replaced. */
@@ -138,7 +138,7 @@ function isConnectedToPd({ record, pd }: ClassifiedStore): boolean {
 /** Whether the store's health should change by itself within seconds, so that decisions should wait. */
 export function isTransient({ health, record }: ClassifiedStore): boolean {
   const { process } = record;
-  if (health.kind === "starting") return true;
+  if (health.kind === "starting") return health.isSlow !== true;
   if (hostLossOf(record) !== undefined) return false;
   if (health.kind === "pending") return process.kind === "pending" && process.cause === "starting";
   if (health.kind !== "down" || process.kind === "stopping") return health.kind === "down";
@@ -241,9 +241,10 @@ function classifyStore(
   if (pd === undefined || view === undefined) return { kind: "starting" };
   const hasHeartbeatSinceStart = now - heartbeatAgeMs >= process.sinceMs;
   if (!hasHeartbeatSinceStart) {
+    if (now - process.sinceMs < START_GRACE_MS) return { kind: "starting" };
     const isOpeningData = process.isReady === false && process.outdated === undefined && !hostLossOf(record);
-    const graceMs = isOpeningData ? OPENING_GRACE_MS : START_GRACE_MS;
-    return now - process.sinceMs < graceMs ? { kind: "starting" } : unresponsive(record);
+    if (isOpeningData && now - process.sinceMs < OPENING_GRACE_MS) return { kind: "starting", isSlow: true };
+    return unresponsive(record);
   }
   return pd.state === "up" ? { kind: "live" } : unresponsive(record);
 }

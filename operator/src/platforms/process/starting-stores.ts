@@ -5,8 +5,9 @@ import { localAddress } from "./ports.js";
 import type { StoreEntry } from "./state-file.js";
 
 const TIMEOUT_MS = 800;
+const OPENING_DATA = /^starting: \w+ its (?:data|log)/;
 
-/** Marks a store as not ready if PD has long waited for its first heartbeat, and the store says that it is starting. */
+/** Marks a store as not ready if PD has long waited for its first heartbeat, and the store is opening its data. */
 export async function withReadiness(
   process: ProcessState,
   { name, statusPort }: Pick<StoreEntry, "name" | "statusPort">,
@@ -20,7 +21,7 @@ export async function withReadiness(
     const response = await fetch(`http://${localAddress(statusPort)}/readyz`, {
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
-    return (await response.text()).startsWith("starting") ? { ...process, isReady: false } : process;
+    return OPENING_DATA.test(await response.text()) ? { ...process, isReady: false } : process;
   } catch {
     return process; // it does not answer, so the plan takes it for unresponsive
   }

@@ -21,7 +21,6 @@ import { Findings, reasonOf } from "../inspect/findings.js";
 import { readRegions, type LoggedGroup } from "../inspect/stopped-regions.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
 import { openLevelKv } from "./leveldb-engine.js";
-import { SPILL_DIRECTORY } from "./leveldb/spill.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
 /** One replica's data in a stopped store. */
@@ -109,10 +108,11 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
   for (const engine of ["leveldb", "memory"]) {
     const directory = resolve(storeDirectory, "data", engine);
     if (!existsSync(directory)) continue;
-    for (const name of readdirSync(directory)) {
+    for (const entry of readdirSync(directory, { withFileTypes: true })) {
+      const { name } = entry;
       // Table files are immutable, so symlinks are enough. If LevelDB deletes a table, it removes only the link.
       if (/\.(ldb|sst)$/.test(name)) symlinkSync(join(directory, name), join(scratch, name));
-      else if (!/^(LOCK|LOG.*)$/.test(name) && name !== SPILL_DIRECTORY)
+      else if (!/^(LOCK|LOG.*)$/.test(name) && !entry.isDirectory())
         copyFileSync(join(directory, name), join(scratch, name));
     }
     const opening =

@@ -6,7 +6,6 @@
  * level holds an older one, which a compaction may leave behind. Any other key is safe: on its way down, its newest
  * version meets and replaces all the others.
  */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readTable, type TableRow, type TableScan } from "./table-reader.js";
 
@@ -27,25 +26,49 @@ export function parseTables(description: string): Table[] {
   return tables;
 }
 
-/** Tables that do not overlap, with the row at which their scan stands. */
-interface Run {
-  readonly rows: Generator<TableRow, undefined>;
+export const tableName = ({ fileNumber }: Table): string => `${String(fileNumber).padStart(6, "0")}.ldb`;
+
+/** A scan of tables that do not overlap. */
+class Run {
+  readonly #rows: Generator<TableRow, undefined>;
   row: TableRow | undefined;
+  /** Whether damaged rows were skipped just before `row`. */
+  followsDamage = false;
+
+  constructor(directory: string, tables: readonly Table[], scan: TableScan) {
+    const onDamaged = (path: string): void => {
+      this.followsDamage = true;
+      scan.onDamaged(path);
+    };
+    this.#rows = (function* (): Generator<TableRow, undefined> {
+      for (const table of tables) yield* readTable(join(directory, tableName(table)), { ...scan, onDamaged });
+    })();
+  }
+
+  advance(): TableRow | undefined {
+    this.followsDamage = false;
+    return (this.row = this.#rows.next().value);
+  }
+
+  close(): void {
+    this.#rows.return(undefined);
+  }
 }
 
 export interface CheckedKey {
   readonly newest: TableRow;
+  /** False also if a damaged block may hold a newer version. */
   readonly isMisplaced: boolean;
 }
 
 /** Merges all tables, and yields every key in order. Blocking. The tables must not be deleted meanwhile. */
 export function* checkKeys(directory: string, tables: readonly Table[], scan: TableScan): Generator<CheckedKey, void> {
-  const runs = inLookupOrder(tables).map((run): Run => ({ rows: readRun(directory, run, scan), row: undefined }));
+  const runs = inLookupOrder(tables).map((run) => new Run(directory, run, scan));
   try {
-    for (const run of runs) run.row = run.rows.next().value;
+    for (const run of runs) run.advance();
     for (let first = lowestRow(runs); first !== undefined; first = lowestRow(runs)) yield passKey(runs, first);
   } finally {
-    for (const { rows } of runs) rows.return(undefined);
+    for (const run of runs) run.close();
   }
 }
 
@@ -53,13 +76,6 @@ function inLookupOrder(tables: readonly Table[]): (readonly Table[])[] {
   const overlapping = tables.filter(({ level }) => level === 0).sort((a, b) => b.fileNumber - a.fileNumber);
   const deeper = [...new Set(tables.map(({ level }) => level))].filter((level) => level > 0);
   return [...overlapping.map((table) => [table]), ...deeper.map((one) => tables.filter(({ level }) => level === one))];
-}
-
-function* readRun(directory: string, tables: readonly Table[], scan: TableScan): Generator<TableRow, undefined> {
-  for (const { fileNumber } of tables) {
-    const path = join(directory, String(fileNumber).padStart(6, "0"));
-    yield* readTable(existsSync(`${path}.sst`) ? `${path}.sst` : `${path}.ldb`, scan);
-  }
 }
 
 /** The version that a get would find of the lowest key that is left. */
@@ -73,12 +89,14 @@ function lowestRow(runs: readonly Run[]): TableRow | undefined {
 function passKey(runs: readonly Run[], first: TableRow): CheckedKey {
   let newest = first;
   let spansTables = false;
+  let isUncertain = false;
   for (const run of runs) {
+    isUncertain ||= run.followsDamage;
     const isFirstRun = run.row === first;
-    for (let { row } = run; row?.key === first.key; row = run.row = run.rows.next().value) {
+    for (let { row } = run; row?.key === first.key; row = run.advance()) {
       if (row.sequence > newest.sequence) newest = row;
       if (isFirstRun && row.table !== first.table) spansTables = true;
     }
   }
-  return { newest, isMisplaced: newest !== first || spansTables };
+  return { newest, isMisplaced: !isUncertain && (newest !== first || spansTables) };
 }

@@ -81,6 +81,33 @@ describe("repairing a LevelDB of release 0.1.0", () => {
     assert.deepEqual([values, repairedKeys], [["old", ...RIGHT.slice(1)], 3]);
   });
 
+  it("still knows the newest versions after a kill, when a compaction has brought a deleted key back", async () => {
+    const killed = inFolder("killed");
+    const onRepair = ({ doneRatio }: RepairProgress) =>
+      doneRatio < 1 && cpSync(directory(), killed, { recursive: true });
+    await (await openLevelKv({ directory: directory(), onRepair })).close();
+    // As if the killed process itself had made this compaction.
+    const level = await openUnguarded(killed);
+    await level.compactRange("i1", "i1");
+    assert.deepEqual(await level.values({ gte: FAULTY_KEYS.splitDeleted, lt: "k" }).all(), ["old"]);
+    await level.close();
+    writeFileSync(join(killed, "CHECKED"), `${readFileSync(join(killed, "CURRENT"), "latin1")}>a1`);
+    assert.deepEqual((await openOnce(killed)).values, RIGHT);
+    assert.ok(!readdirSync(killed).includes("repair"));
+  });
+
+  it("does not take an old version for the newest because of a flipped bit", async () => {
+    for (const name of readdirSync(directory()).filter((one) => one.endsWith(".ldb"))) {
+      const bytes = readFileSync(join(directory(), name));
+      const isOfOld = bytes.subarray(0, 7_000).includes(FAULTY_KEYS.splitOverwritten);
+      // The two bytes before the value are in its sequence number.
+      if (isOfOld)
+        writeFileSync(join(directory(), name), bytes.fill(1, bytes.indexOf("old") - 2, bytes.indexOf("old") - 1));
+    }
+    const { values, reports } = await openOnce();
+    assert.deepEqual([values, reports.at(-1)?.damagedTables.length], [RIGHT, 1]);
+  });
+
   it("names a damaged table, and repairs the others", async () => {
     const tables = readdirSync(directory()).filter((name) => name.endsWith(".ldb"));
     const path = tables.map((name) => join(directory(), name)).find((one) => readFileSync(one).includes("h0")) ?? "";

@@ -5,14 +5,15 @@
  * The repair changes no key's latest value and needs no copy of the data, so it can be interrupted at any step, and
  * the next start continues it. Compacting would not do instead: it can drop a tombstone and keep the value below it.
  */
+import { basename, join } from "node:path";
 import { fromLatin1, replaceFile } from "@rhea/common";
 import { nodeClock, nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { createYielder } from "../../base/time-slices.js";
-import type { KvIterator } from "../../kv/engine.js";
 import { Database, type Tuning } from "./database.js";
 import { openError } from "./errors.js";
 import { readIfPresent } from "./files.js";
-import { checkKeys, parseTables, type Table } from "./misplaced-rows.js";
+import { checkKeys } from "./misplaced-rows.js";
+import { openRepairSource } from "./repair-source.js";
 import type { TableRow } from "./table-reader.js";
 
 /**
@@ -30,7 +31,7 @@ export interface RepairProgress {
   readonly tableBytes: number;
   /** The keys that this process has written again. */
   readonly repairedKeys: number;
-  /** The paths of tables with blocks that could not be decoded, and were skipped. */
+  /** The paths of tables with damaged blocks, whose keys were skipped. */
   readonly damagedTables: readonly string[];
 }
 
@@ -43,7 +44,7 @@ export async function openRepaired(directory: string, tuning: Tuning, onRepair?:
   try {
     const fromKey = await firstUncheckedKey(directory);
     database = await Database.open(directory, tuning);
-    // Nothing may be awaited in between, because LevelDB may have begun a compaction.
+    // At once, because opening can start a compaction.
     if (fromKey !== undefined) await repair(database, fromKey, onRepair);
     await writeMarker(directory, "");
     return database;
@@ -66,20 +67,11 @@ async function writeMarker(directory: string, suffix: string): Promise<void> {
   await replaceFile(nodeDisk, directory, MARKER, fromLatin1(current + suffix));
 }
 
-/** Lists the current tables. They stay on disk until `pin` is closed. */
-export function pinTables(database: Database): { readonly tables: Table[]; readonly pin: KvIterator } {
-  for (;;) {
-    const description = database.describeTables();
-    const pin = database.iterate({ start: "", end: "" });
-    if (database.describeTables() === description) return { tables: parseTables(description), pin };
-    void pin.close();
-  }
-}
-
 /** The tables hold all rows, because opening has flushed the log. */
 async function repair(database: Database, fromKey: string, onRepair?: RepairListener): Promise<void> {
   const { directory } = database;
-  const { tables, pin } = pinTables(database);
+  const source = await openRepairSource(database, fromKey !== "");
+  const { tables } = source;
   const tableBytes = tables.reduce((sum, { bytes }) => sum + bytes, 0);
   const damaged = new Set<string>();
   let [passedBytes, keys, repairedKeys, reportedMs] = [0, 0, 0, -Infinity];
@@ -88,11 +80,15 @@ async function repair(database: Database, fromKey: string, onRepair?: RepairList
     onRepair?.({ doneRatio, tableBytes, repairedKeys, damagedTables: [...damaged] });
   };
   const onBlock = (bytes: number): void => void (passedBytes += bytes);
-  const scan = { fromKey, onBlock, onDamaged: (path: string): void => void damaged.add(path) };
+  const scan = {
+    fromKey,
+    onBlock,
+    onDamaged: (path: string): void => void damaged.add(join(directory, basename(path))),
+  };
   const maybeYield = createYielder(nodeClock, nodeScheduler);
   try {
     if (tables.every(({ level }) => level === 0)) return; // no compaction has written any of them
-    for (const { newest, isMisplaced } of checkKeys(directory, tables, scan)) {
+    for (const { newest, isMisplaced } of checkKeys(source.directory, tables, scan)) {
       if (isMisplaced || keys++ % KEYS_PER_CLOCK_CHECK === 0) {
         await maybeYield();
         if (nodeClock.monotonicMs() - reportedMs >= REPORT_MS) {
@@ -106,7 +102,8 @@ async function repair(database: Database, fromKey: string, onRepair?: RepairList
     }
     report(1);
   } finally {
-    await pin.close();
+    // Also after an error, which may be a disk that needs the space.
+    await source.close();
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { ByteCursor } from "./byte-cursor.js";
+import { maskedCrc32c } from "./crc32c.js";
 import { uncompress } from "./snappy.js";
 
 const FOOTER_BYTES = 48;
@@ -31,7 +32,7 @@ export interface TableScan {
   readonly fromKey: string;
   /** A block of this size has been read or skipped. */
   onBlock(bytes: number): void;
-  /** A block, or the rest of the table, cannot be decoded and is skipped. */
+  /** A block, or the rest of the table, is damaged and skipped. */
   onDamaged(path: string): void;
 }
 
@@ -50,10 +51,12 @@ export function* readTable(path: string, scan: TableScan): Generator<TableRow, u
       const [offset, length] = [handle.varint(), handle.varint()];
       scan.onBlock(length);
       if (isSkipped) return [];
-      // A byte after the block says how it is compressed.
-      const stored = read(offset, length + 1);
-      const bytes = stored.subarray(0, -1);
-      return decodeBlock(stored.at(-1) === SNAPPY ? uncompress(bytes) : bytes, path);
+      // A byte after the block says how it is compressed, and a checksum of both follows.
+      const stored = read(offset, length + 5);
+      if (stored.readUInt32LE(length + 1) !== maskedCrc32c(stored, length + 1))
+        throw new RangeError("a checksum differs");
+      const bytes = stored.subarray(0, length);
+      return decodeBlock(stored[length] === SNAPPY ? uncompress(bytes) : bytes, path);
     };
     const unlessDamaged = (decode: () => TableRow[]): TableRow[] => {
       try {

@@ -56,8 +56,8 @@ export function openKillableKv(killSwitch: KillSwitch, open: () => Promise<KvEng
       batch: () => kv.batch(),
       write: (batch) => killSwitch.guard(() => kv.write(batch)),
       iterate: (range) => killable(kv.iterate(range)),
-      snapshot: (range) => {
-        const snapshot = kv.snapshot(range);
+      snapshot: (ranges) => {
+        const snapshot = kv.snapshot(ranges);
         return {
           get: (key) => snapshot.get(key),
           iterate: (range) => killable(snapshot.iterate(range)),

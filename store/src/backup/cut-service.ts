@@ -12,6 +12,7 @@ import type { RestoreGate } from "../base/restore-gate.js";
 import type { Region, RegionContext } from "../region/region.js";
 import { pinRegion, reportLeader, reportReplicas } from "./cut-report.js";
 import { PinnedCut } from "./pinned-cut.js";
+import { rangesToRead } from "./read-blocks.js";
 import { WritePause } from "./write-pause.js";
 
 /** A snapshot keeps overwritten rows on disk, so an agent that is gone or stuck loses it after this time. */
@@ -112,7 +113,8 @@ export class CutService {
     const { hold } = cut;
     hold.end();
     const led = [...this.#regions.values()].filter(({ isLeader, hasLeft }) => isLeader && !hasLeft);
-    cut.pinned = new PinnedCut(env, overlay.pin(), new Map(led.map((region) => [region.regionId, pinRegion(region)])));
+    const pinned = new Map(led.map((region) => [region.regionId, pinRegion(region)]));
+    cut.pinned = new PinnedCut(env, overlay.pin([...pinned.values()].flatMap(rangesToRead)), pinned);
     return {
       boot,
       replicas,

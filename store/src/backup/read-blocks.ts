@@ -26,6 +26,11 @@ export interface PinnedRegion {
   readonly history: KeyHistory;
 }
 
+/** Where the rows of a region that a backup holds lie in the engine. */
+export function rangesToRead({ range }: PinnedRegion): KvRange[] {
+  return NAMESPACES.map((namespace) => namespaceRange(namespace, range.start, range.end));
+}
+
 type Time = Pick<Environment, "clock" | "scheduler">;
 type FullBlocks = AsyncGenerator<RowBlockWriter, void>;
 /** Yields the full blocks and returns the last one, which may be empty. */
@@ -56,7 +61,7 @@ class RegionReader {
     this.#env = env;
     this.#snapshot = snapshot;
     this.#region = region;
-    this.#ranges = NAMESPACES.map((namespace) => namespaceRange(namespace, region.range.start, region.range.end));
+    this.#ranges = rangesToRead(region);
     this.#sliceEndMs = env.clock.monotonicMs() + MIN_SLICE_MS;
   }
 

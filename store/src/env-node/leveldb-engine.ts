@@ -14,6 +14,7 @@ import {
   type KvSnapshot,
   type KvView,
 } from "../kv/engine.js";
+import { ALL_KEYS } from "../kv/range-set.js";
 import { MAX_ROW_CACHE_BYTES, RowCache } from "../kv/row-cache.js";
 import type { ScratchStore } from "../kv/undo/scratch-store.js";
 import { UndoLog } from "../kv/undo/undo-log.js";
@@ -37,6 +38,8 @@ export interface LevelKvOptions {
   readonly tableBytes?: number;
   /** The memory for old rows that open snapshots need, beyond which they go to disk; default 16 MiB. */
   readonly undoBytes?: number;
+  /** Open snapshots expire rather than put old rows on a disk with less free space than this; default 0. */
+  readonly undoMinFreeBytes?: number;
   /** Default true (snappy). */
   readonly compression?: boolean;
   /** Called soon after a memtable flush has started; only on Linux. */
@@ -71,7 +74,12 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   };
   const database = await openRepaired(directory, tuning, options.onRepair);
   try {
-    return new LevelKv(database, options, new RowCache(rowCacheBytes), await prepareSpills(directory));
+    return new LevelKv(
+      database,
+      options,
+      new RowCache(rowCacheBytes),
+      await prepareSpills(directory, options.undoMinFreeBytes ?? 0),
+    );
   } catch (error) {
     await database.close();
     throw openError(directory, error);
@@ -150,8 +158,8 @@ class LevelKv implements KvEngine {
     return this.#database.iterate(range);
   }
 
-  snapshot(range: KeyRange = { start: "", end: "" }): KvSnapshot {
-    return this.#undo.snapshot(range);
+  snapshot(ranges: readonly KeyRange[] = ALL_KEYS): KvSnapshot {
+    return this.#undo.snapshot(ranges);
   }
 
   async clearRange(start: string, end: string): Promise<void> {

@@ -84,6 +84,16 @@ describe("leveldb engine under faults", () => {
     assert.equal(engine.snapshot().get("a")?.toString(), "2");
   });
 
+  it("ends its snapshots rather than take the disk's reserve for them", async () => {
+    await open({ undoBytes: 50_000, undoMinFreeBytes: Number.MAX_SAFE_INTEGER });
+    for (const key of "abc") await put(key, Buffer.alloc(30_000));
+    const snapshot = engine.snapshot();
+    for (const key of "ab") await put(key, Buffer.alloc(1));
+    assert.equal(snapshot.get("a")?.length, 30_000);
+    await put("c", Buffer.alloc(1));
+    assert.throws(() => snapshot.get("a"), { code: "SNAPSHOT_EXPIRED", message: /its disk has \d+ bytes free/ });
+  });
+
   it("removes the old rows that a killed process has left", async () => {
     mkdirSync(join(inFolder("kv"), SPILL_DIRECTORY, "1"), { recursive: true });
     await open();

@@ -10,8 +10,8 @@ import { createRandom, folderPerTest, type SimRandom } from "@rhea/testkit";
 import type { KvEngine, KvIterator, KvRange, KvSnapshot, KvView } from "../kv/engine.js";
 import { openLevelKv } from "./leveldb-engine.js";
 import { Database } from "./leveldb/database.js";
-import { checkKeys } from "./leveldb/misplaced-rows.js";
-import { pinTables } from "./leveldb/repair.js";
+import { checkKeys, parseTables } from "./leveldb/misplaced-rows.js";
+import { pinTables } from "./leveldb/repair-source.js";
 import { SPILL_DIRECTORY } from "./leveldb/spill.js";
 
 type State = ReadonlyMap<string, Buffer>;
@@ -90,7 +90,7 @@ class Model {
     this.seen.deepCompactions += log.match(/Compacted \d+@[1-9]/g)?.length ?? 0;
     const database = await Database.open(this.#directory, {});
     const scan = { fromKey: "", onBlock: () => undefined, onDamaged: (path: string) => assert.fail(path) };
-    const misplaced = [...checkKeys(this.#directory, pinTables(database).tables, scan)].filter(
+    const misplaced = [...checkKeys(this.#directory, parseTables(pinTables(database).listing), scan)].filter(
       (one) => one.isMisplaced,
     );
     await database.close();
@@ -176,7 +176,7 @@ class Model {
 
   #pin(state: State): void {
     const range = this.#range();
-    this.#pins.push({ snapshot: this.#engine.snapshot(range), range, state });
+    this.#pins.push({ snapshot: this.#engine.snapshot([this.#range(ALL, 10), range]), range, state });
   }
 
   async #unpin(): Promise<void> {

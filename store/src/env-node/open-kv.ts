@@ -33,6 +33,8 @@ export async function openStoreKv(
         Math.min(config["leveldb.writeBufferBytes"], Math.max(Math.floor(totalBytes / 64), 65_536)),
       ),
       compression: config["leveldb.compression"],
+      // Snapshots give way before the store refuses writes.
+      undoMinFreeBytes: 1.25 * config["disk.reserveBytes"],
       onFlush,
       onRepair,
     });

@@ -66,10 +66,10 @@ export interface KvEngine {
   /** Scans the state of this moment. */
   iterate(range: KvRange): KvIterator;
   /**
-   * Pins the state of this moment, which includes every resolved write. Only keys in `range` may be read, by default
+   * Pins the state of this moment, which includes every resolved write. Only keys in `ranges` may be read, by default
    * all. Writes to them cost more while the snapshot is open.
    */
-  snapshot(range?: KeyRange): KvSnapshot;
+  snapshot(ranges?: readonly KeyRange[]): KvSnapshot;
   /**
    * Deletes [start, end) in slices, each a batch of its own, so that other work can run in between; durable when
    * resolved.

@@ -3,9 +3,10 @@
  * rewritten as a base (the whole map) once it is mostly dead. A batch counts only when its frame is fsynced, so the
  * guarantees are those of the interface.
  */
-import { createOrderedMap, RheaError, type Disk, type DiskFile, type OrderedMap } from "@rhea/common";
+import { createOrderedMap, RheaError, type Disk, type DiskFile, type KeyRange, type OrderedMap } from "@rhea/common";
 import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot } from "./engine.js";
 import { decodeFrame, encodeFrame, hasFrameAfter, type JournalOperation } from "./journal.js";
+import { ALL_KEYS, RangeSet } from "./range-set.js";
 import { iterateTree } from "./tree-iterator.js";
 
 type Tree = OrderedMap<Buffer>;
@@ -122,9 +123,20 @@ class MemoryKv implements KvEngine {
     return iterateRows(this.#tree.clone(), range);
   }
 
-  snapshot(): KvSnapshot {
-    const tree = this.#tree.clone();
-    return { get: (key) => tree.get(key), iterate: (range) => iterateRows(tree, range), close: async () => undefined };
+  /** It could serve any key, but checks the ranges so that the simulator finds a read that LevelDB could not serve. */
+  snapshot(ranges: readonly KeyRange[] = ALL_KEYS): KvSnapshot {
+    const [tree, keys] = [this.#tree.clone(), new RangeSet(ranges)];
+    return {
+      get: (key) => {
+        keys.require(key);
+        return tree.get(key);
+      },
+      iterate: (range) => {
+        keys.require(range);
+        return iterateRows(tree, range);
+      },
+      close: async () => undefined,
+    };
   }
 
   async clearRange(start: string, end: string): Promise<void> {

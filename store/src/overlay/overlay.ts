@@ -224,9 +224,9 @@ export class Overlay {
     return mergeIterator(this.#sealedLayers(), this.#kv.iterate(range), range);
   }
 
-  /** Reads keys as applied at this moment, until it is closed. */
-  pin(): KvSnapshot {
-    return this.#pinWith(this.#sealedLayers(), this.#kv.snapshot());
+  /** Reads keys of `ranges`, by default all, as applied at this moment, until it is closed. */
+  pin(ranges?: readonly KvRange[]): KvSnapshot {
+    return this.#pinWith(this.#sealedLayers(), this.#kv.snapshot(ranges));
   }
 
   /** Like {@link Overlay.pin}, for one range and a long time: it keeps only the `bytes` of buffered writes in it. */
@@ -236,7 +236,7 @@ export class Overlay {
       for (let at = lowerBound(layer, start); at < layer.size && isInRange(layer.keyAt(at), start, end); at++)
         own.put(layer.keyAt(at), layer.get(layer.keyAt(at)));
     for (const [key, value] of this.#current.entries()) if (isInRange(key, start, end)) own.put(key, value);
-    return { ...this.#pinWith([own], this.#kv.snapshot({ start, end })), bytes: own.bytes };
+    return { ...this.#pinWith([own], this.#kv.snapshot([{ start, end }])), bytes: own.bytes };
   }
 
   #pinWith(layers: readonly Layer[], below: KvSnapshot): KvSnapshot {

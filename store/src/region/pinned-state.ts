@@ -2,7 +2,14 @@
 import { InvariantError } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionRange } from "../format/keys.js";
+import {
+  LOCAL_RANGE,
+  USER_NAMESPACES,
+  applyStateKey,
+  namespaceRange,
+  regionKey,
+  sessionRange,
+} from "../format/keys.js";
 import type { MergeState } from "../format/merge-state.js";
 import { decodeApplyState, decodeRegionRecord, type ApplyState, type Recording } from "../format/region-record.js";
 import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
@@ -48,20 +55,26 @@ interface PinnedRegion {
  * working on the engine itself.
  */
 export async function pinState({ context, regionId }: PinnedRegion): Promise<PinnedState> {
-  const snapshot = context.kv.snapshot();
+  const records = context.kv.snapshot([LOCAL_RANGE]);
   try {
-    const record = snapshot.get(regionKey(regionId));
-    const applied = snapshot.get(applyStateKey(regionId));
-    if (record === undefined || applied === undefined) {
+    const record = records.get(regionKey(regionId));
+    const state = records.get(applyStateKey(regionId));
+    if (record === undefined || state === undefined) {
       throw new InvariantError(`region ${regionId}: no records in the engine after a flush`);
     }
     const { descriptor, confState, recording, bond } = decodeRegionRecord(record);
-    const sessions = sessionRange(regionId);
-    return { descriptor, confState, recording, bond, applied: decodeApplyState(applied), sessions, snapshot };
-  } catch (error) {
-    await snapshot.close();
-    throw error;
+    const applied = decodeApplyState(state);
+    // Nothing was awaited, so both snapshots show the same state.
+    const snapshot = context.kv.snapshot(rangesOf(descriptor));
+    return { descriptor, confState, recording, bond, applied, sessions: sessionRange(regionId), snapshot };
+  } finally {
+    void records.close();
   }
+}
+
+/** The engine's keys that can belong to a region: its rows, and the store's own records. */
+function rangesOf({ start, end }: RegionDescriptor): KvRange[] {
+  return [LOCAL_RANGE, ...USER_NAMESPACES.map((namespace) => namespaceRange(namespace, start, end))];
 }
 
 /** Scans all replicated rows, by namespace and then by key. The caller should yield between slices. */

@@ -34,6 +34,17 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
       assert.deepEqual(read(), ["new", "new"]);
     });
 
+    it("lets a snapshot read only its ranges", async () => {
+      await put({ a: "1", c: "2", e: "3" });
+      const snapshot = engine.snapshot(["ef", "ab", "bd"].map(([start = "", end = ""]) => ({ start, end })));
+      await put({ a: "new", c: "new", e: "new" });
+      assert.deepEqual(await rowsOf(snapshot.iterate({ start: "a", end: "d" })), ["a=1", "c=2"]);
+      assert.equal(snapshot.get("e")?.toString(), "3");
+      assert.throws(() => snapshot.get("d"), /outside its ranges/);
+      assert.throws(() => snapshot.iterate({ start: "c", end: "f" }), /outside its ranges/);
+      await snapshot.close();
+    });
+
     it("applies the operations of a batch in order", async () => {
       const batch = engine.batch();
       batch.put("k", Buffer.from("1"));

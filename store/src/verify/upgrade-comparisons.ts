@@ -93,7 +93,8 @@ export class UpgradeComparisons {
     this.#pauseMs = regionsLeft === 0 ? PAUSE_MS.least : Math.min(2 * this.#pauseMs, PAUSE_MS.most);
     if (due.length === 0) return env.clock.monotonicMs() - this.#startedMs >= WATCH_MS;
     const level = this.#counts.divergentRegions > 0 ? "warn" : "info";
-    env.logger.log(level, "compared the replicas of its regions after the upgrade", { ...this.#counts, regionsLeft });
+    const what = regionsLeft === 0 ? "compared" : "has yet to compare";
+    env.logger.log(level, `${what} the replicas of its regions after the upgrade`, { ...this.#counts, regionsLeft });
     return false;
   }
 

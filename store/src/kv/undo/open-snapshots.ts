@@ -1,7 +1,9 @@
 /** The open snapshots of an engine, indexed for the two questions that every written key raises. */
-import { firstWhere, isInRange, type KeyRange, type RheaError } from "@rhea/common";
+import { firstWhere, type KeyRange, type RheaError } from "@rhea/common";
+import { RangeSet, byStart } from "../range-set.js";
 
-export interface OpenSnapshot extends KeyRange {
+export interface OpenSnapshot {
+  readonly keys: RangeSet;
   /** The number of the last batch that it includes. */
   readonly batch: number;
   /** Set once it can no longer be read. */
@@ -11,10 +13,11 @@ export interface OpenSnapshot extends KeyRange {
 export class OpenSnapshots {
   /** In the order in which they were taken, and so by batch. */
   readonly #all = new Set<OpenSnapshot>();
-  /** Mostly sorted by start, so that sorting again takes linear time. It can hold snapshots that have ended. */
-  #byStart: OpenSnapshot[] = [];
-  /** Built at the first question after a change. `ranges` is the union of the snapshots' ranges, in order. */
-  #index: { readonly batches: readonly number[]; readonly ranges: readonly KeyRange[] } | undefined;
+  /** Mostly sorted, so that sorting again takes linear time. It can hold ranges of snapshots that have ended. */
+  #ranges: (KeyRange & { readonly owner: OpenSnapshot })[] = [];
+  #endedRanges = 0;
+  /** Built at the first question after a change. */
+  #index: { readonly batches: readonly number[]; readonly keys: RangeSet } | undefined;
 
   /** The batch of the oldest snapshot, or Infinity if there is none. */
   get oldestBatch(): number {
@@ -22,9 +25,9 @@ export class OpenSnapshots {
     return Infinity;
   }
 
-  add(snapshot: OpenSnapshot): void {
-    this.#all.add(snapshot);
-    this.#byStart.push(snapshot);
+  add(owner: OpenSnapshot): void {
+    this.#all.add(owner);
+    for (const { start, end } of owner.keys.ranges) this.#ranges.push({ start, end, owner });
     this.#index = undefined;
   }
 
@@ -32,18 +35,17 @@ export class OpenSnapshots {
     if (!this.#all.delete(snapshot)) return;
     snapshot.ended = why;
     this.#index = undefined;
-    if (this.#byStart.length > 2 * this.#all.size) this.#dropEnded();
+    this.#endedRanges += snapshot.keys.ranges.length;
+    if (2 * this.#endedRanges > this.#ranges.length) this.#dropEnded();
   }
 
   endAll(why: RheaError): void {
     for (const snapshot of this.#all) this.end(snapshot, why);
   }
 
-  /** Whether the key is in the range of any snapshot. */
+  /** Whether any snapshot may read the key. */
   covers(key: string): boolean {
-    const { ranges } = (this.#index ??= this.#buildIndex());
-    const range = ranges[firstWhere(ranges, ({ start }) => start > key) - 1];
-    return range !== undefined && isInRange(key, range.start, range.end);
+    return (this.#index ??= this.#buildIndex()).keys.has(key);
   }
 
   /** Whether any snapshot includes batch `from` and not batch `to`. */
@@ -53,18 +55,12 @@ export class OpenSnapshots {
   }
 
   #dropEnded(): void {
-    this.#byStart = this.#byStart.filter(({ ended }) => ended === undefined);
+    this.#ranges = this.#ranges.filter(({ owner }) => owner.ended === undefined);
+    this.#endedRanges = 0;
   }
 
-  #buildIndex(): { batches: number[]; ranges: KeyRange[] } {
+  #buildIndex(): { batches: number[]; keys: RangeSet } {
     this.#dropEnded();
-    this.#byStart.sort((a, b) => (a.start < b.start ? -1 : a.start > b.start ? 1 : 0));
-    const ranges: { start: string; end: string }[] = [];
-    for (const { start, end } of this.#byStart) {
-      const last = ranges.at(-1);
-      if (last === undefined || (last.end !== "" && last.end < start)) ranges.push({ start, end });
-      else if (last.end !== "" && (end === "" || end > last.end)) last.end = end;
-    }
-    return { batches: Array.from(this.#all, ({ batch }) => batch), ranges };
+    return { batches: Array.from(this.#all, ({ batch }) => batch), keys: new RangeSet(this.#ranges.sort(byStart)) };
   }
 }

@@ -3,7 +3,7 @@ import type { KvView } from "../engine.js";
 import { MemoryScratchStore, type ScratchStore } from "./scratch-store.js";
 import { UndoLog } from "./undo-log.js";
 
-const ALL = { start: "", end: "" };
+const ALL = [{ start: "", end: "" }];
 const VALUE_BYTES = 1_000;
 
 /** What the undo log costs. `leveldb-model.test.ts` checks what it reads. */
@@ -40,7 +40,7 @@ describe("undo log", () => {
   it("saves nothing for keys that no snapshot covers", async () => {
     openLog(0);
     await put(1, "a", "c");
-    const snapshots = [log.snapshot({ start: "b", end: "c" }), log.snapshot(ALL)];
+    const snapshots = [log.snapshot([{ start: "b", end: "c" }]), log.snapshot(ALL)];
     await snapshots[1]?.close();
     await put(2, "a", "c");
     assert.deepEqual([oldReads, spills.size], [0, 0]);
@@ -52,7 +52,7 @@ describe("undo log", () => {
     await put(1, "a");
     const snapshots = [];
     for (let round = 0; round < 100; round++) {
-      snapshots.push(log.snapshot({ start: "a", end: "b" }));
+      snapshots.push(log.snapshot([{ start: "a", end: "b" }]));
       await put(1, "other");
     }
     for (let version = 2; version < 10; version++) await put(version, "a", "a");

@@ -7,8 +7,9 @@
  * The rows are kept in segments, each of which is dropped whole once no snapshot is old enough to need it. Segments are
  * in memory up to a limit, and on disk beyond it.
  */
-import { InvariantError, RheaError, coversRange, isInRange, type KeyRange } from "@rhea/common";
+import { RheaError, type KeyRange } from "@rhea/common";
 import type { KvIterator, KvRange, KvSnapshot, KvView } from "../engine.js";
+import { RangeSet } from "../range-set.js";
 import { OpenSnapshots, type OpenSnapshot } from "./open-snapshots.js";
 import { MemoryScratchStore, type ScratchStore } from "./scratch-store.js";
 import { Segment } from "./segment.js";
@@ -47,9 +48,9 @@ export class UndoLog {
     this.#options = options;
   }
 
-  /** Pins a range as of the last batch whose `commit` has resolved. */
-  snapshot(range: KeyRange): KvSnapshot {
-    const snapshot: OpenSnapshot = { start: range.start, end: range.end, batch: this.#batches };
+  /** Pins ranges as of the last batch whose `commit` has resolved. */
+  snapshot(ranges: readonly KeyRange[]): KvSnapshot {
+    const snapshot: OpenSnapshot = { keys: new RangeSet(ranges), batch: this.#batches };
     this.#snapshots.add(snapshot);
     return {
       get: (key) => this.#get(snapshot, key),
@@ -89,7 +90,8 @@ export class UndoLog {
   }
 
   #get(snapshot: OpenSnapshot, key: string): Buffer | undefined {
-    requireReadable(snapshot, isInRange(key, snapshot.start, snapshot.end));
+    requireOpen(snapshot);
+    snapshot.keys.require(key);
     for (const segment of this.#segments) {
       const old = segment.lastBatch > snapshot.batch ? segment.find(key, snapshot.batch) : undefined;
       if (old !== undefined) return old.value;
@@ -98,12 +100,13 @@ export class UndoLog {
   }
 
   #iterate(snapshot: OpenSnapshot, range: KvRange): KvIterator {
-    requireReadable(snapshot, coversRange(snapshot, range.start, range.end));
+    requireOpen(snapshot);
+    snapshot.keys.require(range);
     const rows = this.#segments
       .filter(({ lastBatch }) => lastBatch > snapshot.batch)
       .reduceRight((newer, one) => one.undo(newer, range, snapshot.batch), this.#baseOf(snapshot).iterate(range));
     // The saved rows that it reads are kept only while the snapshot is open.
-    const check = (): void => requireReadable(snapshot, true);
+    const check = (): void => requireOpen(snapshot);
     return { next: (max) => rows.next(max).finally(check), close: () => rows.close() };
   }
 
@@ -168,7 +171,6 @@ export class UndoLog {
   }
 }
 
-function requireReadable({ ended }: OpenSnapshot, isCovered: boolean): void {
+function requireOpen({ ended }: OpenSnapshot): void {
   if (ended !== undefined) throw ended;
-  if (!isCovered) throw new InvariantError("a snapshot was read outside its range");
 }

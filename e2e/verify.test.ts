@@ -20,9 +20,9 @@ interface Finding {
  * Changes one byte of a stored value and makes its checksum right again: as a store that has missed a write would have
  * it.
  */
-function forge(key: string, envelope: Buffer): Buffer {
+function forge(key: string, envelope: Buffer, bits: number): Buffer {
   const forged = Buffer.from(envelope);
-  forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ 1;
+  forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ bits;
   forged.writeUInt32LE(crc32(forged.subarray(5), crc32(Buffer.from(key, "latin1"))), 1);
   return forged;
 }
@@ -37,6 +37,43 @@ describe("replicas that differ", function () {
     return { code, err, findings: JSON.parse(out) as Finding[] };
   };
 
+  /** Each stopped store gets another value. */
+  const forgeOn = async (ordinal: number, key: string) => {
+    const engine = await openLevelKv({
+      directory: join(cluster.dataDir, "stores", `odd-store-${ordinal}`, "data", "leveldb"),
+    });
+    const batch = engine.batch();
+    batch.put(`d${key}`, forge(`d${key}`, engine.get(`d${key}`) ?? Buffer.alloc(0), ordinal));
+    await engine.write(batch);
+    await engine.close();
+  };
+
+  it("keep the chosen value when no majority agrees, by the steps of the runbook", async () => {
+    await (await cluster.start()).put("k", "right");
+    const [{ regionId } = assert.fail()] = (await verify()).findings;
+    await cluster.stop();
+    for (const ordinal of [1, 2]) await forgeOn(ordinal, "k");
+    const kv = await cluster.start();
+    const rheactl = async (line: string) => {
+      const { code, err } = await run(PROGRAMS.rheactl, [
+        "--pd",
+        cluster.running?.status().pd.join() ?? "",
+        ...line.split(" "),
+      ]);
+      assert.equal(code, 0, err);
+    };
+    const results = async () => (await verify()).findings.map(({ result }) => result);
+    assert.deepEqual(await results(), ["disputed"]);
+    await rheactl("cluster --set schedulingPaused=true");
+    await rheactl(`transfer-leader ${regionId} odd-store-0`);
+    await rheactl(`remove-peer ${regionId} odd-store-1`);
+    await rheactl(`add-peer ${regionId} odd-store-1`);
+    assert.deepEqual(await results(), ["replaced"]);
+    await rheactl("cluster --set schedulingPaused=false");
+    await until("three equal replicas", async () => (await verify()).code === 0, 60_000);
+    assert.equal(String(await kv.get("k")), "right");
+  });
+
   it("are found by rheactl verify, the odd one is replaced, and all are equal again", async () => {
     const kv = await cluster.start();
     const keys = Array.from({ length: 300 }, (_, i) => `k/${String(i).padStart(3, "0")}`);
@@ -46,12 +83,7 @@ describe("replicas that differ", function () {
       ["equal"],
     );
     await cluster.stop();
-    const data = join(cluster.dataDir, "stores", "odd-store-1", "data", "leveldb");
-    const engine = await openLevelKv({ directory: data });
-    const batch = engine.batch();
-    batch.put("dk/123", forge("dk/123", engine.get("dk/123") ?? Buffer.alloc(0)));
-    await engine.write(batch);
-    await engine.close();
+    await forgeOn(1, "k/123");
 
     const again = await cluster.start();
     const odd = (await again.admin.stores()).find(({ store }) => store?.name === "odd-store-1")?.store?.storeId;

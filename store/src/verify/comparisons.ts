@@ -163,7 +163,7 @@ export class Comparisons {
     if (verdict === "disputed") this.#disputes.set(regionId, found);
     const outcomeText =
       verdict === "disputed"
-        ? "no quorum agrees on either state, so nothing was changed: compare what the stores hold and remove the wrong peer"
+        ? 'no quorum agrees on either state, so nothing was changed: choose one as described under "Replicas differ" in docs/operating/troubleshooting.md'
         : "the divergent replica is quarantined and will be replaced";
     logger.log("error", `region ${regionId}: its replicas differ: ${found}: ${outcomeText}`, { regionId });
   }

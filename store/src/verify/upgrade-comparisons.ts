@@ -45,7 +45,8 @@ export class UpgradeComparisons {
   readonly #options: UpgradeComparisonsOptions;
   /** What this store has not compared, in order. */
   #remaining: readonly KeyRange[] = [{ start: "", end: "" }];
-  readonly #counts = { regions: 0, divergentRegions: 0 };
+  /** Of the current pass. */
+  #counts = { regions: 0, divergentRegions: 0 };
   /** When the cluster was first seen to be upgraded. */
   #startedMs: number | undefined;
   #pauseMs: number = PAUSE_MS.least;
@@ -86,6 +87,7 @@ export class UpgradeComparisons {
   async #compareDue(): Promise<boolean> {
     const { env, regions, isBusy } = this.#options;
     this.#startedMs ??= env.clock.monotonicMs();
+    this.#counts = { regions: 0, divergentRegions: 0 };
     const due = [...regions()].filter((region) => this.#isDue(region));
     for (const region of due)
       if (this.#isDue(region) && !this.#isClosed && !isBusy()) await this.#compare(region.regionId);

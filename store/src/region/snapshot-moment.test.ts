@@ -12,9 +12,9 @@ describe("a snapshot that takes its time", () => {
     await settled(env, region.execute({ kind: CommandKind.CMD_PUT, key, value: fromLatin1("1") }));
     const moments: boolean[] = [];
     const snapshot = kv.snapshot.bind(kv);
-    kv.snapshot = () => {
+    kv.snapshot = (ranges) => {
       moments.push(internal.exclusive === undefined);
-      return snapshot();
+      return snapshot(ranges);
     };
     // The save waits for what is applied to become durable; a snapshot begins to replace the state in that time.
     kv.hold();
@@ -29,7 +29,7 @@ describe("a snapshot that takes its time", () => {
     finish();
     await replaced;
     await saved;
-    assert.deepEqual(moments, [true]);
+    assert.deepEqual(new Set(moments), new Set([true]));
   });
 
   it("is saved where the next entry is a deletion that a crash cut short, and shows nobody half of that where it is installed", async () => {

@@ -177,6 +177,9 @@ describe("startPd", () => {
         .catch(reject);
     });
     assert.equal(error.code, "DISK_LOST");
+    // Closing flushes whatever is pending, which cannot become durable without the directory.
+    await pd?.close().catch((failure: unknown) => assert.equal((failure as RheaError).code, "DISK_FAILED"));
+    pd = undefined;
   });
 
   it("starts with times that an earlier version took, raised to the least, and says so once", async () => {

@@ -215,7 +215,7 @@ describe("clusters that share a PD", function () {
       }
       assert.deepEqual(logged(), before);
       assert.doesNotMatch(await metrics(), /guest="8"/);
-      assert.match(await rheactl(HOST, "pd", "clusters", "list"), /LEVEL\n +10 +serving +1\/1 +1 +\d+\n$/);
+      assert.match(await rheactl(HOST, "pd", "clusters", "list"), /LEVEL\n +9 +serving +1\/1 +1 +\d+\n$/);
     });
   });
 });

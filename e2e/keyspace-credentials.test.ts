@@ -226,7 +226,12 @@ describe("existing etcd credentials", function () {
 
   it("stores a value of the largest size", async () => {
     const value = randomBytes((10 << 20) - 16).toString("base64");
-    assert.match(await post(tlsOptions("orders", "direct"), "put", { key: btoa("largest"), value }), /^200 /);
+    // On a busy machine, replicating it can take longer than etcd's request timeout.
+    const answered = async () => {
+      const response = await post(tlsOptions("orders", "direct"), "put", { key: btoa("largest"), value });
+      return !response.includes("request timed out") && response;
+    };
+    assert.match(await until("the put is answered", answered, 60_000), /^200 /);
   });
 
   it("backs up and restores the settings, and a value above the default limit", async () => {

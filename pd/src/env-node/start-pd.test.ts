@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { loadConfig, silentLogger, type Logger, type RheaError, type RpcChannel } from "@rhea/common";
 import { nodeDisk, nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
-import { PdMethods, type PdToStore } from "@rhea/proto";
+import { FEATURE_LEVEL, PdMethods, type PdToStore } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { PD_CONFIG } from "./config-schema.js";
 import { FIRST_MEMBER, openMemberIdentity, setMemberId } from "../metadata/index.js";
@@ -16,7 +16,7 @@ const deadline = { timeoutMs: 10_000 };
 /** A new store, and the region with which it begins a cluster under the next two ids. */
 function founder(storeId: number) {
   const life = { uuid: Buffer.alloc(16, 7), incarnation: 1, bootNonce: Buffer.alloc(16) };
-  const store = { storeId, name: "s1", address: "127.0.0.1:1", ...life };
+  const store = { storeId, name: "s1", featureLevel: FEATURE_LEVEL, address: "127.0.0.1:1", ...life };
   const peer = { peerId: storeId + 2, storeId };
   return { store, peer, region: { regionId: storeId + 1, epoch: { confVer: 1, version: 1 }, peers: [peer] } };
 }

@@ -3,6 +3,7 @@ import type { PdStore, StoreRecord } from "./observed.js";
 import {
   DISK_LOST,
   KILLED,
+  NOW,
   actionsOf,
   blockedOf,
   observed,
@@ -40,6 +41,13 @@ describe("plan: a lost quorum", () => {
   it("suggests no recovery for stores that are restarting, or for a minority", () => {
     assert.doesNotMatch(blockedOf(twoDown({ process: KILLED })), COMMAND);
     assert.doesNotMatch(blockedOf(twoDown({ process: DISK_LOST }, {}, [region(5, [0, 1, 2, 3, 4])])), COMMAND);
+  });
+
+  it("is reported once stores that stay unready have run for longer than a start takes", () => {
+    const unreadyFor = (ms: number) =>
+      twoDown({ process: { kind: "running", sinceMs: NOW - ms, isReady: false } }, { heartbeatMsAgo: 120_000 });
+    assert.doesNotMatch(blockedOf(unreadyFor(5_000)), COMMAND);
+    assert.match(blockedOf(unreadyFor(60_000)), COMMAND);
   });
 
   it("neither stops nor removes stale stores that a recovery needs", () => {

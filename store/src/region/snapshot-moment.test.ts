@@ -29,7 +29,7 @@ describe("a snapshot that takes its time", () => {
     finish();
     await replaced;
     await saved;
-    assert.deepEqual(new Set(moments), new Set([true]));
+    assert.deepEqual(moments, [true, true]); // one for the descriptor, and one for the rows
   });
 
   it("is saved where the next entry is a deletion that a crash cut short, and shows nobody half of that where it is installed", async () => {

@@ -53,6 +53,12 @@ export function openKillableKv(killSwitch: KillSwitch, open: () => Promise<KvEng
     const kv = await open();
     return {
       get: (key) => kv.get(key),
+      prefetch: (keys, priority) => {
+        const loading = kv.prefetch?.(keys, priority);
+        return loading && killSwitch.guard(() => loading);
+      },
+      noteLargeRow: (key) => kv.noteLargeRow?.(key),
+      headroomBytes: () => kv.headroomBytes?.() ?? Infinity,
       batch: () => kv.batch(),
       write: (batch) => killSwitch.guard(() => kv.write(batch)),
       iterate: (range) => killable(kv.iterate(range)),

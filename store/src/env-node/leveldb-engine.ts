@@ -6,6 +6,7 @@ import { RheaError, type KeyRange } from "@rhea/common";
 import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { createYielder } from "../base/time-slices.js";
 import {
+  LARGE_ROW_BYTES,
   inSlices,
   type KvBatch,
   type KvEngine,
@@ -13,7 +14,9 @@ import {
   type KvRange,
   type KvSnapshot,
   type KvView,
+  type PrefetchPriority,
 } from "../kv/engine.js";
+import { Prefetcher } from "../kv/prefetcher.js";
 import { ALL_KEYS } from "../kv/range-set.js";
 import { MAX_ROW_CACHE_BYTES, RowCache } from "../kv/row-cache.js";
 import type { ScratchStore } from "../kv/undo/scratch-store.js";
@@ -23,6 +26,7 @@ import type { Database, DatabaseBatch } from "./leveldb/database.js";
 import { openError, writeError } from "./leveldb/errors.js";
 import { openRepaired, type RepairListener } from "./leveldb/repair.js";
 import { prepareSpills } from "./leveldb/spill.js";
+import { GET_THREADS } from "./leveldb/threads.js";
 
 /** How to open a directory. Sizes in bytes. */
 export interface LevelKvOptions {
@@ -51,10 +55,14 @@ export interface LevelKvOptions {
 const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
-/** A batch with this many keys empties the cache of rows. */
-const NOTED_KEYS = 32_768;
-/** Values up to this size are cached when they are written. Larger ones would evict many rows for little gain. */
-const WRITE_THROUGH_BYTES = 512;
+const WRITE_BUFFER_BYTES = 64 * MIB;
+/**
+ * Written rows enter the cache only up to these sizes of the value and its batch. Large values and bulk loads would
+ * evict many rows for little gain.
+ */
+const WRITE_THROUGH = { valueBytes: 512, batchKeys: 1_024 } as const;
+/** LevelDB starts a compaction at 4 tables in level 0, and stops all writes at 12. */
+const LEVEL_0_TABLES = { behind: 8, stalled: 12 } as const;
 
 /**
  * Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open,
@@ -65,7 +73,7 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   const rowCacheBytes = Math.min(Math.floor(0.75 * cacheBytes), MAX_ROW_CACHE_BYTES);
   const tuning = {
     cacheSize: cacheBytes - rowCacheBytes,
-    writeBufferSize: options.writeBufferBytes ?? 64 * MIB,
+    writeBufferSize: options.writeBufferBytes ?? WRITE_BUFFER_BYTES,
     maxFileSize: options.tableBytes ?? 2 * MIB,
     compression: options.compression ?? true,
     // LevelDB memory-maps the first thousand files, and uses at most a fifth of the process's file descriptors for the
@@ -89,26 +97,29 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
 class LevelBatch implements KvBatch {
   readonly writes: DatabaseBatch;
   readonly keys: string[] = [];
-  /** The written keys, with the values that are worth caching. Undefined: too many to keep. */
-  rows: Map<string, Uint8Array | undefined> | undefined = new Map();
+  /** For each of `keys`; null deletes it. */
+  readonly values: (Uint8Array | null)[] = [];
+  #keySet: ReadonlySet<string> | undefined;
 
   constructor(writes: DatabaseBatch) {
     this.writes = writes;
   }
 
   put(key: string, value: Uint8Array): void {
-    this.#note(key, value.length <= WRITE_THROUGH_BYTES ? value : undefined);
+    this.keys.push(key);
+    this.values.push(value);
     this.writes.put(key, value);
   }
 
   delete(key: string): void {
-    this.#note(key, undefined);
+    this.keys.push(key);
+    this.values.push(null);
     this.writes.delete(key);
   }
 
-  #note(key: string, value: Uint8Array | undefined): void {
-    this.keys.push(key);
-    if (this.rows?.set(key, value).size === NOTED_KEYS) this.rows = undefined;
+  /** Call it only once the batch is complete. */
+  has(key: string): boolean {
+    return (this.#keySet ??= new Set(this.keys)).has(key);
   }
 }
 
@@ -118,27 +129,53 @@ class LevelKv implements KvEngine {
   readonly #rows: RowCache;
   readonly #undo: UndoLog;
   readonly #pacer: FlushPacer;
+  readonly #prefetcher: Prefetcher;
+  readonly #writeBufferBytes: number;
   #writing: LevelBatch | undefined;
+  /** As of the last batch. */
+  #level0Tables = 0;
 
   constructor(database: Database, options: LevelKvOptions, rows: RowCache, openSpill: () => Promise<ScratchStore>) {
     this.#database = database;
     this.#rows = rows;
     this.#undo = new UndoLog({
-      current: database,
+      current: this,
       memoryBytes: options.undoBytes ?? 16 * MIB,
       openSpill,
       createYielder: () => createYielder(nodeClock, nodeScheduler),
     });
     this.#pacer = new FlushPacer(options.directory, options.onFlush);
+    this.#writeBufferBytes = options.writeBufferBytes ?? WRITE_BUFFER_BYTES;
+    this.#prefetcher = new Prefetcher({
+      concurrency: GET_THREADS,
+      read: (keys) => database.getMany(keys),
+      isCached: (key) => rows.mayHave(key),
+      onLoaded: (key, value) => {
+        if (this.#writing?.has(key) !== true) rows.put(key, value ?? null);
+      },
+    });
   }
 
   get(key: string): Buffer | undefined {
-    const isCacheable = this.#writing === undefined || this.#writing.rows?.has(key) === false;
-    const known = isCacheable ? this.#rows.get(key) : undefined;
-    if (known !== undefined) return known;
+    if (this.#writing?.has(key) === true) return this.#database.get(key);
+    const cached = this.#rows.get(key);
+    if (cached !== undefined) return cached ?? undefined;
     const value = this.#database.get(key);
-    if (value !== undefined && isCacheable) this.#rows.put(key, value);
+    this.#rows.put(key, value ?? null);
     return value;
+  }
+
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    return this.#prefetcher.prefetch(keys, priority);
+  }
+
+  noteLargeRow(key: string): void {
+    this.#prefetcher.noteSize(key, LARGE_ROW_BYTES);
+  }
+
+  headroomBytes(): number {
+    const { behind, stalled } = LEVEL_0_TABLES;
+    return this.#level0Tables < behind ? Infinity : (stalled - this.#level0Tables) * this.#writeBufferBytes;
   }
 
   batch(): KvBatch {
@@ -190,11 +227,17 @@ class LevelKv implements KvEngine {
   }
 
   async #write(batch: LevelBatch, before: KvView, commit: () => Promise<void>): Promise<void> {
-    const cached: KvView = { ...before, get: (key) => this.#rows.get(key) ?? before.get(key) };
+    const get = (key: string): Buffer | undefined => {
+      const cached = this.#rows.get(key);
+      return cached === undefined ? before.get(key) : (cached ?? undefined);
+    };
+    const oldRows = this.prefetch(this.#undo.pinnedKeys(batch.keys), "high");
+    if (oldRows !== undefined) await oldRows;
     this.#writing = batch;
     try {
-      await this.#undo.record(batch.keys, cached, commit);
+      await this.#undo.record(batch.keys, { ...before, get }, commit);
       this.#updateCache(batch);
+      this.#level0Tables = this.#database.countLevel0Tables();
     } catch (error) {
       this.#rows.clear();
       throw error;
@@ -203,11 +246,13 @@ class LevelKv implements KvEngine {
     }
   }
 
-  #updateCache({ rows }: LevelBatch): void {
-    if (rows === undefined) this.#rows.clear();
-    rows?.forEach((value, key) => {
-      if (value === undefined) this.#rows.forget(key);
-      else this.#rows.put(key, value);
+  #updateCache({ keys, values }: LevelBatch): void {
+    const isSmallBatch = keys.length <= WRITE_THROUGH.batchKeys;
+    keys.forEach((key, at) => {
+      const value = values[at] ?? null;
+      const bytes = value?.length ?? 0;
+      this.#prefetcher.onWritten(key, bytes);
+      if ((isSmallBatch && bytes <= WRITE_THROUGH.valueBytes) || this.#rows.mayHave(key)) this.#rows.put(key, value);
     });
   }
 }

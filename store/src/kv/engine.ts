@@ -52,6 +52,12 @@ export interface KvSnapshot extends KvView {
   close(): Promise<void>;
 }
 
+/** `high` is for reads that other work waits for, such as those of apply. */
+export type PrefetchPriority = "high" | "normal";
+
+/** See {@link KvEngine.noteLargeRow}. */
+export const LARGE_ROW_BYTES = 128 << 10;
+
 /**
  * An ordered, durable key-value engine. Batches are atomic and durable in the order of the calls of
  * {@link KvEngine.write}: after a crash the state is that of a prefix of them which contains every resolved one. Every
@@ -60,6 +66,16 @@ export interface KvSnapshot extends KvView {
 export interface KvEngine {
   /** Reads a key, blocking. Callers must not change the result. */
   get(key: string): Buffer | undefined;
+  /**
+   * Loads rows without blocking, so that gets soon afterwards, also on snapshots, wait for no disk. Returns undefined
+   * if all are cached. It affects only latency: it never rejects, and may stop after a few MiB. An engine that has all
+   * rows in memory lacks it.
+   */
+  prefetch?(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined;
+  /** Names a stored row of {@link LARGE_ROW_BYTES} or more after a start, so that few are prefetched at once. */
+  noteLargeRow?(key: string): void;
+  /** How many more bytes it takes before writes stall; Infinity while its background work keeps up. */
+  headroomBytes?(): number;
   batch(): KvBatch;
   /** Resolves when the batch is durable; a failure is final for the engine (`DISK_FAILED`). A batch is written once. */
   write(batch: KvBatch): Promise<void>;

@@ -1,7 +1,8 @@
 /**
  * Recently used rows. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory.
  * Rows are packed into a ring of buffers with a set-associative index, because a million objects would slow every
- * garbage collection. The oldest buffer is evicted first.
+ * garbage collection. The oldest buffer is evicted first, and a row that is read in the older half of the ring moves to
+ * the front, so that cold reads do not evict hot rows.
  */
 
 const LARGEST_BYTES = 16 << 10;
@@ -10,6 +11,8 @@ const CHUNK_BYTES = 128 << 10;
 const HEADER_BYTES = 8;
 const KEY_LENGTH_AT = 4;
 const VALUE_LENGTH_AT = 6;
+/** The value length that marks a key as absent. */
+const ABSENT = 0xffff;
 /** Rows are addressed in these units, so that 32 bits cover {@link MAX_ROW_CACHE_BYTES}. */
 const UNIT_BYTES = 8;
 const CHUNK_UNITS = CHUNK_BYTES / UNIT_BYTES;
@@ -48,25 +51,35 @@ export class RowCache {
     this.#maxChunks = Math.floor((maxBytes - this.#index.byteLength) / CHUNK_BYTES);
   }
 
-  get(key: string): Buffer | undefined {
-    const slot = this.#slotOf(hashOf(key));
+  /** Undefined: the key is not cached. Null: it is cached as absent. */
+  get(key: string): Buffer | null | undefined {
+    const hash = hashOf(key);
+    const slot = this.#slotOf(hash);
     const value = slot === undefined ? undefined : this.#valueAt(slot, key);
-    if (value === undefined) return undefined;
-    const copy = Buffer.allocUnsafe(value.length);
-    copy.set(value);
+    if (slot === undefined || value === undefined) return undefined;
+    const copy = value && Buffer.allocUnsafe(value.length);
+    if (value !== null) copy?.set(value);
+    const age = this.#newest - Math.floor((this.#index[slot + 1] ?? 0) / CHUNK_UNITS);
+    const isOld = (age + this.#maxChunks) % this.#maxChunks > this.#maxChunks / 2;
+    if (isOld && this.#chunks.length === this.#maxChunks) this.#append(slot, hash, key, copy);
     return copy;
   }
 
-  /** Replaces the key's row. If the new one is too large to keep, the old one is forgotten. */
-  put(key: string, value: Uint8Array): void {
-    if (key.length + value.length > LARGEST_BYTES || this.#maxChunks < 1) {
+  /** Compares only hashes, so it is rarely true for a key that is not cached. */
+  mayHave(key: string): boolean {
+    return this.#slotOf(hashOf(key)) !== undefined;
+  }
+
+  /** Replaces the key's row; null: the key is absent. If the new row is too large to keep, the old one is forgotten. */
+  put(key: string, value: Uint8Array | null): void {
+    if (key.length + (value?.length ?? 0) > LARGEST_BYTES || this.#maxChunks < 1) {
       this.forget(key);
       return;
     }
     const hash = hashOf(key);
     const slot = this.#slotOf(hash);
     const old = slot === undefined ? undefined : this.#valueAt(slot, key);
-    if (old?.length === value.length) old.set(value);
+    if (value !== null && old?.length === value.length) old.set(value);
     else this.#append(slot ?? this.#slotToFill(hash), hash, key, value);
   }
 
@@ -100,26 +113,27 @@ export class RowCache {
   }
 
   /** A view of the slot's value; undefined if the row has another key. */
-  #valueAt(slot: number, key: string): Buffer | undefined {
+  #valueAt(slot: number, key: string): Buffer | null | undefined {
     const address = this.#index[slot + 1] ?? 0;
     const bytes = this.#chunks[Math.floor(address / CHUNK_UNITS)]?.bytes;
     const at = (address % CHUNK_UNITS) * UNIT_BYTES;
     if (bytes?.readUInt16LE(at + KEY_LENGTH_AT) !== key.length) return undefined;
     for (let i = 0; i < key.length; i++) if (bytes[at + HEADER_BYTES + i] !== key.charCodeAt(i)) return undefined;
     const valueAt = at + HEADER_BYTES + key.length;
-    return bytes.subarray(valueAt, valueAt + bytes.readUInt16LE(at + VALUE_LENGTH_AT));
+    const length = bytes.readUInt16LE(at + VALUE_LENGTH_AT);
+    return length === ABSENT ? null : bytes.subarray(valueAt, valueAt + length);
   }
 
-  #append(slot: number, hash: number, key: string, value: Uint8Array): void {
-    const size = rowBytes(key.length + value.length);
+  #append(slot: number, hash: number, key: string, value: Uint8Array | null): void {
+    const size = rowBytes(key.length + (value?.length ?? 0));
     let chunk = this.#chunks[this.#newest];
     if (chunk === undefined || chunk.usedBytes + size > CHUNK_BYTES) chunk = this.#nextChunk();
     const { bytes, usedBytes: at } = chunk;
     bytes.writeUInt32LE(slot, at);
     bytes.writeUInt16LE(key.length, at + KEY_LENGTH_AT);
-    bytes.writeUInt16LE(value.length, at + VALUE_LENGTH_AT);
+    bytes.writeUInt16LE(value?.length ?? ABSENT, at + VALUE_LENGTH_AT);
     for (let i = 0; i < key.length; i++) bytes[at + HEADER_BYTES + i] = key.charCodeAt(i);
-    bytes.set(value, at + HEADER_BYTES + key.length);
+    if (value !== null) bytes.set(value, at + HEADER_BYTES + key.length);
     chunk.usedBytes += size;
     this.#index[slot] = hash;
     this.#index[slot + 1] = this.#addressOf(at);
@@ -133,7 +147,8 @@ export class RowCache {
     for (let at = 0; at < usedBytes;) {
       const slot = bytes.readUInt32LE(at);
       if (this.#index[slot + 1] === this.#addressOf(at)) this.#index[slot] = 0;
-      at += rowBytes(bytes.readUInt16LE(at + KEY_LENGTH_AT) + bytes.readUInt16LE(at + VALUE_LENGTH_AT));
+      const length = bytes.readUInt16LE(at + VALUE_LENGTH_AT);
+      at += rowBytes(bytes.readUInt16LE(at + KEY_LENGTH_AT) + (length === ABSENT ? 0 : length));
     }
     chunk.usedBytes = 0;
     return chunk;

@@ -7,7 +7,8 @@
  * Invariant: no LevelDB snapshot is alive across more than one batch, or across a batch and the start of a manual
  * compaction. All rows that are newer than a live snapshot are then in the mutable memtable, so every compaction keeps
  * one version of each key. To ensure this, batches and compactions start from one queue, and no snapshot leaves this
- * file for longer than its batch. classic-level's iterators and asynchronous gets would take snapshots of their own.
+ * file for longer than its batch. An asynchronous get holds a snapshot of its own, so each step of the queue waits for
+ * the gets that overlapped the step before it.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClassicLevel, type ChainedBatch, type DatabaseOptions } from "classic-level";
@@ -69,6 +70,8 @@ export class Database implements KvView {
    * when it opens again.
    */
   #failure: RheaError | undefined;
+  /** The asynchronous gets in progress. */
+  readonly #gets = new Set<Promise<unknown>>();
 
   private constructor(level: Level) {
     this.directory = level.location;
@@ -95,6 +98,24 @@ export class Database implements KvView {
     } catch (error) {
       throw readError(this.directory, error);
     }
+  }
+
+  /** Reads the state of this moment on another thread. Writes may wait for it, so pass few keys. */
+  async getMany(keys: readonly string[]): Promise<(Buffer | undefined)[]> {
+    const values = this.#level.getMany(keys.map(fromLatin1));
+    this.#gets.add(values);
+    try {
+      return await values;
+    } catch (error) {
+      throw readError(this.directory, error);
+    } finally {
+      this.#gets.delete(values);
+    }
+  }
+
+  /** The number of flushed memtables that wait for a compaction. */
+  countLevel0Tables(): number {
+    return Number(this.#level.getProperty("leveldb.num-files-at-level0"));
   }
 
   /**
@@ -170,7 +191,7 @@ export class Database implements KvView {
         throw (this.#failure = writeError(this.directory, what, error));
       }
     });
-    this.#tail = done.catch(() => undefined);
+    this.#tail = done.catch(() => undefined).then(() => this.#gets.size > 0 && Promise.allSettled(this.#gets));
     return done;
   }
 

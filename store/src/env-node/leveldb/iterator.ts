@@ -3,15 +3,10 @@ import type { ClassicLevel } from "classic-level";
 import { EMPTY_BYTES, fromLatin1, toLatin1 } from "@rhea/common";
 import type { KvEntry, KvIterator, KvRange } from "../../kv/engine.js";
 import { readError } from "./errors.js";
+import { SCAN_THREADS } from "./threads.js";
 
 export type Level = ClassicLevel<Buffer, Buffer>;
 export type LevelSnapshot = ReturnType<Level["snapshot"]>;
-
-/**
- * The limit on concurrently running iterators. Each occupies a thread of Node's pool while it skips deleted keys, which
- * no row limit bounds. The raft log's fsync needs a thread too, or the store loses its leaderships.
- */
-const READERS = Math.max(1, Math.floor(0.75 * (Number(process.env["UV_THREADPOOL_SIZE"]) || 4)) - 1);
 
 /**
  * Returns a stand-in for a snapshot, with which an iterator can outlive it. A LevelDB iterator pins its tables and
@@ -46,7 +41,7 @@ export class Iterators {
     return {
       next: async (max) => {
         let rows: [Buffer, Buffer | undefined][];
-        if (++this.#readers > READERS) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+        if (++this.#readers > SCAN_THREADS) await new Promise<void>((resolve) => this.#waiting.push(resolve));
         try {
           rows = await iterator.nextv(max);
         } catch (error) {

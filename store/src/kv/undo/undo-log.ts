@@ -82,6 +82,11 @@ export class UndoLog {
     }
   }
 
+  /** Those of `keys` whose old rows the next batch may have to save. */
+  pinnedKeys(keys: readonly string[]): readonly string[] {
+    return this.#snapshots.oldestBatch > this.#batches ? [] : keys.filter((key) => this.#snapshots.covers(key));
+  }
+
   /** Closes all snapshots. No batch may be pending. */
   async close(): Promise<void> {
     this.#snapshots.endAll(CLOSED);

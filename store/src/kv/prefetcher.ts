@@ -1,0 +1,115 @@
+/** Loads rows into the row cache on other threads, in batches, so that the gets that follow wait for no disk. */
+import { Queue } from "@rhea/common/admission";
+import { LARGE_ROW_BYTES, type PrefetchPriority } from "./engine.js";
+
+export interface PrefetcherOptions {
+  /** How many reads may run at a time. One more is reserved for high priority. */
+  readonly concurrency: number;
+  readonly read: (keys: readonly string[]) => Promise<readonly (Buffer | undefined)[]>;
+  readonly isCached: (key: string) => boolean;
+  /** Gets each loaded row that was not written meanwhile. Undefined: the key is absent. */
+  readonly onLoaded: (key: string, value: Buffer | undefined) => void;
+}
+
+/** Keys per read. More save thread switches, and fewer use the disk's parallelism. */
+const READ_KEYS = { min: 8, max: 32 } as const;
+/** A request ends early after this many bytes. Its caller reads no more at once, and the cache could not keep them. */
+const REQUEST_BYTES = 4 << 20;
+
+interface Request {
+  /** The keys that no read has taken yet, in reverse order. */
+  readonly keys: string[];
+  readonly resolve: () => void;
+  loadingKeys: number;
+  loadedBytes: number;
+}
+
+export class Prefetcher {
+  readonly #options: PrefetcherOptions;
+  /** Requests take turns key by key, so a long one delays a short one little. */
+  readonly #queues = { high: new Queue<Request>(), normal: new Queue<Request>() };
+  /** Invariant: no write of such a key has ended since its read began. */
+  readonly #loading = new Map<string, readonly string[]>();
+  /** A read holds all its values in memory, so it takes at most one of these keys. */
+  readonly #largeRows = new Set<string>();
+  #queuedKeys = 0;
+  #reads = 0;
+  #isScheduled = false;
+
+  constructor(options: PrefetcherOptions) {
+    this.#options = options;
+  }
+
+  /** See `KvEngine.prefetch`. */
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    const missing = keys.filter((key) => !this.#options.isCached(key));
+    if (missing.length === 0) return undefined;
+    this.#queuedKeys += missing.length;
+    if (!this.#isScheduled) void Promise.resolve().then(() => this.#startReads());
+    this.#isScheduled = true;
+    return new Promise((resolve) => {
+      this.#queues[priority].push({ keys: missing.reverse(), resolve, loadingKeys: 0, loadedBytes: 0 });
+    });
+  }
+
+  /** Call it for each key of a batch, once the batch is written. */
+  onWritten(key: string, valueBytes: number): void {
+    if (this.#loading.size > 0) this.#loading.delete(key);
+    this.noteSize(key, valueBytes);
+  }
+
+  noteSize(key: string, valueBytes: number): void {
+    if (valueBytes >= LARGE_ROW_BYTES) this.#largeRows.add(key);
+    else if (this.#largeRows.size > 0) this.#largeRows.delete(key);
+  }
+
+  #startReads(): void {
+    const { high, normal } = this.#queues;
+    const { concurrency } = this.#options;
+    const maxKeys = Math.min(Math.max(this.#queuedKeys / concurrency, READ_KEYS.min), READ_KEYS.max);
+    this.#isScheduled = false;
+    while (high.length > 0 && this.#reads <= concurrency) this.#startRead(high, maxKeys);
+    while (normal.length > 0 && this.#reads < concurrency) this.#startRead(normal, maxKeys);
+  }
+
+  #startRead(queue: Queue<Request>, maxKeys: number): void {
+    const keys: string[] = [];
+    const requests: Request[] = [];
+    for (let request = queue.shift(); request !== undefined; request = queue.shift()) {
+      const key = request.keys.pop() ?? "";
+      this.#queuedKeys--;
+      if (request.keys.length > 0) queue.push(request);
+      if (request.loadedBytes >= REQUEST_BYTES || this.#options.isCached(key)) {
+        resolveIfDone(request);
+        continue;
+      }
+      request.loadingKeys++;
+      requests.push(request);
+      this.#loading.set(key, keys);
+      if (keys.push(key) >= maxKeys || this.#largeRows.has(key)) break;
+    }
+    if (keys.length > 0) void this.#read(keys, requests);
+  }
+
+  async #read(keys: readonly string[], requests: readonly Request[]): Promise<void> {
+    this.#reads++;
+    // The get that follows meets the error again, and reports it for the right key.
+    const values = await this.#options.read(keys).catch(() => undefined);
+    this.#reads--;
+    for (const [at, request] of requests.entries()) {
+      const [key = "", value] = [keys[at], values?.[at]];
+      if (this.#loading.get(key) === keys && this.#loading.delete(key) && values !== undefined) {
+        this.noteSize(key, value?.length ?? 0);
+        this.#options.onLoaded(key, value);
+      }
+      request.loadedBytes += value?.length ?? 0;
+      request.loadingKeys--;
+      resolveIfDone(request);
+    }
+    this.#startReads();
+  }
+}
+
+function resolveIfDone({ keys, loadingKeys, resolve }: Request): void {
+  if (keys.length === 0 && loadingKeys === 0) resolve();
+}

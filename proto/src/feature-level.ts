@@ -40,6 +40,8 @@ export const VERSIONS_LEVEL = 9;
 export const TRANSACTION_IDS_LEVEL = 9;
 /** Stores that support this level answer round-trip probes. */
 export const LATENCY_PING_LEVEL = 9;
+/** From this level on every build keeps the size sample current, so a store may trust it after a restart. */
+export const SIZE_SAMPLE_LEVEL = 10;
 /** From this level on every store has repaired its LevelDB, and no build that makes it read stale rows can return. */
 export const REPAIRED_ENGINE_LEVEL = 10;
 

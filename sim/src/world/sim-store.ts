@@ -5,6 +5,7 @@
 import { loadConfig, RheaError } from "@rhea/common";
 import type { HostLimits, RaftObserver } from "@rhea/raft";
 import { openMemoryKv, startStore, STORE_CONFIG, type Procedure, type RunningStore } from "@rhea/store";
+import { withCacheMisses } from "./cache-misses.js";
 import type { ConsensusChecker } from "./consensus-checker.js";
 import { checkEntryRanges } from "./entry-ranges.js";
 import { FINAL, isPlannedFault, SimProcess, type Incarnation } from "./sim-process.js";
@@ -76,7 +77,8 @@ export class SimStore extends SimProcess<RunningStore> {
     const { env, isOver, onFatal } = incarnation;
     const running = await startStore(configOf(this.#context, this.node), {
       env,
-      openKv: (directory) => openMemoryKv({ disk: env.disk, directory, rewriteBytes: 256 * 1024 }),
+      openKv: async (directory) =>
+        withCacheMisses(await openMemoryKv({ disk: env.disk, directory, rewriteBytes: 256 * 1024 }), env),
       fakePd: undefined,
       procedures: this.#context.procedures?.(),
       statusAddress: `${this.node}:7411`,

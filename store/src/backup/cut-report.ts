@@ -36,6 +36,6 @@ export function reportLeader(region: Region, hold: WritePause): CutLeaderInit {
     trackedFromRevision: region.changedKeys.history(revision).fromRevision,
     regionTimeMs: region.expiries.earliest === undefined ? 0 : hold.regionTimeMs(region),
     sequenceFloor: region.sequenceFloor,
-    approximateBytes: Math.max(0, Math.round(region.load.approximateSize)),
+    approximateBytes: region.size.bytes,
   };
 }

@@ -114,7 +114,8 @@ export class CutService {
     hold.end();
     const led = [...this.#regions.values()].filter(({ isLeader, hasLeft }) => isLeader && !hasLeft);
     const pinned = new Map(led.map((region) => [region.regionId, pinRegion(region)]));
-    cut.pinned = new PinnedCut(env, overlay.pin([...pinned.values()].flatMap(rangesToRead)), pinned);
+    const snapshot = overlay.pin([...pinned.values()].flatMap(rangesToRead));
+    cut.pinned = new PinnedCut(env, { ...snapshot, prefetch: overlay.prefetch.bind(overlay) }, pinned);
     return {
       boot,
       replicas,

@@ -10,6 +10,7 @@ const NAMESPACES = [DATA, KEYSPACES, SEQUENCES, INTENTS, TXN_RECORDS] as const;
 /** Just below a power of two, so that the last row seldom doubles the writer's buffer. */
 const BLOCK_BYTES = 1_000_000;
 const SLICE_ROWS = 1_024;
+const PREFETCH_KEYS = 512;
 const MIN_SLICE_MS = 0.25;
 /**
  * On a saturated store, event-loop iterations are long. A slice grows with them, or reading would fall behind the
@@ -87,7 +88,8 @@ class RegionReader {
         return;
       }
       if (sent.size > MAX_REMEMBERED_KEYS) sent.clear();
-      for (const key of keys) {
+      for (const [at, key] of keys.entries()) {
+        if (at % PREFETCH_KEYS === 0) await this.#prefetch(keys.slice(at, at + PREFETCH_KEYS), sent);
         if (sent.size === sent.add(typeof key === "string" ? key : JSON.stringify(key)).size) continue;
         if (typeof key !== "string") yield* this.#replace(key);
         else if (this.#owns(key)) this.#add(key, this.#snapshot.get(key));
@@ -96,6 +98,11 @@ class RegionReader {
       }
       if (this.#isSliceOver()) await this.#nextSlice();
     }
+  }
+
+  async #prefetch(keys: readonly (string | KvRange)[], sent: ReadonlySet<string>): Promise<void> {
+    const wanted = keys.filter((key) => typeof key === "string").filter((key) => !sent.has(key) && this.#owns(key));
+    await this.#snapshot.prefetch?.(wanted, "normal");
   }
 
   #owns(key: string): boolean {

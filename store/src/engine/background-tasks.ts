@@ -58,6 +58,7 @@ export class BackgroundTasks {
       storeId: options.storeId,
       kv: options.kv,
       overlay,
+      sample: parts.sample,
       onFailed: fatal,
       directory: options.retainedDirectory ?? `${options.snapshotDirectory}-kept`,
       keepMs: limits.keepMs,

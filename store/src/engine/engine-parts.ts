@@ -1,5 +1,6 @@
 import type { RheaError } from "@rhea/common";
 import type { RaftLog } from "@rhea/raft";
+import type { KeySample } from "../overlay/key-sample.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { StoreEngineOptions, StoreLimits } from "../base/api.js";
 import type { EngineCounters } from "../base/counters.js";
@@ -14,6 +15,7 @@ export interface EngineParts {
   /** The last log frame that is reported to other stores as durable. */
   readonly durableFrame: () => number | undefined;
   readonly overlay: Overlay;
+  readonly sample: KeySample;
   readonly level: ActiveFeatureLevel;
   readonly counters: EngineCounters;
   /** Flushes responses once per event-loop iteration. */

@@ -38,7 +38,7 @@ async function afterSplit({ env, kv, engine, region }: Subject): Promise<{ walks
   const childPeerIds = region.descriptor.peers.map((_, i) => 901 + i);
   await settled(env, region.split(bytes("m"), 900, childPeerIds));
   await env.time.advance(5_000);
-  return { walks, keys: [...engine.internals()].map(({ load }) => load.approximateKeys) };
+  return { walks, keys: [...engine.internals()].map(({ size }) => size.keys) };
 }
 
 describe("a store with idle regions", () => {
@@ -51,7 +51,7 @@ describe("a store with idle regions", () => {
       const subject = await openAtLevel(FEATURE_LEVEL);
       await put(subject, "x", "1");
       await subject.env.time.advance(waitMs);
-      assert.equal(subject.internal.load.approximateKeys, waitMs === 0 ? 0 : 1);
+      assert.equal(subject.internal.size.keys, waitMs === 0 ? 0 : 1);
       assert.deepEqual(await afterSplit(subject), { walks: 2, keys: [0, 1] });
     }
   });

@@ -6,6 +6,7 @@ import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { FEATURE_LEVEL, REPAIRED_ENGINE_LEVEL } from "@rhea/proto";
 import { LifeBook as IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { finishMerges } from "../merge/merges.js";
+import { KeySample } from "../overlay/key-sample.js";
 import { Overlay } from "../overlay/overlay.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
 import type { StoreEngine, StoreEngineOptions, StoreLimits } from "../base/api.js";
@@ -77,7 +78,8 @@ export async function openEngine(
   if (comparesReplicas && storedLevel < REPAIRED_ENGINE_LEVEL && stored.length > 0) requireUpgradeComparisons(overlay);
   const replies = new FlushQueue(env.scheduler);
   const level = new ActiveFeatureLevel(storedLevel, overlay);
-  const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
+  const parts = { options, limits, log, durableFrame, overlay, level, counters, replies, fatal };
+  const engine = new StoreEngineCore({ ...parts, sample: new KeySample(overlay) });
   const host = raft.createRaftHost({
     clusterId: options.clusterId,
     storeId: options.storeId,

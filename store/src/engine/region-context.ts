@@ -44,6 +44,7 @@ export function createRegionContext(
     limits,
     kv: options.kv,
     overlay,
+    sample: parts.sample,
     ranges: table.ranges,
     writeBatcher: new Batcher(options.env.scheduler),
     readBatcher: new Batcher(options.env.scheduler),

@@ -29,6 +29,7 @@ import { BackgroundTasks } from "./background-tasks.js";
 import type { EngineParts } from "./engine-parts.js";
 import { RestoreGate } from "../base/restore-gate.js";
 import type { StartupAction } from "../peers/startup-plan.js";
+import { WriteThrottle } from "../service/write-throttle.js";
 import type { SizeChecker } from "../maintenance/size-checker.js";
 import { listFaults, listHeldPeers } from "../peers/summaries.js";
 import type { BusyReason, HeldPeer } from "../peers/summaries.js";
@@ -45,6 +46,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly lifecycle: PeerLifecycle;
   readonly counters: EngineCounters;
   readonly sizeChecker: SizeChecker;
+  readonly writeThrottle: WriteThrottle;
   readonly hotRanges: HotRanges;
   readonly changeLogs: ChangeLogs;
   readonly #cuts: CutService;
@@ -82,6 +84,11 @@ export class StoreEngineCore implements StoreEngine {
       },
     });
     this.sizeChecker = this.#tasks.sizeChecker;
+    this.writeThrottle = new WriteThrottle({
+      env: options.env,
+      headroomBytes: () => overlay.headroomBytes,
+      regionLimit: () => this.sizeChecker.limit,
+    });
     this.merges = this.#tasks.merges;
     this.transactions = this.#tasks.transactions;
     this.comparisons = this.#tasks.comparisons;
@@ -133,6 +140,7 @@ export class StoreEngineCore implements StoreEngine {
   /** Restores the peers from disk. Called once, before the host starts. */
   async recover(host: RaftHost, plan: readonly StartupAction[]): Promise<void> {
     this.#host = host;
+    await this.#parts.sample.load(this.#parts.options.kv);
     await this.#tasks.retention.load();
     await this.changeLogs.load();
     await restorePeers({ parts: this.#parts, table: this.#table, tasks: this.#tasks, lifecycle: this.lifecycle }, plan);

@@ -222,6 +222,9 @@ class Model {
 
   async #read(isSettled = true): Promise<void> {
     const key = this.#random.pick(KEYS);
+    const { start: hot } = this.#range({ start: "k100", end: "k110" });
+    if (this.#random.chance(0.3)) void this.#engine.prefetch?.([hot, this.#random.pick(KEYS)], "normal");
+    if (isSettled) assertValue(hot, this.#engine.get(hot), this.#state.get(hot));
     if (isSettled) assertValue(key, this.#engine.get(key), this.#state.get(key));
     const pin = this.#pins[this.#random.int(this.#pins.length + 1)];
     if (pin !== undefined) {

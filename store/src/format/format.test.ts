@@ -4,7 +4,13 @@ import { CommandResult, FEATURE_LEVEL } from "@rhea/proto";
 import { encodeApplied } from "./command-result.js";
 import { decodeEntry, encodeEntry } from "./entry.js";
 import { namespaceRange, regionKey, sequenceOfKey, sessionRange, sessionKey } from "./keys.js";
-import { decodeApplyState, decodeRegionRecord, encodeApplyState, encodeRegionRecord } from "./region-record.js";
+import {
+  decodeApplyState,
+  decodeRegionRecord,
+  encodeApplyState,
+  withChecksum,
+  encodeRegionRecord,
+} from "./region-record.js";
 import { decodeEnvelope, encodeEnvelope } from "./value-envelope.js";
 
 describe("value envelope", () => {
@@ -61,11 +67,17 @@ describe("local records", () => {
     assert.deepEqual(decodeRegionRecord(encodeRegionRecord(record)), record);
     const state = { index: 2 ** 52, term: 3, revision: 4, stamp: 5, approximateSize: 6.5, approximateKeys: 7 };
     for (const expiry of [{}, { earliestExpiry: 8 }]) {
-      for (const doubt of [{}, { sizeDoubt: { rows: 9, rowBytes: 10 } }]) {
-        const whole = { ...state, ...expiry, ...doubt };
+      for (const size of [{}, { sizeState: "exact" }, { sizeState: "guess" }] as const) {
+        const whole = { ...state, ...expiry, ...size };
         assert.deepEqual(decodeApplyState(encodeApplyState(whole)), whole);
       }
     }
+  });
+
+  it("do not take the size error of an earlier release for a sampled size", () => {
+    const body = Buffer.from(Float64Array.of(1, 2, 3, 4, 5, 6, 0, 0).buffer);
+    const state = { index: 1, term: 2, revision: 3, stamp: 4, approximateSize: 5, approximateKeys: 6 };
+    assert.deepEqual(decodeApplyState(withChecksum(body)), state);
   });
 
   it("are refused when damaged or of an unknown version", () => {

@@ -100,6 +100,8 @@ export const changeChunkKey = (logId: number, to: { readonly step: number; reado
 export const RUNNING_TIME_KEY = `${LOCAL}o`;
 
 export const REGION_RANGE = { start: REGION, end: prefixEnd(REGION) } as const;
+/** The size sample. Each key is `start` and an engine key. */
+export const SAMPLE_RANGE = { start: `${LOCAL}z`, end: prefixEnd(`${LOCAL}z`) } as const;
 export const BATCH_MARKER_RANGE = { start: BATCH_MARKER, end: prefixEnd(BATCH_MARKER) } as const;
 export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDING_CLEAR) } as const;
 export const CHANGE_LOG_RANGE = { start: CHANGE_LOG, end: prefixEnd(CHANGE_LOG) } as const;

@@ -64,17 +64,11 @@ export interface Recording extends RecordingLease {
   readonly segments: readonly Segment[];
 }
 
-/**
- * The error bound of a region's size: `rows` were written or deleted since the last scan, and no row exceeded
- * `rowBytes`.
- */
-export interface SizeError {
-  readonly rows: number;
-  readonly rowBytes: number;
-}
-
-/** From this feature level on the apply state has its {@link SizeError}. */
-export const SIZE_ERROR_LEVEL = 6;
+const SIZE_STATES = ["exact", "changed", "guess"] as const;
+/** A size is that of a scan, with or without writes since, or is not from a scan. */
+export type SizeState = (typeof SIZE_STATES)[number];
+/** Follows a size state. Feature levels 6 to 9 stored an error bound in these two numbers, which is never negative. */
+const SAMPLED = -1;
 
 /** How far a region has applied, and its counters at that point. */
 export interface ApplyState {
@@ -87,10 +81,9 @@ export interface ApplyState {
   readonly approximateSize: number;
   readonly approximateKeys: number;
   /**
-   * The error bound of the size and key count, under its stored name; absent if unbounded. These three fields may
-   * differ between replicas.
+   * Absent unless the store's sample covers the region. These three fields may differ between replicas.
    */
-  readonly sizeDoubt?: SizeError | undefined;
+  readonly sizeState?: SizeState | undefined;
   /** No row expires before this region time; absent: none expires at all. A hint, in which replicas may differ. */
   readonly earliestExpiry?: number | undefined;
   /** Where a sequence without a row starts; absent: at 0. */
@@ -110,9 +103,9 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
 }
 
 export function encodeApplyState(state: ApplyState): Buffer {
-  const { earliestExpiry, sizeDoubt, sequenceFloor = 0 } = state;
-  const errorAt = earliestExpiry === undefined ? 48 : 56;
-  const bytes = Buffer.allocUnsafe(errorAt + (sizeDoubt === undefined ? 0 : 16) + (sequenceFloor === 0 ? 0 : 8));
+  const { earliestExpiry, sizeState, sequenceFloor = 0 } = state;
+  const stateAt = earliestExpiry === undefined ? 48 : 56;
+  const bytes = Buffer.allocUnsafe(stateAt + (sizeState === undefined ? 0 : 16) + (sequenceFloor === 0 ? 0 : 8));
   bytes.writeDoubleLE(state.index, 0);
   bytes.writeDoubleLE(state.term, 8);
   bytes.writeDoubleLE(state.revision, 16);
@@ -120,9 +113,9 @@ export function encodeApplyState(state: ApplyState): Buffer {
   bytes.writeDoubleLE(state.approximateSize, 32);
   bytes.writeDoubleLE(state.approximateKeys, 40);
   if (earliestExpiry !== undefined) bytes.writeDoubleLE(earliestExpiry, 48);
-  if (sizeDoubt !== undefined) {
-    bytes.writeDoubleLE(sizeDoubt.rows, errorAt);
-    bytes.writeDoubleLE(sizeDoubt.rowBytes, errorAt + 8);
+  if (sizeState !== undefined) {
+    bytes.writeDoubleLE(SIZE_STATES.indexOf(sizeState), stateAt);
+    bytes.writeDoubleLE(SAMPLED, stateAt + 8);
   }
   if (sequenceFloor === 0) return withChecksum(bytes);
   bytes.writeDoubleLE(sequenceFloor, bytes.length - 8);
@@ -143,9 +136,10 @@ export function decodeApplyState(sealedBytes: Buffer): ApplyState {
     approximateSize: bytes.readDoubleLE(32),
     approximateKeys: bytes.readDoubleLE(40),
     ...((bytes.length === 56 || bytes.length === 72) && { earliestExpiry: bytes.readDoubleLE(48) }),
-    ...(bytes.length >= 64 && {
-      sizeDoubt: { rows: bytes.readDoubleLE(bytes.length - 16), rowBytes: bytes.readDoubleLE(bytes.length - 8) },
-    }),
+    ...(bytes.length >= 64 &&
+      bytes.readDoubleLE(bytes.length - 8) === SAMPLED && {
+        sizeState: SIZE_STATES[bytes.readDoubleLE(bytes.length - 16)],
+      }),
   };
 }
 

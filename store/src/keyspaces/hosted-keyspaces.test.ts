@@ -113,7 +113,7 @@ describe("a region that holds a keyspace", () => {
     const frames = Buffer.concat((await watch()).pieces);
     assert.equal(WatchResponse.decode(frames.subarray(10 + frames.readUInt32BE(1))).compactRevision, 2 ** 40 + 3);
     await before.env.time.advance(2_000);
-    assert.equal(before.internal.load.approximateKeys, 2, "the obsolete version is swept");
+    assert.equal(before.internal.size.keys, 2, "the obsolete version is swept");
     await settled(before.env, before.engine.close());
     const subject = await open(before);
     assert.equal(await get(subject), "two@3");
@@ -158,10 +158,10 @@ describe("a region that holds a keyspace", () => {
     const { env, kv, engine, region, internal } = subject;
     const split = () => settled(env, region.split(bytes(`${start}n`), 900, [901]));
     assert.match((await refused(split(), "OPERATION_REFUSED")).message, /holds the keyspace a/);
-    assert.equal(internal.load.approximateKeys, 2);
+    assert.equal(internal.size.keys, 2);
     await manage(subject, { action: KeyspaceAction.KEYSPACE_DELETE });
     assert.deepEqual(await settled(env, kv.iterate(namespaceRange(KEYSPACES, start, end)).next(1)), []);
-    assert.deepEqual([internal.load.approximateKeys, internal.load.approximateSize], [0, 0]);
+    assert.deepEqual([internal.size.keys, internal.size.bytes], [0, 0]);
     await split();
     assert.equal(engine.keyspaces.all.replicaOf(NAME), undefined);
   });

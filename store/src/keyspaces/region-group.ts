@@ -170,7 +170,7 @@ export class RegionGroup implements Group, Rows {
     this.#region.revision++;
     this.#pending.track(this.#region.changedKeys, this.#region.revision);
     load.wrote(this.#pending.count, this.#pending.bytes);
-    load.setExactSize({ bytes: size.bytes, keys: size.rowCount, rowBytes: 0 });
+    this.#region.size.setExact({ bytes: size.bytes, keys: size.rowCount });
     this.#pending = new EntryRows(context.overlay);
   }
 }

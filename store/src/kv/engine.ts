@@ -48,7 +48,7 @@ export interface KvView {
  * A consistent state of the engine at the moment it was taken. It and its iterators may be read until it is closed.
  * Reads throw SNAPSHOT_EXPIRED if the engine could not keep the state, as on a full disk.
  */
-export interface KvSnapshot extends KvView {
+export interface KvSnapshot extends KvView, Pick<KvEngine, "prefetch"> {
   close(): Promise<void>;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Recently used rows. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory.
  * Rows are packed into a ring of buffers with a set-associative index, because a million objects would slow every
- * garbage collection. The oldest buffer is evicted first, and a row that is read in the older half of the ring moves to
+ * garbage collection. The oldest buffer is evicted first, and a row that is read in the oldest quarter of the ring moves to
  * the front, so that cold reads do not evict hot rows.
  */
 
@@ -60,7 +60,7 @@ export class RowCache {
     const copy = value && Buffer.allocUnsafe(value.length);
     if (value !== null) copy?.set(value);
     const age = this.#newest - Math.floor((this.#index[slot + 1] ?? 0) / CHUNK_UNITS);
-    const isOld = (age + this.#maxChunks) % this.#maxChunks > this.#maxChunks / 2;
+    const isOld = (age + this.#maxChunks) % this.#maxChunks >= 0.75 * this.#maxChunks;
     if (isOld && this.#chunks.length === this.#maxChunks) this.#append(slot, hash, key, copy);
     return copy;
   }

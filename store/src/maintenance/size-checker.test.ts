@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
-import { chooseSplitKeys } from "../region/measure.js";
+import { chooseSplitKeys } from "../region/size/split-keys.js";
 import { REGION, bytes, execute, openAtLevel, put, restart, sendSnapshot, settled } from "../testing/test-engine.js";
 import type { Subject } from "../testing/test-engine.js";
 
@@ -39,15 +39,15 @@ describe("measuring a region", () => {
     for (let i = 1; i < 10; i++) {
       await execute(subject, { kind: CommandKind.CMD_GET_SEQUENCE, key: bytes(String.fromCharCode(97 + i)), step: 1 });
     }
-    const survey = await settled(subject.env, subject.engine.sizeChecker.measure(subject.internal));
-    assert.equal(survey.keys, 10);
+    const survey = await settled(subject.env, subject.engine.sizeChecker.splitCandidates(subject.internal));
+    assert.equal(survey.length, 10);
     assert.match(chooseSplitKeys(survey, 1, NO_LIMIT).join(), /^[efg]$/);
   });
 
   it("divides by bytes or by keys, whichever is nearer to its limit, and leaves no part empty", async () => {
     const subject = await filled(2_000, 1);
     for (const key of ["x", "y", "z"]) await put(subject, key, "v".repeat(1 << 20));
-    const survey = await subject.env.time.finish(subject.engine.sizeChecker.measure(subject.internal));
+    const survey = await subject.env.time.finish(subject.engine.sizeChecker.splitCandidates(subject.internal));
     assert.deepEqual(chooseSplitKeys(survey, 16, { bytes: 1 << 20, keys: 1e6 }), ["x", "y", "z"]);
     const byKeys = chooseSplitKeys(survey, 3, { bytes: 1e9, keys: 600 });
     assert.deepEqual(
@@ -56,36 +56,14 @@ describe("measuring a region", () => {
     );
   });
 
-  it("with many keys needs no scan for overwrites, and no second one for a split @slow", async () => {
-    const subject = await openAtLevel(FEATURE_LEVEL);
-    const { env, engine, internal } = subject;
-    const write = async (count: number) => {
-      for (let from = 0; from < count; from += 1_000) {
-        const entries = Array.from({ length: 1_000 }, (_, n) => ({ key: bytes(keyOf(from + n)), value: bytes("v") }));
-        await env.time.finish(subject.region.execute({ kind: CommandKind.CMD_PUT_LIST, entries }));
-      }
-    };
-    await write(50_000);
-    engine.sizeChecker.limit = { bytes: Infinity, keys: 40_000 };
-    const isReusedAfter = async (change: () => unknown) => {
-      const scan = await env.time.finish(engine.sizeChecker.measure(internal));
-      await change();
-      return scan === (await env.time.finish(engine.sizeChecker.measureForSplit(internal)));
-    };
-    assert.equal(await isReusedAfter(() => write(8_000)), true);
-    assert.equal(await walksIn(subject, 30_000), 0);
-    assert.equal(await isReusedAfter(() => write(13_000)), false);
-    assert.equal(await isReusedAfter(() => internal.load.divide(2)), false);
-  }).timeout(60_000);
-
   it("notices that one short value has replaced a large one, also on a follower and over a restart", async () => {
     const subject = await filled(1, 4 << 20);
-    assert.ok(subject.internal.load.approximateSize > 4 << 20);
+    assert.ok(subject.internal.size.bytes > 4 << 20);
     await put(subject, keyOf(0), "v");
     const again = await restart(subject);
     again.raft.setLeader(REGION, false);
     assert.equal(await walksIn(again, 5_000), 1);
-    assert.ok(again.internal.load.approximateSize < 100);
+    assert.ok(again.internal.size.bytes < 100);
   });
 
   it("scans nothing while idle, nor after a restart, but once where the disk does not say how sure the size is", async () => {
@@ -96,18 +74,17 @@ describe("measuring a region", () => {
       const subject = await filled(100, 10, level);
       assert.equal(await walksIn(subject, 10_000), 0);
       const again = await restart(subject);
-      assert.deepEqual([await walksIn(again, 10_000), again.internal.load.approximateKeys], [walks, 100]);
+      assert.deepEqual([await walksIn(again, 10_000), again.internal.size.keys], [walks, 100]);
     }
   });
 
-  it("pauses for a hundred times the cost of a scan under overwrites, but finds an emptied region at once @slow", async () => {
+  it("limits the scans of a small region under overwrites, but finds it emptied at once", async () => {
     const subject = await filled(16, 400_000);
-    for (let i = 0; i < 10; i++) await put(subject, `large${i}`, "v".repeat(6_000_000));
-    // 64 MiB cost 190 ms.
-    assert.equal(await walksIn(subject, 30_000, () => put(subject, keyOf(0), "v")), 2);
+    // 6 MiB cost 18 ms.
+    assert.ok((await walksIn(subject, 20_000, () => put(subject, "a", "v"))) <= 12);
     await execute(subject, { kind: CommandKind.CMD_DELETE_RANGE });
     await subject.env.time.advance(1_000);
-    assert.deepEqual([subject.internal.load.approximateSize, subject.internal.load.approximateKeys], [0, 0]);
+    assert.deepEqual([subject.internal.size.bytes, subject.internal.size.keys], [0, 0]);
   });
 
   it("measures what a snapshot brings, whatever its sender believed", async () => {
@@ -116,6 +93,70 @@ describe("measuring a region", () => {
     const land = await sendSnapshot(source.internal, subject);
     await settled(subject.env, land(subject.internal));
     await subject.env.time.advance(1_000);
-    assert.equal(subject.internal.load.approximateKeys, 3);
+    assert.equal(subject.internal.size.keys, 3);
+  });
+});
+
+describe("the size of a large region @slow", () => {
+  const [ROWS, ROW_BYTES] = [2_000, 20_000];
+
+  async function write({ env, region }: Subject, valueBytes = ROW_BYTES): Promise<void> {
+    const value = Buffer.alloc(valueBytes);
+    for (let from = 0; from < ROWS; from += 100) {
+      const entries = Array.from({ length: 100 }, (_, n) => ({ key: bytes(keyOf(from + n)), value }));
+      await settled(env, region.execute({ kind: CommandKind.CMD_PUT_LIST, entries }));
+    }
+  }
+
+  function assertSize({ size }: Subject["internal"], rows: number, rowBytes = ROW_BYTES): void {
+    for (const ratio of [size.keys / rows, size.bytes / (rows * rowBytes)])
+      assert.ok(ratio > 0.8 && ratio < 1.2 && !size.isGuess, `${size.keys} keys, ${size.bytes} bytes`);
+  }
+
+  it("follows writes, overwrites, a split, a restart and a snapshot without a scan", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    const { env, engine, internal } = subject;
+    const change = async () => {
+      await write(subject, ROW_BYTES / 2);
+      assertSize(internal, ROWS, ROW_BYTES / 2);
+      await write(subject);
+      assertSize(internal, ROWS);
+      const [middle] = chooseSplitKeys(await engine.sizeChecker.splitCandidates(internal), 1, NO_LIMIT);
+      assert.ok(middle! > keyOf(800) && middle! < keyOf(1_200), middle);
+      await settled(env, subject.region.split(bytes(middle!), 20, [21]));
+      for (const part of engine.internals()) assertSize(part, ROWS / 2);
+    };
+    assert.equal(await walksIn(subject, 1_000, change), 0);
+    const again = await restart(subject);
+    assert.equal(await walksIn(again, 5_000), 0);
+    for (const part of again.engine.internals()) assertSize(part, ROWS / 2);
+
+    const receiver = await filled(10, 200_000);
+    const land = await sendSnapshot(again.internal, receiver);
+    await settled(receiver.env, land(receiver.internal));
+    assert.equal(receiver.internal.size.bytes, again.internal.size.bytes);
+    assert.equal(await walksIn(receiver, 5_000), 0);
+  });
+
+  it("falls as soon as a range is deleted", async () => {
+    const subject = await openAtLevel(FEATURE_LEVEL);
+    await write(subject);
+    await execute(subject, { kind: CommandKind.CMD_DELETE_RANGE, key: bytes(keyOf(ROWS / 2)) });
+    assertSize(subject.internal, ROWS / 2);
+    assertSize((await restart(subject)).internal, ROWS / 2);
+  });
+
+  it("takes one scan after an earlier release has changed the rows", async () => {
+    const old = await openAtLevel(9);
+    await write(old);
+    for (let n = 0; n < ROWS; n++) {
+      if (n % 2 === 0) old.kv.plant(`dnew${n}`, Buffer.alloc(ROW_BYTES));
+      old.kv.lose(`d${keyOf(n)}`);
+    }
+    const subject = await restart(old);
+    await settled(subject.env, subject.engine.raiseFeatureLevel(FEATURE_LEVEL));
+    assert.equal(await walksIn(subject, 10_000), 1);
+    assertSize(subject.internal, ROWS / 2);
+    assert.equal(await walksIn(await restart(subject), 10_000), 0);
   });
 });

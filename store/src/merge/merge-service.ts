@@ -76,7 +76,7 @@ async function executeOrder(store: MergeStore, merge: MergeAttempt, order: Merge
   const isReserved = isInAttempt(store.regions.get(merge.target.regionId)?.mergeState, merge, "reserved");
   if (isToFreeze ? !isReserved : order !== MergeOrder.MERGE_THAW) return undefined;
   if (isToFreeze && source.mergeState !== undefined) return "the source is the target of another merge";
-  const bytes = Math.round(source.load.approximateSize);
+  const { bytes } = source.size;
   if (isToFreeze && source.expiries.earliest !== undefined && bytes > MAX_EXPIRING_BYTES)
     return `the source has keys that expire and ${bytes} bytes; at most ${MAX_EXPIRING_BYTES} are allowed`;
   const proposed = propose(source, isToFreeze ? CommandKind.CMD_MERGE_PREPARE : CommandKind.CMD_MERGE_ROLLBACK, merge);

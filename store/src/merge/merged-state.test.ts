@@ -65,7 +65,7 @@ describe("what two regions held, after their merge", function () {
     await stores.time.advance(2_000); // both are measured
     await stores.merge(1, 2);
     await stores.becomes("1[,)");
-    const { approximateSize, approximateKeys } = stores.replica(1, 2).load;
+    const { bytes: approximateSize, keys: approximateKeys } = stores.replica(1, 2).size;
     assert.deepEqual([Math.floor(approximateSize / 1_000), approximateKeys], [6, 2]);
   });
 

@@ -22,6 +22,7 @@ import {
   type KvIterator,
   type KvRange,
   type KvSnapshot,
+  type PrefetchPriority,
 } from "../kv/engine.js";
 import { MapLayer, joinLayers, lowerBound, type Layer } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
@@ -135,6 +136,18 @@ export class Overlay {
     return this.bytes > this.#maxBytes;
   }
 
+  /** Whether the engine takes writes more slowly than they are applied. */
+  get isBehind(): boolean {
+    return this.bytes > this.#maxBytes / 4;
+  }
+
+  /** How many more bytes can be written before the engine stalls or this buffer is full; Infinity if both keep up. */
+  get headroomBytes(): number {
+    // The buffer drains as soon as the engine is free, so its space is used several times over.
+    const own = this.isBehind ? 8 * (this.#maxBytes / 2 - this.bytes) : Infinity;
+    return Math.min(own, this.#kv.headroomBytes?.() ?? Infinity);
+  }
+
   /** Batches written so far. */
   get batches(): number {
     return this.#batches;
@@ -153,6 +166,13 @@ export class Overlay {
       if (layer?.has(key) === true) return layer.get(key);
     }
     return this.#kv.get(key);
+  }
+
+  /** See {@link KvEngine.prefetch}. */
+  prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    const isInEngine = (key: string): boolean =>
+      !this.#current.has(key) && !this.#sealed.some((layer) => layer.has(key));
+    return this.#kv.prefetch?.(keys.filter(isInEngine), priority);
   }
 
   /** Writes (undefined: deletes) a key. It becomes durable with the next batch; see {@link Overlay.scheduleFlush}. */

@@ -30,7 +30,8 @@ describe("PdClient", () => {
     const internal = {
       node: { status: () => ({ progress: [] }) },
       membersSinceMs: 0,
-      load: new RegionLoad({ approximateSize: 0, approximateKeys: 0, revision: 0 }),
+      load: new RegionLoad(),
+      size: { bytes: 0, keys: 0 },
     };
     const engine = {
       regions: () => regions,

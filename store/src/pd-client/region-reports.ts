@@ -9,7 +9,7 @@ import type { RegionHandle } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { NO_LOAD } from "../peers/summaries.js";
 import { descriptorToProto } from "../format/descriptor.js";
-import type { RegionLoad } from "../region/load.js";
+import type { RegionSize } from "../region/size/region-size.js";
 import { partnerOf } from "../region/merge/rules.js";
 
 /** A peer that was silent for this long is reported as down. */
@@ -20,6 +20,8 @@ const LOAD_INTERVAL_MS = 5_000;
 const CHECKS_PER_ROUND = 200;
 /** Checks are spread over at least this many rounds, even if the store has few regions. */
 const ROUNDS_PER_CHECK = 4;
+/** A growing region is reported this many times while its size doubles. */
+const SIZE_STEPS = 16;
 
 interface Reported {
   /** The fields whose change triggers a report. */
@@ -98,7 +100,8 @@ export class RegionReports {
     const state = peersOf(progress, region.peerId, observedMs);
     const { epoch, peers, start, end } = region.descriptor;
     const mergingWith = internal.mergeState === undefined ? 0 : partnerOf(internal.mergeState);
-    const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state, mergingWith]);
+    const size = internal.size.isEstimated ? Math.floor(SIZE_STEPS * Math.log2(internal.size.bytes)) : 0;
+    const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state, mergingWith, size]);
     const before = this.#reported.get(region.regionId);
     const nowWallMs = Math.floor(this.#clock.wallMs());
     const isLoadDue = before === undefined || nowMs - before.sinceMs >= LOAD_INTERVAL_MS;
@@ -136,7 +139,7 @@ export class RegionReports {
         })),
       pendingPeers: state.pending.map(peer),
       ...counts,
-      ...sizeOf(internal.load, this.#engine.sizeChecker.limit),
+      ...sizeOf(internal.size, this.#engine.sizeChecker.limit),
       intervalStart: Math.max(0, nowWallMs - Math.round(nowMs - (before?.sinceMs ?? nowMs))),
       intervalEnd: nowWallMs,
       progress: progress.map(({ peerId, match, isCaughtUp: caughtUp, snapshotBytes }) => ({
@@ -150,16 +153,12 @@ export class RegionReports {
 }
 
 /**
- * An estimate is never reported above `limit`, because PD would split by it. While the limit is unknown, any estimate
- * could exceed it.
+ * A guess is never reported above `limit`, because PD would split by it. While the limit is unknown, any guess could
+ * exceed it.
  */
-function sizeOf(load: RegionLoad, limit: Extent): RegionStatsInit {
-  const reportedSize = (size: number, max: number): number =>
-    load.sizeError !== undefined ? size : Math.min(Math.ceil(size), max === Infinity ? 0 : max);
-  return {
-    approximateSize: reportedSize(load.approximateSize, limit.bytes),
-    approximateKeys: reportedSize(load.approximateKeys, limit.keys),
-  };
+function sizeOf({ bytes, keys, isGuess }: RegionSize, limit: Extent): RegionStatsInit {
+  const reported = (size: number, max: number): number => (isGuess ? Math.min(size, max === Infinity ? 0 : max) : size);
+  return { approximateSize: reported(bytes, limit.bytes), approximateKeys: reported(keys, limit.keys) };
 }
 
 /**

@@ -7,7 +7,8 @@ import type { RegionHandle } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorFromProto } from "../format/descriptor.js";
 import { epochError, mergingError, notLeaderError } from "../region/epoch-errors.js";
-import { chooseSplitKeys } from "../region/measure.js";
+import { totalOf } from "../overlay/key-sample.js";
+import { chooseSplitKeys } from "../region/size/split-keys.js";
 
 /** Runs PD's steps, ignoring a repeat of one that is still in progress. */
 export class StepExecutor {
@@ -101,12 +102,9 @@ export class StepExecutor {
     const region = this.#engine.internal(step.regionId);
     if (step.splitKey.length > 0 || region === undefined) return children;
     const { sizeChecker } = this.#engine;
-    const sizeScan = await sizeChecker.measureForSplit(region);
-    const keys = chooseSplitKeys(
-      sizeScan,
-      Math.min(children.length, childrenFor(sizeScan, sizeChecker.limit)),
-      sizeChecker.limit,
-    );
+    const rows = await sizeChecker.splitCandidates(region);
+    const count = Math.min(children.length, childrenFor(totalOf(rows), sizeChecker.limit));
+    const keys = chooseSplitKeys(rows, count, sizeChecker.limit);
     return children.slice(0, keys.length).map(({ childRegionId, childPeerIds }, i) => ({
       splitKey: fromLatin1(keys[i] ?? ""),
       childRegionId,

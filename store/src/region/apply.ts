@@ -33,6 +33,7 @@ import {
 import { deleteRange } from "./delete-range.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, frozenError, keyError, mergingError } from "./epoch-errors.js";
+import { prefetchForApply } from "./prefetch.js";
 import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
 import { prepareRaise } from "./raise.js";
 import type { Region } from "./region.js";
@@ -176,8 +177,11 @@ function withView(
   const before = region.changes.beginEntry();
   const view = new EntryView(before ?? overlay, first?.featureLevel ?? 1, region.time.timestamp);
   const onPause = (ms: number): void => first?.pending?.sink.onSlowWork?.(ms);
-  const readReplaced = (): Promise<void> | undefined => before?.readAhead(env, commands, onPause);
-  const reading = view.readAhead(env, commands, entry.data.length, onPause)?.then(readReplaced) ?? readReplaced();
+  const replaced = before?.replacedKeys(commands) ?? [];
+  const readReplaced = (): Promise<void> | undefined => before?.readAhead(env, replaced, onPause);
+  const read = (): Promise<void> | undefined =>
+    view.readAhead(env, commands, entry.data.length, onPause)?.then(readReplaced) ?? readReplaced();
+  const reading = prefetchForApply(region.context, commands, replaced)?.then(read) ?? read();
   if (reading === undefined) return then(view);
   return reading.then(() => (region.state === "destroyed" ? abandon([entry], 0, gone(region)) : then(view)));
 }
@@ -426,6 +430,7 @@ const STANDALONE_HANDLERS: Record<StandaloneKind, StandaloneHandler> = {
   [CommandKind.CMD_SWEEP]: async (region, entry, entryCommand) => {
     const step = Sweep.decode(entryCommand.command.value ?? EMPTY_BYTES);
     const { env, overlay } = region.context;
+    await overlay.prefetch(step.rows.map(toLatin1), "high");
     const state = region.changes.beginEntry() ?? overlay;
     const { keys, isTruncated } = await findExpired(env, state, step.rows, region.time.timestamp);
     if (region.state === "destroyed") {

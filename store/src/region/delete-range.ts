@@ -60,7 +60,7 @@ export async function deleteRange(
     region.isAheadOfRevision = false;
     region.revision++;
     region.changedKeys.begin(region.revision)?.addRange(range);
-    region.load.deleteUncounted();
+    region.size.onRangeDeleted(range);
   };
 }
 

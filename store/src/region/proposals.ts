@@ -8,6 +8,7 @@ import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
 import { checkCommand, isKeyspaceCommand, levelOf, needsSpace, needsOwnEntry } from "./commands/table.js";
 import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
 import { checkIssuedAt } from "./duplicates.js";
+import { prefetchForApply } from "./prefetch.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 import { commandAccess } from "./transactions/conflicts.js";
@@ -207,6 +208,11 @@ export class ProposalQueue implements BatchTask {
       const node = region.requireNode();
       // The timestamp is good for this term only.
       node.apply({ data, context, lazyCommit, expectedTerm: node.term });
+      // The disk is read during the raft round, so that apply seldom holds up the region.
+      void prefetchForApply(
+        region.context,
+        pending.map(({ command }) => command),
+      );
     } catch (error) {
       this.settle(context);
       const refusal = RheaError.from(error);

@@ -14,6 +14,7 @@ import { decodeSequence } from "./commands/decision.js";
 import { epochError, frozenError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
 import { readLock } from "./lock-read.js";
+import { prefetchForRead } from "./prefetch.js";
 import type { PendingRead } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 import { readAccess } from "./transactions/conflicts.js";
@@ -90,15 +91,25 @@ function isStalledFollower(region: RegionView): boolean {
   return region.context.slowCause() === "disk_stalled" && !region.isLeader;
 }
 
-function serve(region: RegionView, pending: PendingRead): void {
+function serve(region: RegionView, pending: PendingRead, isPrefetched = false): void {
   const { sink, read } = pending;
   const isScan =
     read.kind === ReadKind.READ_SCAN ||
     read.kind === ReadKind.READ_REVERSE_SCAN ||
     read.kind === ReadKind.READ_SCAN_SEQUENCES;
   const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET || read.kind === ReadKind.READ_CHANGES;
-  if (sink.whenReady === undefined) void serveNow(region, pending);
-  else sink.whenReady({ mayTakeLong, serve: () => serveNow(region, pending) });
+  const run = (): Promise<void> | undefined => {
+    const loading = isPrefetched || isOverdue(region, pending) ? undefined : prefetchForRead(region.context, read);
+    if (loading === undefined) return serveNow(region, pending);
+    // A long read keeps its slot. Point reads have none, and queue again, which bounds the responses in memory.
+    return loading.then(() => (mayTakeLong ? serveNow(region, pending) : serve(region, pending, true)));
+  };
+  if (sink.whenReady === undefined) void run();
+  else sink.whenReady({ mayTakeLong, serve: run });
+}
+
+function isOverdue({ context }: RegionView, { deadlineMs = Infinity }: PendingRead): boolean {
+  return context.env.clock.monotonicMs() > deadlineMs;
 }
 
 /** Shared, because a stack trace costs more than a read. */
@@ -106,11 +117,11 @@ export const DEADLINE_PASSED = new RheaError("DEADLINE_EXCEEDED", "the operation
 
 function serveNow(region: RegionView, pending: PendingRead): Promise<void> | undefined {
   if (region.exclusive !== undefined) {
-    region.exclusive.then(serve.bind(undefined, region, pending), fail.bind(undefined, region, pending));
+    region.exclusive.then(() => serve(region, pending), fail.bind(undefined, region, pending));
     return undefined;
   }
   try {
-    if (region.context.env.clock.monotonicMs() > (pending.deadlineMs ?? Infinity)) throw DEADLINE_PASSED;
+    if (isOverdue(region, pending)) throw DEADLINE_PASSED;
     const { stale, maxStalenessMs } = pending.read;
     const expiryFilter = new ExpiryFilter(region.time, stale || maxStalenessMs > 0, pending.requestedAt);
     const result = executeRead(region, pending, expiryFilter);

@@ -1,7 +1,7 @@
 /** Adapts a region to the raft host's `StateMachine` interface: apply, membership changes, leadership and snapshots. */
 import { InvariantError, RheaError } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
-import type { CommittedConfChange, ConfState, PeerInfo, StateMachine } from "@rhea/raft";
+import type { CommittedConfChange, CommittedEntry, ConfState, PeerInfo, StateMachine } from "@rhea/raft";
 import { FORCED_CONF_VERSIONS } from "../format/descriptor.js";
 import { applyEntries } from "./apply.js";
 import { notLeaderError, peerError } from "./epoch-errors.js";
@@ -10,12 +10,14 @@ import { ProposedEntry } from "./reply-sink.js";
 import { loadSnapshot } from "./snapshot-load.js";
 import { saveSnapshot } from "./snapshot-save.js";
 
+const BULK_BYTES = 4 << 10;
+
 /** Makes the state machine of a region. All calls come from the host, on the event loop, never re-entrantly. */
 export function createRegionMachine(region: Region): StateMachine {
   const { context } = region;
   return {
     appliesUnstable: true, // the overlay waits for the log
-    onApply: (entries) => context.overlay.whenWritable(() => applyEntries(region, entries)),
+    onApply: (entries) => applyWhenWritable(region, entries),
     onConfChange: (change) => validateConfChange(region, change),
     onConfigurationCommitted: (confState, peers, index) => takeConfiguration(region, confState, peers, index),
     onDropped: (proposed, error) => failDropped(region, proposed, error),
@@ -40,6 +42,18 @@ export function createRegionMachine(region: Region): StateMachine {
     onShutdown: () =>
       region.failPending(new RheaError("SHUTTING_DOWN", `region ${region.regionId}: its peer is stopping`)),
   };
+}
+
+/**
+ * Another store's throttle does not see that this engine is behind. A follower's bulk writes therefore wait in the log,
+ * or they would fill the buffer, and the regions that this store leads would refuse every write.
+ */
+function applyWhenWritable(region: Region, entries: readonly CommittedEntry[]): void | Promise<void> {
+  const { overlay } = region.context;
+  const apply = (): void | Promise<void> => overlay.whenWritable(() => applyEntries(region, entries));
+  const mustWait =
+    overlay.isBehind && !region.isLeader && entries.reduce((sum, { data }) => sum + data.length, 0) > BULK_BYTES;
+  return mustWait ? overlay.flush().then(apply) : apply();
 }
 
 /**

@@ -3,7 +3,7 @@
  * queues, and persists its metadata atomically with its writes.
  */
 import { InvariantError, type RheaError, type KeyRange } from "@rhea/common";
-import { CommandKind, type Command } from "@rhea/proto";
+import { CommandKind, SIZE_SAMPLE_LEVEL, type Command } from "@rhea/proto";
 import type { CommittedEntry, ConfState, RaftHost, RaftNode } from "@rhea/raft";
 import { ChangedKeys } from "../key-tracking/changed-keys.js";
 import type { TrackingBudget } from "../key-tracking/tracking-budget.js";
@@ -18,14 +18,16 @@ import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
 import type { MergeState } from "../format/merge-state.js";
-import { SIZE_ERROR_LEVEL, encodeApplyState, encodeRegionRecord } from "../format/region-record.js";
+import { encodeApplyState, encodeRegionRecord } from "../format/region-record.js";
 import type { ApplyState, RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
+import type { KeySample } from "../overlay/key-sample.js";
 import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
 import type { PinnedStates } from "./verify/pinned-states.js";
 import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
+import { RegionSize } from "./size/region-size.js";
 import { LockWaits } from "./lock-waits.js";
 import { SharedProposal } from "./shared-proposal.js";
 import { ProposalQueue } from "./proposals.js";
@@ -89,6 +91,7 @@ export interface RegionKeyspaces {
 /** The store as its regions see it. The store engine provides it, and is called back through it. */
 export interface RegionContext extends StoreView {
   readonly kv: KvEngine;
+  readonly sample: KeySample;
   readonly ranges: RangeIndex<Region>;
   readonly diskReservations: DiskReservations;
   readonly host: RaftHost;
@@ -138,7 +141,8 @@ export class Region implements RegionView, OverlayParticipant {
   readonly intentWaits: IntentWaitQueue = new IntentWaitQueue(this);
   readonly recentWrites: RecentWrites = new RecentWrites(this);
   isAheadOfRevision = false;
-  readonly load: RegionLoad;
+  readonly load: RegionLoad = new RegionLoad();
+  readonly size: RegionSize;
   /** For incremental backups, which rely on every change to a row raising `revision`. */
   readonly changedKeys: ChangedKeys;
   /** Proposals that renew the lease under which changes are recorded for watches. */
@@ -195,7 +199,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.revision = applied.revision;
     this.sequenceFloor = applied.sequenceFloor ?? 0;
     this.time = new RegionTime(context.env.clock, applied.stamp);
-    this.load = new RegionLoad(applied);
+    this.size = new RegionSize(context.sample, () => this.#descriptor, applied);
     this.sessions = stored.sessions;
     this.intents = stored.intents ?? new IntentIndex();
     this.unfinished = unfinishedIn(stored);
@@ -342,7 +346,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.revision = applied.revision;
     this.sequenceFloor = applied.sequenceFloor ?? 0;
     this.time = new RegionTime(this.context.env.clock, applied.stamp);
-    this.load.estimate(applied.approximateSize, applied.approximateKeys);
+    this.size.reset({ bytes: applied.approximateSize, keys: applied.approximateKeys }, true);
     this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.sessions = stored.sessions;
     this.intents = stored.intents ?? new IntentIndex();
@@ -362,9 +366,9 @@ export class Region implements RegionView, OverlayParticipant {
       term: this.#appliedTerm,
       revision: this.revision,
       stamp: this.time.timestamp,
-      approximateSize: this.load.approximateSize,
-      approximateKeys: this.load.approximateKeys,
-      sizeDoubt: this.context.featureLevel < SIZE_ERROR_LEVEL ? undefined : this.load.sizeError,
+      approximateSize: this.size.bytes,
+      approximateKeys: this.size.keys,
+      sizeState: this.context.featureLevel < SIZE_SAMPLE_LEVEL ? undefined : this.size.storedState,
       earliestExpiry: this.expiries.earliest,
       ...(this.sequenceFloor > 0 && { sequenceFloor: this.sequenceFloor }),
     };

@@ -12,6 +12,7 @@ import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionKey, 
 import { encodeApplyState, encodeRegionRecord, type RegionRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";
 import { HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
+import { sampledRanges } from "../overlay/key-sample.js";
 import { ownersAndMergeTargets } from "./merge/claims.js";
 import type { Region } from "./region.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
@@ -177,6 +178,7 @@ async function ingest(
     const { start, end } = manifest.descriptor;
     await overlay.clearRange(regionId, namespaceRange(namespace, start, end));
   }
+  context.sample.clear(sampledRanges(manifest.descriptor));
   await overlay.clearRange(regionId, sessionRange(regionId));
   const sessions = new RegionSessions();
   const intents = new IntentIndex();
@@ -192,6 +194,7 @@ async function ingest(
         overlay.put(sessionKey(regionId, clientId), value);
       } else {
         overlay.put(key, value);
+        context.sample.update(key, value);
         intents.onWrite(key, value);
       }
     }

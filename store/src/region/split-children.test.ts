@@ -79,7 +79,7 @@ describe("a split with several children", () => {
     }
     await again.env.time.advance(1_000);
     assert.deepEqual(
-      THREE.map(([, regionId]) => again.engine.internal(regionId)?.load.approximateKeys),
+      THREE.map(([, regionId]) => again.engine.internal(regionId)?.size.keys),
       [1, 1, 2],
     );
   });

@@ -29,11 +29,11 @@ export async function applySplit(
     pending?.sink.error(pending.id, parts);
     return;
   }
-  const { context, load } = parent;
+  const { context } = parent;
   parent.watchWaits.wakeAll();
   parent.setDescriptor(parts.parent);
-  load.divide(parts.children.length + 1);
   const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
+  for (const { size } of [...children, parent]) size.inherit(parent.size, parts.children.length + 1);
   parent.intents = parent.intents.slice(parts.parent);
   parent.intentWaits.wake();
   parent.advance(entry.index, entry.term);

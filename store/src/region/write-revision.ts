@@ -17,26 +17,12 @@ export function writeRevision(region: Region, rows: readonly Row[], attemptId?: 
   const tracked = region.changedKeys.begin(region.revision);
   for (const { key, envelope } of rows) {
     tracked?.add(key);
-    if (region.load.wantsSample) sampleReplaced(region, key);
     region.context.overlay.put(key, envelope);
     if (region.intents.onWrite(key, envelope)) region.intentWaits.wake();
     region.lockWaits.onWrite(key, envelope);
     region.context.hotRanges.note(region, key, envelope?.length ?? 0);
-    if (envelope === undefined) {
-      region.load.delete(key.length);
-      continue;
-    }
-    region.load.put(key.length + envelope.length);
-    region.expiries.note(expiryOf(envelope));
-  }
-}
-
-function sampleReplaced({ context, load }: Region, key: string): void {
-  try {
-    const replaced = context.overlay.get(key);
-    if (replaced !== undefined) load.sampleReplaced(key.length + replaced.length);
-  } catch {
-    // A read error must not leave the entry half applied. The write counts as growth, and the next scan or read meets
-    // the error again.
+    region.load.wrote(1, key.length + (envelope?.length ?? 0));
+    region.size.onWrite(key, envelope);
+    if (envelope !== undefined) region.expiries.note(expiryOf(envelope));
   }
 }

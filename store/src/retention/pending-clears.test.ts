@@ -4,12 +4,20 @@ import { settle } from "@rhea/testkit";
 import { subtractRanges } from "../format/descriptor.js";
 import { PENDING_CLEAR_RANGE } from "../format/keys.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
+import { KeySample } from "../overlay/key-sample.js";
 import { PendingClears } from "./pending-clears.js";
 
 async function start(kv: FakeKv, owned: readonly KeyRange[] = []) {
   const overlay = await openOverlay(kv);
   const ranges = { owned: () => owned, retained: () => [] };
-  const clears = new PendingClears({ kv, overlay, ...ranges, logger: silentLogger, onFailed: assert.ifError });
+  const clears = new PendingClears({
+    kv,
+    overlay,
+    sample: new KeySample(overlay),
+    ...ranges,
+    logger: silentLogger,
+    onFailed: assert.ifError,
+  });
   clears.start();
   return { overlay, clears };
 }

@@ -13,6 +13,7 @@ import {
 } from "../format/keys.js";
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
+import { sampledRanges, type KeySample } from "../overlay/key-sample.js";
 import type { Overlay } from "../overlay/overlay.js";
 
 interface Clear extends KeyRange {
@@ -23,6 +24,7 @@ interface Clear extends KeyRange {
 export interface PendingClearsOptions {
   readonly kv: KvEngine;
   readonly overlay: Overlay;
+  readonly sample: Pick<KeySample, "clear">;
   /** Ranges of regions that hold data here and share a key with `range`: these are never cleared, whoever asks. */
   readonly owned: (range: KeyRange) => readonly KeyRange[];
   /** The same for retained data that is still in the engine. */
@@ -144,6 +146,7 @@ export class PendingClears {
       const { start, end } = namespaceRange(namespace, part.start, part.end);
       await this.#options.kv.clearRange(start, end);
     }
+    this.#options.sample.clear(sampledRanges(part));
   }
 }
 

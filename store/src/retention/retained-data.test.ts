@@ -12,6 +12,7 @@ import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import { createVirtualEnv, type VirtualEnv } from "../testing/virtual-env.js";
 import type { StoredRegion } from "../region/region.js";
 import { RetainedData } from "./retained-data.js";
+import { KeySample } from "../overlay/key-sample.js";
 import { PendingClears } from "./pending-clears.js";
 
 const KEEP_MS = 600_000;
@@ -66,7 +67,15 @@ describe("retained data", () => {
     const onFailed = (error: Error): void => assert.ifError(error);
     const overlay = await openOverlay(kv);
     const keptIn = (range: KeyRange): KeyRange[] => subject.kept.inEngine(range);
-    const clears = new PendingClears({ kv, overlay, owned: () => [], retained: keptIn, logger: env.logger, onFailed });
+    const clears = new PendingClears({
+      kv,
+      overlay,
+      sample: new KeySample(overlay),
+      owned: () => [],
+      retained: keptIn,
+      logger: env.logger,
+      onFailed,
+    });
     const subject: Subject = {
       env,
       kv,

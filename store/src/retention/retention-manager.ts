@@ -7,6 +7,7 @@ import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import type { MembershipReport } from "./idle-peer.js";
 import { RetainedData, type RetainedDataOptions } from "./retained-data.js";
 import { OtherStores, type OtherStoresOptions } from "./other-stores.js";
+import type { KeySample } from "../overlay/key-sample.js";
 import { PendingClears } from "./pending-clears.js";
 import { isHeldBySuccessors, removalOf, type RegionsByStore } from "./proof.js";
 import { RemovalChecks, type SuspectPeer } from "./removal-check.js";
@@ -18,6 +19,7 @@ export interface RetentionManagerOptions
   readonly liveRegions: (range: KeyRange) => readonly RegionDescriptor[];
   /** Local regions that do not count as proof, because they are damaged or await the stale-disk check. */
   readonly unsureRegions: () => readonly number[];
+  readonly sample: KeySample;
   /** All stores as far as known. */
   readonly allStores: () => readonly number[];
 }
@@ -30,12 +32,20 @@ export class RetentionManager {
   readonly #removalChecks: RemovalChecks;
 
   constructor(options: RetentionManagerOptions) {
-    const { env, kv, overlay, liveRegions, onFailed } = options;
+    const { env, kv, overlay, sample, liveRegions, onFailed } = options;
     this.#options = options;
     this.#others = new OtherStores(options);
     this.#removalChecks = new RemovalChecks(this.#others, env.scheduler, env.logger);
     const retained = (range: KeyRange): KeyRange[] => this.retained.inEngine(range);
-    this.clears = new PendingClears({ kv, overlay, owned: liveRegions, retained, logger: env.logger, onFailed });
+    this.clears = new PendingClears({
+      kv,
+      overlay,
+      sample,
+      owned: liveRegions,
+      retained,
+      logger: env.logger,
+      onFailed,
+    });
     const isHeldElsewhere = (region: RegionDescriptor) => this.#isHeldElsewhere(region);
     this.retained = new RetainedData({ ...options, clears: this.clears, isHeldElsewhere });
   }

@@ -38,11 +38,14 @@ export function admitCopy<S extends ReplySink>(region: Region, command: Command,
   return { ...sink, ...afterEachResponse(sink, release) };
 }
 
-function storedBytes({ context }: Region, command: Command): number {
+/** Waits for no disk. The sample has every large row, and a small one that is not cached counts as empty. */
+function storedBytes({ context: { overlay, sample } }: Region, command: Command): number {
+  const bytesOf = (key: string): number =>
+    sample.bytesOf(key) || (overlay.prefetch([key], "high") === undefined ? (overlay.get(key)?.length ?? 0) : 0);
   try {
     return ruleOf(command)
       .readSet(command)
-      .reduce((sum, key) => sum + (context.overlay.get(key)?.length ?? 0), 0);
+      .reduce((sum, key) => sum + bytesOf(key), 0);
   } catch {
     // Applying the command reads the row too, and reports the damage.
     return 0;

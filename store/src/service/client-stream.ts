@@ -20,6 +20,7 @@ import { RequestTimes } from "./request-times.js";
 import type { ServedEngine } from "./served-engine.js";
 import { isForStore, serveSnapshotStep, timedKindOf } from "./snapshot-steps.js";
 import { StreamWindow } from "./stream-window.js";
+import { StreamWriter } from "./stream-writer.js";
 import { urgentKindOf } from "./urgent-message.js";
 import type { User, Users } from "./users.js";
 
@@ -98,6 +99,7 @@ export class ClientStream {
   readonly #sink: CountingSink;
   readonly #times: RequestTimes;
   readonly #window: StreamWindow;
+  readonly #writer: StreamWriter;
   readonly #audit: StreamAudit | undefined;
   readonly #messages = new Queue<{ readonly bytes: Uint8Array; readonly arrivedMs: number }>();
   readonly #queued: MemoryBudget;
@@ -150,6 +152,7 @@ export class ClientStream {
       this.#user.parked,
     );
     this.#window = new StreamWindow(this.#user.tenant, store.options.env, this.#wakeSoon);
+    this.#writer = new StreamWriter(store.engine);
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
       this.#user.open.reserve(change * OPERATION_BYTES);
@@ -354,8 +357,7 @@ export class ClientStream {
     const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
     const pending = { id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id };
     this.#window.onWrite(id, (this.#queued.usedBytes + message.length) / bytes.length);
-    if (command.crossRegion) this.#store.engine.transactions.submit(region, pending, epoch);
-    else region.proposals.submit(pending, epoch);
+    this.#writer.submit(region, pending, epoch, deadlineMs);
     return undefined;
   }
 

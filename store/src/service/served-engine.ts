@@ -7,9 +7,11 @@ import type { Region } from "../region/region.js";
 import type { Pins } from "../region/snapshot-reads/pins.js";
 import type { CutCoordinator } from "../snapshot-reads/cut-coordinator.js";
 import type { TransactionCoordinator } from "../transactions/coordinator.js";
+import type { WriteThrottle } from "./write-throttle.js";
 
 /** The engine as streams and routes see it. */
 export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "regions"> {
+  readonly writeThrottle: WriteThrottle;
   readonly counters: EngineCounters;
   readonly transactions: TransactionCoordinator;
   readonly pins: Pins;

@@ -289,6 +289,11 @@ export const STORE_METRICS = [
     "Turns that ended with a full overlay",
     ({ engine }) => engine.overlayCounts.fullCycles,
   ),
+  counter(
+    "throttled_writes_total",
+    "Writes delayed because the key-value engine was behind or their region was too large",
+    ({ engine }) => engine.writeThrottle.delayedWrites,
+  ),
   counter("keys_read_total", "Keys that reads have looked at", ({ engine }) => engine.totals().keysRead),
   counter(
     "keys_written_total",

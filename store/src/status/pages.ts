@@ -106,8 +106,8 @@ function describeRegions({ engine }: RunningStore): unknown[] {
       sessionTables: region.sessions.tableCount,
       merge: region.mergeState && { state: region.mergeState.state, with: partnerOf(region.mergeState) },
       earliestExpiry: region.expiries.earliest,
-      approximateSize: region.load.approximateSize,
-      approximateKeys: region.load.approximateKeys,
+      approximateSize: region.size.bytes,
+      approximateKeys: region.size.keys,
     };
   });
 }

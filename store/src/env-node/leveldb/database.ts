@@ -191,7 +191,7 @@ export class Database implements KvView {
         throw (this.#failure = writeError(this.directory, what, error));
       }
     });
-    this.#tail = done.catch(() => undefined).then(() => this.#gets.size > 0 && Promise.allSettled(this.#gets));
+    this.#tail = done.catch(() => undefined).then(() => Promise.allSettled(this.#gets));
     return done;
   }
 

@@ -71,7 +71,7 @@ describe("a lock at a store", () => {
     await put(subject, "x", "1");
     await execute(subject, { kind: CommandKind.CMD_DELETE_RANGE });
     assert.equal((await take(subject, "b")).applied, false);
-    assert.equal((await settled(subject.env, subject.engine.sizeChecker.measure(subject.internal))).keys, 1);
+    assert.equal((await settled(subject.env, subject.engine.sizeChecker.splitCandidates(subject.internal))).length, 1);
   });
 
   it("outlasts a restart and a split, and its tokens go on rising", async () => {

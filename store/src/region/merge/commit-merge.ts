@@ -10,6 +10,7 @@ import type { MergeTombstone } from "../../format/merge-record.js";
 import { encodeJsonRecord } from "../../format/region-record.js";
 import { expiryOf } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
+import { totalOf } from "../../overlay/key-sample.js";
 import type { Region } from "../region.js";
 import { IntentIndex } from "../transactions/intent-index.js";
 import { shiftedRows } from "./shift-expiry.js";
@@ -64,7 +65,7 @@ async function frozenSource(target: Region, merge: MergeAttempt): Promise<Region
 }
 
 function takeState(target: Region, source: Region, shiftMs: number, rows: readonly KvEntry[]): void {
-  const { descriptor, load } = target;
+  const { descriptor, size } = target;
   for (const { key, value } of rows) {
     target.context.overlay.put(key, value);
     target.expiries.note(expiryOf(value));
@@ -79,11 +80,9 @@ function takeState(target: Region, source: Region, shiftMs: number, rows: readon
     { range: source.descriptor, sessions: source.sessions, shiftMs },
     target.time.timestamp,
   );
-  const bytes = load.approximateSize + source.load.approximateSize;
-  const keys = load.approximateKeys + source.load.approximateKeys;
-  load.estimate(bytes, keys);
   target.setMergeState(undefined);
   target.setDescriptor(mergedDescriptor(descriptor, source.descriptor));
+  size.reset(totalOf([size, source.size]), size.isSampled && source.size.isSampled);
 }
 
 /** Writes the source's tombstone. Its rows now belong to the target, so they are neither retained nor cleared. */

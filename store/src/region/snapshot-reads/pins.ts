@@ -8,6 +8,7 @@ import type { StoreEnvironment } from "../../base/api.js";
 import { DATA, namespaceRange } from "../../format/keys.js";
 import type { KvSnapshot } from "../../kv/engine.js";
 import { ExpiryFilter } from "../expiry/expiry-filter.js";
+import { prefetchForRead } from "../prefetch.js";
 import { multiGet, scan } from "../read-rows.js";
 import type { ReplySink } from "../reply-sink.js";
 import type { RegionView } from "../view.js";
@@ -96,6 +97,7 @@ export class Pins {
     if (own?.evictable.delete(id) === true) own.evictable.set(id, pin);
     pin.references++;
     try {
+      await prefetchForRead(region.context, read);
       const readRows = read.kind === ReadKind.READ_MULTI_GET ? multiGet : scan;
       return await readRows(region, read, sink, new ExpiryFilter(time), state);
     } catch (thrown) {

@@ -41,15 +41,8 @@ export class PreviousRows {
     return this.#rows.get(key);
   }
 
-  /**
-   * Reads the rows that the commands write without looking at them; in key order, and in slices where that takes long.
-   * Throws CORRUPTION.
-   */
-  readAhead(
-    env: Pick<StoreEnvironment, "clock" | "scheduler">,
-    commands: readonly (Command | undefined)[],
-    onPause: (workedMs: number) => void,
-  ): Promise<void> | undefined {
+  /** The rows that the commands write without looking at them, and that watchers need, in key order. */
+  replacedKeys(commands: readonly (Command | undefined)[]): string[] {
     const keys: string[] = [];
     for (const command of commands) {
       if (command === undefined) continue;
@@ -57,13 +50,22 @@ export class PreviousRows {
       if (blindly === undefined || (blindly === "puts" && !this.#needsPuts)) continue;
       for (const { key } of where === "key" ? [command] : localEntries(command)) keys.push(prefixedLatin1(DATA, key));
     }
+    return keys.sort();
+  }
+
+  /** Reads those rows, in slices where that takes long. Throws CORRUPTION. */
+  readAhead(
+    env: Pick<StoreEnvironment, "clock" | "scheduler">,
+    keys: readonly string[],
+    onPause: (workedMs: number) => void,
+  ): Promise<void> | undefined {
     let bytes = 0;
     const read = (key: string): void => {
       if (bytes > MAX_BYTES || this.#rows.has(key)) return;
       const row = this.get(key);
       if (row !== undefined) bytes += decodeEnvelope(key, row).length;
     };
-    return keys.length === 0 ? undefined : eachInSlices(env, keys.sort(), read, onPause);
+    return keys.length === 0 ? undefined : eachInSlices(env, keys, read, onPause);
   }
 
   /** Takes a row that a scan has found. Throws CORRUPTION. */

@@ -1,0 +1,35 @@
+/** Passes one client stream's admitted commands through the write throttle, to their region or coordinator. */
+import type { Epoch } from "../format/descriptor.js";
+import { needsSpace } from "../region/commands/table.js";
+import { DEADLINE_PASSED } from "../region/reads.js";
+import type { Region } from "../region/region.js";
+import type { PendingCommand } from "../region/reply-sink.js";
+import type { ServedEngine } from "./served-engine.js";
+import { ByteBucket } from "./write-throttle.js";
+
+export class StreamWriter {
+  readonly #engine: ServedEngine;
+  readonly #allowance = new ByteBucket();
+
+  constructor(engine: ServedEngine) {
+    this.#engine = engine;
+  }
+
+  /** Deletes are never delayed, because they are the way out of an oversized region. `deadlineMs` is monotonic. */
+  submit(region: Region, pending: PendingCommand, epoch: Epoch, deadlineMs: number): void {
+    const { writeThrottle } = this.#engine;
+    const bytes = pending.bytes.length;
+    if (!needsSpace(pending.command) || writeThrottle.admits(region, bytes, this.#allowance)) {
+      this.#start(region, pending, epoch);
+      return;
+    }
+    const resume = (isOverdue: boolean): void =>
+      isOverdue ? pending.sink.error(pending.id, DEADLINE_PASSED) : this.#start(region, pending, epoch);
+    writeThrottle.delay({ region, bytes, deadlineMs, resume });
+  }
+
+  #start(region: Region, pending: PendingCommand, epoch: Epoch): void {
+    if (pending.command.crossRegion) this.#engine.transactions.submit(region, pending, epoch);
+    else region.proposals.submit(pending, epoch);
+  }
+}

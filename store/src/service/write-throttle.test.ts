@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { Command, CommandKind } from "@rhea/proto";
+import { createVirtualEnv } from "../testing/virtual-env.js";
+import { StreamWriter } from "./stream-writer.js";
+import { WriteThrottle } from "./write-throttle.js";
+
+const MB = 1_000_000;
+
+function create() {
+  const env = createVirtualEnv();
+  const engine = { headroomBytes: Infinity };
+  const regionLimit = () => ({ bytes: 100 * MB, keys: 1_000_000 });
+  const writeThrottle = new WriteThrottle({ env, headroomBytes: () => engine.headroomBytes, regionLimit });
+  const regionOf = (bytes: number, keys = 1) => ({
+    size: { bytes, keys, isGuess: false },
+    isLeader: true,
+    descriptor: { epoch: { version: 1 } },
+    proposals: { submit: ({ sink }: { sink: { command(): void } }) => sink.command() },
+  });
+  /** A client. `send` issues writes all at once, and counts their outcomes as they come. */
+  const connect = () => {
+    const writer = new StreamWriter({ writeThrottle } as never);
+    return (
+      region: unknown,
+      count: number,
+      bytes = MB / 10,
+      kind: CommandKind = CommandKind.CMD_PUT,
+      timeoutMs = Infinity,
+    ) => {
+      const seen = { started: 0, failed: 0 };
+      const sink = { command: () => void seen.started++, error: () => void seen.failed++, read: () => undefined };
+      const pending = {
+        id: 0,
+        sink,
+        command: Command.decode(Command.encode({ kind }).finish()),
+        bytes: Buffer.alloc(bytes),
+      };
+      const deadlineMs = env.clock.monotonicMs() + timeoutMs;
+      for (let n = 0; n < count; n++) writer.submit(region as never, pending, { confVer: 1, version: 1 }, deadlineMs);
+      return seen;
+    };
+  };
+  return { time: env.time, engine, regionOf, connect, writeThrottle };
+}
+
+const assertNear = (actual: number, expected: number) =>
+  assert.ok(Math.abs(actual - expected) <= 0.15 * expected, `${actual} is not about ${expected}`);
+
+describe("the write throttle", () => {
+  it("delays nothing while the engine keeps up and the region is within its limit", () => {
+    const { connect, regionOf, writeThrottle } = create();
+    assert.deepEqual([connect()(regionOf(99 * MB), 1_000).started, writeThrottle.delayedWrites], [1_000, 0]);
+  });
+
+  it("slows a heavy writer as the engine falls behind, but never stops it", async () => {
+    const { connect, regionOf, engine, time } = create();
+    engine.headroomBytes = 100 * MB;
+    const heavy = connect()(regionOf(MB), 200);
+    await time.advance(1_000);
+    assertNear(heavy.started, 100);
+    [engine.headroomBytes, heavy.started] = [0, 0];
+    await time.advance(2_000);
+    assertNear(heavy.started, 20);
+    engine.headroomBytes = Infinity;
+    await time.advance(10);
+    assert.ok(heavy.started > 90);
+  });
+
+  it("lets light writers, small writes and deletes pass", () => {
+    const { connect, regionOf, engine } = create();
+    engine.headroomBytes = 0;
+    const [heavy, region] = [connect(), regionOf(200 * MB)];
+    assert.equal(heavy(region, 100).started, 1);
+    const passed = [
+      connect()(region, 20, 2_000),
+      heavy(region, 20, 200),
+      heavy(region, 20, MB, CommandKind.CMD_DELETE_LIST),
+    ];
+    assert.deepEqual(
+      passed.map(({ started }) => started),
+      [20, 20, 20],
+    );
+  });
+
+  it("slows only the region that is over its limit of bytes or keys", async () => {
+    const { connect, regionOf, time } = create();
+    const send = connect();
+    const [byBytes, byKeys] = [send(regionOf(170 * MB), 200), send(regionOf(MB, 2_000_000), 200)];
+    assert.equal(send(regionOf(MB), 200).started, 200);
+    await time.advance(1_000);
+    assertNear(byBytes.started, 100);
+    assertNear(byKeys.started, 10);
+  });
+
+  it("gives up on a split that does not come", async () => {
+    const { connect, regionOf, time } = create();
+    const heavy = connect()(regionOf(900 * MB), 50, MB);
+    await time.advance(29_000);
+    assertNear(heavy.started, 30);
+    await time.advance(2_000);
+    assert.equal(heavy.started, 50);
+  });
+
+  it("does not start a write whose deadline has passed", async () => {
+    const { connect, regionOf, time } = create();
+    const heavy = connect()(regionOf(200 * MB), 10, MB, CommandKind.CMD_PUT, 500);
+    await time.advance(600);
+    assert.deepEqual(heavy, { started: 1, failed: 9 });
+  });
+});

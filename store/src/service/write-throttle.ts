@@ -1,0 +1,129 @@
+/**
+ * Delays the writes of heavy writers while the engine is behind or their region waits for its split, so that other
+ * writers notice neither (docs/internals/admission.md).
+ */
+import type { Environment } from "@rhea/common";
+import type { Extent } from "@rhea/proto";
+import type { Region } from "../region/region.js";
+
+const POLL_MS = 10;
+/** A shorter command is never delayed. Even the store's peak rate of them adds little data. */
+const SMALL_BYTES = 512;
+/** What each writer may send without delay, per second and in one burst. */
+const FREE_BYTES = 64 << 10;
+/** Writes get the rate at which they would use up the remaining headroom in this time. */
+const HORIZON_MS = { engine: 10_000, region: 3_000 } as const;
+/** Delayed writes always get 1 MB/s. */
+const MIN_BYTES_PER_MS = 1_000;
+/** A split that has not come by then is not about to: PD is down or paused, or the limit was lowered. */
+const MAX_SPLIT_WAIT_MS = 30_000;
+
+/** A token bucket of bytes, which may go into debt. */
+export class ByteBucket {
+  #bytes = 0;
+  #filledMs = -Infinity;
+
+  /** Adds what has accrued since the last call, up to `burstMs` worth, and returns whether the bucket is out of debt. */
+  refill(nowMs: number, bytesPerMs: number, burstMs: number): boolean {
+    const filled = Math.min(this.#bytes + (nowMs - this.#filledMs) * bytesPerMs, burstMs * bytesPerMs);
+    this.#bytes = bytesPerMs === Infinity ? 0 : filled;
+    this.#filledMs = nowMs;
+    return this.#bytes >= 0;
+  }
+
+  has(bytes: number): boolean {
+    return this.#bytes >= bytes;
+  }
+
+  take(bytes: number): void {
+    this.#bytes -= bytes;
+  }
+}
+
+type ThrottledRegion = Pick<Region, "descriptor" | "isLeader"> & {
+  readonly size: Extent & { readonly isGuess: boolean };
+};
+
+export interface ThrottledWrite {
+  readonly region: ThrottledRegion;
+  readonly bytes: number;
+  /** Monotonic. */
+  readonly deadlineMs: number;
+  /** Called once. An overdue write has used none of the rate, and must not start. */
+  readonly resume: (isOverdue: boolean) => void;
+}
+
+export interface WriteThrottleOptions {
+  readonly env: Pick<Environment, "clock" | "scheduler">;
+  /** How many more bytes the engine takes before all writes stall; Infinity while it keeps up. */
+  readonly headroomBytes: () => number;
+  readonly regionLimit: () => Extent;
+}
+
+export class WriteThrottle {
+  /** Writes delayed since the start. */
+  delayedWrites = 0;
+  readonly #options: WriteThrottleOptions;
+  readonly #engine = new ByteBucket();
+  readonly #oversized = new WeakMap<ThrottledRegion, { version: number; sinceMs: number; bucket: ByteBucket }>();
+  /** Oldest first. Invariant: a poll is scheduled unless it is empty. */
+  #queue: ThrottledWrite[] = [];
+
+  constructor(options: WriteThrottleOptions) {
+    this.#options = options;
+  }
+
+  /** Whether a write may start now. If not, pass it to {@link WriteThrottle.delay}. Each client has its `allowance`. */
+  admits(region: ThrottledRegion, bytes: number, allowance: ByteBucket): boolean {
+    if (bytes < SMALL_BYTES) return true;
+    allowance.refill(this.#options.env.clock.monotonicMs(), FREE_BYTES / 1_000, 1_000);
+    if (allowance.has(bytes)) {
+      allowance.take(bytes);
+      return true;
+    }
+    const isBehindOthers =
+      this.#queue.length > 0 && (this.#options.headroomBytes() < Infinity || this.#oversized.has(region));
+    return !isBehindOthers && this.#tryTake(region, bytes);
+  }
+
+  delay(write: ThrottledWrite): void {
+    this.delayedWrites++;
+    if (this.#queue.push(write) === 1) this.#schedulePoll();
+  }
+
+  #schedulePoll(): void {
+    const { clock, scheduler } = this.#options.env;
+    scheduler.setTimer(POLL_MS, () => {
+      const nowMs = clock.monotonicMs();
+      const all = this.#queue;
+      const ready = new Set(all.filter((one) => nowMs > one.deadlineMs || this.#tryTake(one.region, one.bytes)));
+      this.#queue = all.filter((one) => !ready.has(one));
+      if (this.#queue.length > 0) this.#schedulePoll();
+      for (const { resume, deadlineMs } of ready) resume(nowMs > deadlineMs);
+    });
+  }
+
+  #tryTake(region: ThrottledRegion, bytes: number): boolean {
+    if (!region.isLeader) return true; // it is about to be redirected
+    const nowMs = this.#options.env.clock.monotonicMs();
+    const allows = (bucket: ByteBucket, bytesPerMs: number): boolean =>
+      bucket.refill(nowMs, Math.max(MIN_BYTES_PER_MS, bytesPerMs), 5 * POLL_MS);
+    if (!allows(this.#engine, this.#options.headroomBytes() / HORIZON_MS.engine)) return false;
+    const { size, descriptor } = region;
+    const limit = this.#options.regionLimit();
+    const fillRatio = Math.max(size.bytes / limit.bytes, size.keys / limit.keys);
+    if (fillRatio <= 1 || size.isGuess) this.#oversized.delete(region);
+    else {
+      const { version } = descriptor.epoch;
+      let state = this.#oversized.get(region);
+      if (state?.version !== version)
+        this.#oversized.set(region, (state = { version, sinceMs: nowMs, bucket: new ByteBucket() }));
+      // The headroom ends at twice the limit.
+      const headroomBytes = nowMs > state.sinceMs + MAX_SPLIT_WAIT_MS ? Infinity : size.bytes * (2 / fillRatio - 1);
+      if (!allows(state.bucket, headroomBytes / HORIZON_MS.region)) return false;
+      state.bucket.take(bytes);
+    }
+    this.#engine.take(bytes);
+    return true;
+  }
+}

@@ -44,6 +44,8 @@ export const LATENCY_PING_LEVEL = 9;
 export const SIZE_SAMPLE_LEVEL = 10;
 /** From this level on every store has repaired its LevelDB, and no build that makes it read stale rows can return. */
 export const REPAIRED_ENGINE_LEVEL = 10;
+/** From this level on stores index expiry times. An older build would write rows without indexing them. */
+export const EXPIRY_INDEX_LEVEL = 10;
 
 /** The message for a feature that the cluster cannot use yet. Pass the cluster's `activeLevel` if it is known. */
 export function needsLevel(feature: string, level: number, activeLevel?: number): string {

@@ -18,6 +18,7 @@ export {
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
 export {
+  EXPIRY_INDEX_LEVEL,
   FEATURE_LEVEL,
   GUESTS_LEVEL,
   KEYSPACE_AUTH_LEVEL,

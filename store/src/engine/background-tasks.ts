@@ -1,5 +1,7 @@
 /** Builds the components that work on a store's regions in the background, and ticks them once a second. */
 import type { RaftHost } from "@rhea/raft";
+import { IndexBuilder } from "../expiry/index-builder.js";
+import { ExpiryIndexes } from "../region/expiry/expiry-indexes.js";
 import { Sweeper } from "../expiry/sweeper.js";
 import type { PeerTable } from "../peers/peer-table.js";
 import { RetentionManager } from "../retention/retention-manager.js";
@@ -42,6 +44,8 @@ export class BackgroundTasks {
   readonly pinnedStates: PinnedStates;
   readonly comparisons: Comparisons;
   readonly activeRegions = new ActiveRegions();
+  readonly expiryIndexes: ExpiryIndexes;
+  readonly #indexBuilder: IndexBuilder;
   readonly #sweeper: Sweeper;
   readonly #upgradeComparisons: UpgradeComparisons;
   readonly #parts: EngineParts;
@@ -95,6 +99,8 @@ export class BackgroundTasks {
     this.pinnedStates = new PinnedStates(options.env);
     this.sizeChecker = new SizeChecker(options.env);
     this.#sweeper = new Sweeper(options.env);
+    this.expiryIndexes = new ExpiryIndexes(options.kv, overlay, parts.level);
+    this.#indexBuilder = new IndexBuilder({ ...options, overlay, indexes: this.expiryIndexes, regions: table.regions });
     const compared = {
       env: options.env,
       regions: () => table.regions.values(),
@@ -122,6 +128,7 @@ export class BackgroundTasks {
     // A nearly full disk must be detected before the first write.
     await this.space.check().catch(this.#warnUnmeasured);
     this.#scheduleTick(onTick);
+    this.#indexBuilder.start();
     this.comparisons.start();
     if ((this.#parts.options.compareIntervalMs ?? 0) > 0) this.#upgradeComparisons.start();
   }
@@ -137,6 +144,7 @@ export class BackgroundTasks {
   async close(): Promise<void> {
     this.sizeChecker.close();
     this.transactions.router.close();
+    this.#indexBuilder.close();
     await this.retention.close();
     this.comparisons.close();
     this.#upgradeComparisons.close();
@@ -156,6 +164,7 @@ export class BackgroundTasks {
       expireSessions(regions, this.#parts.limits.sessionMs, env.clock.wallMs());
       this.merges.tick(regions);
       this.transactions.resolver.tick(regions);
+      this.#indexBuilder.tick(regions);
       this.#sweeper.tick(regions);
       onTick();
       this.#scheduleTick(onTick);

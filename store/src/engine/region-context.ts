@@ -51,6 +51,7 @@ export function createRegionContext(
     diskReservations: tasks.diskReservations,
     pinnedStates: tasks.pinnedStates,
     changeLogs: engine.changeLogs,
+    expiryIndexes: tasks.expiryIndexes,
     trackingBudget: new TrackingBudget(),
     hotRanges: engine.hotRanges,
     pins: engine.pins,

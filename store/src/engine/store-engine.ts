@@ -80,6 +80,7 @@ export class StoreEngineCore implements StoreEngine {
       isClosing,
       onGone: (regionId) => {
         this.keyspaces.forget(this.internal(regionId));
+        this.#tasks.expiryIndexes.drop(regionId);
         this.#table.delete(regionId);
       },
     });
@@ -143,6 +144,7 @@ export class StoreEngineCore implements StoreEngine {
     await this.#parts.sample.load(this.#parts.options.kv);
     await this.#tasks.retention.load();
     await this.changeLogs.load();
+    await this.#tasks.expiryIndexes.load();
     await restorePeers({ parts: this.#parts, table: this.#table, tasks: this.#tasks, lifecycle: this.lifecycle }, plan);
     this.#tasks.retention.clears.start();
     for (const initial of this.#parts.options.initialRegions ?? []) {

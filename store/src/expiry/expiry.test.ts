@@ -12,7 +12,6 @@ import {
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey } from "../format/keys.js";
 import { decodeApplyState } from "../format/region-record.js";
-import { encodeEnvelope } from "../format/value-envelope.js";
 import { rowsInEngine } from "../retention/retained-rows.js";
 import {
   REGION,
@@ -82,11 +81,12 @@ describe("a read of a key whose time is up", () => {
 describe("the sweep", () => {
   it("deletes expired rows of every namespace and nothing else, and then the region is idle @slow", async () => {
     const subject = await open();
-    const { env, internal, region, kv } = subject;
+    const { env, region, kv } = subject;
     await putMany(subject, "a", 3_000, 500);
     await putFor(subject, "later", 20_000);
     await put(subject, "stays", "v");
-    kv.plant("klock", encodeEnvelope("klock", bytes("v"), 1, internal.time.timestamp + 500));
+    const lock = { acquirer: Buffer.alloc(16, 1), claim: 1, leaseMs: 1_000 };
+    await execute(subject, { kind: CommandKind.CMD_LOCK, key: bytes("lock"), lock });
     await env.time.advance(1_000);
     const stored = () =>
       ["da0", "da999", "da2999", "klock", "dlater", "dstays"].filter((key) => isStored(subject, key));
@@ -146,8 +146,8 @@ describe("the sweep", () => {
     assert.deepEqual([isStored(subject, "da"), isStored(subject, "dz")], [false, false]);
   });
 
-  it("scans a large region seldom, though rows expire all the time @slow", async () => {
-    const subject = await open();
+  it("scans a large region seldom below the index's feature level, though rows expire all the time @slow", async () => {
+    const subject = await openAtLevel(9);
     const { env, kv } = subject;
     for (let i = 0; i < 16; i++) await put(subject, `large${i}`, "x".repeat(4 << 20));
     for (let second = 0; second < 40; second++) await putFor(subject, `t${second}`, 500 + second * 1_000);
@@ -160,7 +160,7 @@ describe("the sweep", () => {
       return iterate(range);
     };
     await env.time.advance(45_000);
-    assert.deepEqual([walks, isStored(subject, "dt39")], [3, false]);
+    assert.deepEqual([walks, isStored(subject, "dt39")], [12, false]);
   });
 
   it("comes though the store restarts more often than the TTL @slow", async () => {

@@ -2,19 +2,11 @@
  * Background TTL expiry for the regions that this store leads: advances each region's replicated clock and proposes the
  * deletion of expired rows.
  */
-import { RheaError, fromLatin1 } from "@rhea/common";
-import { CommandKind, SNAPSHOT_LIMITS, Sweep, type SweepInit } from "@rhea/proto";
+import { RheaError } from "@rhea/common";
 import type { StoreEnvironment } from "../base/api.js";
-import { createBackgroundYielder, scanCostMs } from "../base/time-slices.js";
-import { execute } from "../region/region-handle.js";
-import { USER_NAMESPACES, namespaceRange } from "../format/keys.js";
-import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
-import { inSlices } from "../kv/engine.js";
-import { notLeaderError } from "../region/epoch-errors.js";
-import { ENTRY_KEYS } from "../region/proposals.js";
+import { createBackgroundYielder, createYielder } from "../base/time-slices.js";
 import type { Region } from "../region/region.js";
-import { isInGracePeriod } from "../region/expiry/expiry-group.js";
-import { STEP_BYTES } from "../region/expiry/sweep-step.js";
+import { SweepPass, type SweepCursor } from "./sweep-pass.js";
 
 /**
  * Time that no entry records is lost at a restart, so frequent restarts would prevent expiry. A no-op is therefore
@@ -24,18 +16,31 @@ import { STEP_BYTES } from "../region/expiry/sweep-step.js";
 const UNRECORDED_TIME = { share: 1 / 4, leastMs: 2_000, mostMs: 300_000 } as const;
 /** Clock advances per tick. Each wakes a quiesced raft group. */
 const MAX_CLOCK_ADVANCES = 256;
-const SLICE_ROWS = 512;
-/** After a scan, the region and the whole store are throttled for these multiples of its cost. */
-const THROTTLE_RATIO = { region: 100, regionLeastMs: 5_000, store: 20 } as const;
+/** How many passes run a step at a time. The others queue, so one region's backlog does not delay the rest. */
+const WORKERS = 8;
+/** Each pass holds engine iterators and a batch of keys. */
+const MAX_PASSES = 256;
+/** Grace periods are checked between ticks too, because they take up most of the delay that watchers may see. */
+const HALF_TICK_MS = 500;
+/** After the scan of a region without an index, scans pause for this multiple of its cost. */
+const SCAN_THROTTLE_RATIO = 20;
 /** Scanning continues while the accumulated throttle delay is below one tick. */
 const MAX_THROTTLE_DEBT_MS = 1_000;
 
 export class Sweeper {
   readonly #env: StoreEnvironment;
   readonly #startedMs: number;
-  readonly #regionThrottledUntilMs = new WeakMap<Region, number>();
-  #throttledUntilMs = 0;
-  #isSweeping = false;
+  readonly #cursors = new WeakMap<Region, SweepCursor | undefined>();
+  /** Indexed regions that wait for a pass, in order. */
+  readonly #due = new Set<Region>();
+  readonly #dueAtHalfTick = new Set<Region>();
+  /** Regions with a pass in progress. */
+  readonly #sweeping = new Set<Region>();
+  /** Passes that wait for their next step, in order. */
+  readonly #paused: AsyncGenerator<void>[] = [];
+  #workers = 0;
+  #scansThrottledUntilMs = 0;
+  #isScanning = false;
 
   constructor(env: StoreEnvironment) {
     this.#env = env;
@@ -50,33 +55,86 @@ export class Sweeper {
     for (const region of regions) {
       const { earliest = Infinity } = region.expiries;
       const nextEnd = Math.min(earliest, region.context.keyspaces.earliestLeaseEnd(region));
+      if (!region.isLeader) this.#cursors.delete(region);
       if (nextEnd === Infinity || !region.isLeader) continue;
       const [now, timestamp] = [region.time.now(), region.time.timestamp];
-      if (earliest <= now && (this.#regionThrottledUntilMs.get(region) ?? 0) <= nowMs)
-        due.push({ region, overdueMs: now - earliest });
+      if (earliest <= now) due.push({ region, overdueMs: now - earliest });
       const shareMs = UNRECORDED_TIME.share * Math.min(nextEnd - timestamp, nowMs - this.#startedMs);
       const overdueMs = now - timestamp - Math.min(Math.max(shareMs, UNRECORDED_TIME.leastMs), UNRECORDED_TIME.mostMs);
       if (overdueMs >= 0) behind.push({ region, overdueMs });
     }
     for (const region of oldestFirst(behind).slice(0, MAX_CLOCK_ADVANCES))
       region.advanceClock().catch((error: unknown) => this.#onFailed(region, error));
-    if (due.length > 0 && !this.#isSweeping) void this.#sweep(oldestFirst(due));
+    this.#sweep(oldestFirst(due));
+    this.#dueAtHalfTick.clear();
+    if (due.length > 0) this.#env.scheduler.setTimer(HALF_TICK_MS, () => this.#sweep([...this.#dueAtHalfTick]));
   }
 
-  async #sweep(regions: readonly Region[]): Promise<void> {
+  #sweep(regions: readonly Region[]): void {
+    const unindexed: Region[] = [];
+    for (const region of regions) {
+      if (region.context.expiryIndexes.isComplete(region.regionId)) this.#due.add(region);
+      else unindexed.push(region);
+    }
+    while (this.#workers < WORKERS && this.#admit()) void this.#work();
+    if (unindexed.length > 0 && !this.#isScanning) void this.#scan(unindexed);
+  }
+
+  /** Queues the pass of the first due region that has none. False if there is no such region, or no capacity. */
+  #admit(): boolean {
+    if (this.#paused.length + this.#workers >= MAX_PASSES) return false;
+    for (const region of this.#due) {
+      if (this.#sweeping.has(region)) continue;
+      this.#due.delete(region);
+      this.#paused.push(this.#startPass(region).steps);
+      return true;
+    }
+    return false;
+  }
+
+  async #work(): Promise<void> {
+    const maybeYield = createYielder(this.#env.clock, this.#env.scheduler);
+    this.#workers++;
+    for (let steps = this.#paused.shift(); steps !== undefined; steps = this.#paused.shift()) {
+      if ((await steps.next()).done !== true) this.#paused.push(steps);
+      await maybeYield();
+      this.#admit();
+    }
+    this.#workers--;
+  }
+
+  /** Sweeps regions by scanning them: below the index's feature level, and until their first build has finished. */
+  async #scan(regions: readonly Region[]): Promise<void> {
     const { clock, scheduler } = this.#env;
     const maybeYield = createBackgroundYielder(clock, scheduler);
-    this.#isSweeping = true;
+    this.#isScanning = true;
     for (const region of regions) {
-      if (this.#throttledUntilMs > clock.monotonicMs() + MAX_THROTTLE_DEBT_MS) break;
-      const scan = new SweepScan(region);
-      await scan.run(maybeYield).catch((error: unknown) => this.#onFailed(region, error));
-      const nowMs = clock.monotonicMs();
-      const leastMs = scan.hasPostponed ? SNAPSHOT_LIMITS.expirySkewMs : THROTTLE_RATIO.regionLeastMs;
-      this.#regionThrottledUntilMs.set(region, nowMs + Math.max(leastMs, THROTTLE_RATIO.region * scan.costMs));
-      this.#throttledUntilMs = Math.max(nowMs, this.#throttledUntilMs) + THROTTLE_RATIO.store * scan.costMs;
+      if (this.#scansThrottledUntilMs > clock.monotonicMs() + MAX_THROTTLE_DEBT_MS) break;
+      if (this.#sweeping.has(region)) continue;
+      const { pass, steps } = this.#startPass(region);
+      while ((await steps.next()).done !== true) await maybeYield();
+      const fromMs = Math.max(clock.monotonicMs(), this.#scansThrottledUntilMs);
+      this.#scansThrottledUntilMs = fromMs + SCAN_THROTTLE_RATIO * pass.costMs;
     }
-    this.#isSweeping = false;
+    this.#isScanning = false;
+  }
+
+  /** The caller must run all steps. They never throw. */
+  #startPass(region: Region): { pass: SweepPass; steps: AsyncGenerator<void> } {
+    const pass = new SweepPass(region, this.#cursors.get(region));
+    this.#sweeping.add(region);
+    return { pass, steps: this.#run(region, pass) };
+  }
+
+  async *#run(region: Region, pass: SweepPass): AsyncGenerator<void> {
+    try {
+      if ((region.expiries.earliest ?? Infinity) <= region.time.now()) yield* pass.steps();
+    } catch (error) {
+      this.#onFailed(region, error);
+    }
+    this.#sweeping.delete(region);
+    this.#cursors.set(region, region.isLeader ? pass.cursor : undefined);
+    if (pass.graceEndsAt <= region.time.now() + HALF_TICK_MS) this.#dueAtHalfTick.add(region);
   }
 
   #onFailed(region: Region, thrown: unknown): void {
@@ -89,68 +147,4 @@ export class Sweeper {
 
 function oldestFirst(items: { region: Region; overdueMs: number }[]): Region[] {
   return items.sort((a, b) => b.overdueMs - a.overdueMs).map(({ region }) => region);
-}
-
-/** One pass over all rows of a region, in one term and one range. It has one entry in progress at a time. */
-class SweepScan {
-  /** Counts only surviving rows. Expired rows cost their writers as much, so they cause no throttling. */
-  costMs = 0;
-  /** Whether it left expired rows for the grace period of their group. */
-  hasPostponed = false;
-  readonly #region: Region;
-  readonly #descriptor: Region["descriptor"];
-  readonly #term: number | undefined;
-
-  constructor(region: Region) {
-    this.#region = region;
-    this.#descriptor = region.descriptor;
-    this.#term = region.node?.term;
-  }
-
-  /** Throws what a write throws, and CORRUPTION. */
-  async run(maybeYield: () => Promise<void>): Promise<void> {
-    const region = this.#region;
-    const { start, end } = this.#descriptor;
-    // From this entry on, every replica tracks the expiry times of new writes, which the scan may miss.
-    await this.#propose({ begins: true });
-    const { scanIndex } = region.expiries;
-    let rows: Buffer[] = [];
-    let [bytes, earliest] = [0, Infinity];
-    for (const namespace of USER_NAMESPACES) {
-      const iterator = region.context.overlay.iterate(namespaceRange(namespace, start, end));
-      for await (const slice of inSlices(iterator, SLICE_ROWS)) {
-        this.#requireLead();
-        for (const { key, value } of slice) {
-          decodeEnvelope(key, value);
-          const expiresAt = expiryOf(value);
-          const isPostponed = expiresAt <= region.time.timestamp && isInGracePeriod(value, region.time.timestamp);
-          this.hasPostponed ||= isPostponed;
-          if (expiresAt > region.time.timestamp || isPostponed) {
-            earliest = Math.min(earliest, expiresAt);
-            if (!isPostponed) this.costMs += scanCostMs(1, key.length + value.length);
-            continue;
-          }
-          rows.push(fromLatin1(key));
-          bytes += key.length + value.length;
-          if (rows.length < ENTRY_KEYS && bytes < STEP_BYTES / 2) continue;
-          await this.#propose({ rows });
-          [rows, bytes] = [[], 0];
-        }
-        await maybeYield();
-      }
-    }
-    await this.#propose({ rows, ends: scanIndex, earliest: earliest === Infinity ? 0 : earliest });
-  }
-
-  /** Proposes a step under the scan's epoch. After a split it is rejected, so a region never deletes another's rows. */
-  async #propose(step: SweepInit): Promise<void> {
-    this.#requireLead();
-    const command = { kind: CommandKind.CMD_SWEEP, value: Sweep.encode(step).finish() };
-    await execute(this.#region, command, this.#descriptor.epoch);
-  }
-
-  /** Aborts the scan after a leader change, because a snapshot may have replaced the rows. */
-  #requireLead(): void {
-    if (!this.#region.isLeader || this.#region.node?.term !== this.#term) throw notLeaderError(this.#region);
-  }
 }

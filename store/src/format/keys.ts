@@ -29,6 +29,8 @@ const RETAINED_SESSION = `${LOCAL}t`;
 const MERGED = `${LOCAL}g`;
 const CHANGE_LOG = `${LOCAL}v`;
 const CHANGE_CHUNK = `${LOCAL}w`;
+const EXPIRY_INDEX = `${LOCAL}i`;
+const EXPIRY_RUN = `${LOCAL}e`;
 /** Key of the last known cluster feature level. */
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
 /** Present while the cluster is being restored. */
@@ -96,6 +98,17 @@ export const changeLogKey = (logId: number): string => CHANGE_LOG + bigEndian(lo
 /** Key of the chunk of that log which ends before this step and user key. */
 export const changeChunkKey = (logId: number, to: { readonly step: number; readonly key: string }): string =>
   CHANGE_CHUNK + bigEndian(logId) + bigEndian(to.step) + to.key;
+/** Key of the record of a replica's expiry index. */
+export const expiryIndexKey = (regionId: number): string => EXPIRY_INDEX + bigEndian(regionId);
+/** Key of a chunk in a run of an expiry index. `earliest`: the least expiry in it. */
+export const expiryChunkKey = (runId: number, earliest: number, sequence: number): string =>
+  EXPIRY_RUN + bigEndian(runId) + bigEndian(earliest) + bigEndian(sequence);
+/** Key of a run's record. It follows the chunks, so that their iterator stops before the next run's tombstones. */
+export const expiryRunKey = (runId: number): string => `${EXPIRY_RUN}${bigEndian(runId)}\xff`;
+/** All rows of the runs with IDs in [fromId, toId). */
+export function expiryRunsRange(fromId: number, toId: number): KeyRange {
+  return { start: EXPIRY_RUN + bigEndian(fromId), end: EXPIRY_RUN + bigEndian(toId) };
+}
 /** How long this store has run, over all its starts. */
 export const RUNNING_TIME_KEY = `${LOCAL}o`;
 
@@ -105,6 +118,7 @@ export const SAMPLE_RANGE = { start: `${LOCAL}z`, end: prefixEnd(`${LOCAL}z`) } 
 export const BATCH_MARKER_RANGE = { start: BATCH_MARKER, end: prefixEnd(BATCH_MARKER) } as const;
 export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDING_CLEAR) } as const;
 export const CHANGE_LOG_RANGE = { start: CHANGE_LOG, end: prefixEnd(CHANGE_LOG) } as const;
+export const EXPIRY_INDEX_RANGE = { start: EXPIRY_INDEX, end: prefixEnd(EXPIRY_INDEX) } as const;
 /** All records of retained data. */
 export const RETAINED_RANGE = { start: RETAINED, end: prefixEnd(RETAINED) } as const;
 /** All store-local records. Each has a version and checksum header. */

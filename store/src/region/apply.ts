@@ -439,7 +439,7 @@ const STANDALONE_HANDLERS: Record<StandaloneKind, StandaloneHandler> = {
     }
     const unlocked = unlockedRows(region, keys);
     if (unlocked.length > 0) writeRevision(region, unlocked.map(deletion));
-    if (isTruncated || unlocked.length < keys.length) region.expiries.note(region.time.timestamp);
+    if (isTruncated || unlocked.length < keys.length) region.expiries.abandonScan();
     region.expiries.follow(step, entry.index);
     finish(region, entryCommand, APPLIED);
     region.advance(entry.index, entry.term);

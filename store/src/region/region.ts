@@ -14,6 +14,7 @@ import type { RegionState } from "../base/api.js";
 import type { DiskReservations } from "../base/disk-reservations.js";
 import type { RangeIndex } from "../base/range-index.js";
 import { ExpiryHint } from "./expiry/expiry-hint.js";
+import type { ExpiryIndexes } from "./expiry/expiry-indexes.js";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
@@ -96,6 +97,7 @@ export interface RegionContext extends StoreView {
   readonly diskReservations: DiskReservations;
   readonly host: RaftHost;
   readonly changeLogs: ChangeLogs;
+  readonly expiryIndexes: ExpiryIndexes;
   readonly trackingBudget: TrackingBudget;
   readonly merges: RegionMerges;
   readonly keyspaces: RegionKeyspaces;

@@ -13,6 +13,7 @@ import { encodeApplyState, encodeRegionRecord, type RegionRecord } from "../form
 import { decodeSession } from "../format/session-record.js";
 import { HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
 import { sampledRanges } from "../overlay/key-sample.js";
+import { SnapshotIndexer } from "./expiry/snapshot-indexer.js";
 import { ownersAndMergeTargets } from "./merge/claims.js";
 import type { Region } from "./region.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
@@ -83,7 +84,7 @@ async function install(
   const changes =
     manifest.changes && new ChangesInstaller(context.changeLogs, regionId, manifest.changes, applied.stamp);
   try {
-    const { sessions, intents } = await context.diskReservations.use(
+    const { sessions, intents, indexer } = await context.diskReservations.use(
       files.directory,
       ENGINE_COPIES * manifest.bytes,
       () => ingest(region, manifest, file, changes),
@@ -99,6 +100,7 @@ async function install(
       bond: manifest.bond,
     };
     retainSplitOffRanges(region, manifest.descriptor);
+    indexer.finish();
     overlay.put(regionKey(regionId), encodeRegionRecord(record));
     overlay.put(applyStateKey(regionId), encodeApplyState(applied));
     overlay.attributeTo(regionId);
@@ -166,13 +168,14 @@ async function ingest(
   manifest: SnapshotManifest,
   file: DiskFile,
   changes: ChangesInstaller | undefined,
-): Promise<{ sessions: RegionSessions; intents: IntentIndex }> {
+): Promise<{ sessions: RegionSessions; intents: IntentIndex; indexer: SnapshotIndexer }> {
   const { context, regionId } = region;
   const { overlay } = context;
   await context.evacuateRange(manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
   region.unfinished = "snapshot";
   context.keyspaces.forget(region);
+  const indexer = new SnapshotIndexer(context.expiryIndexes, regionId, manifest.applied.earliestExpiry);
   reportLoading(region, manifest);
   for (const namespace of USER_NAMESPACES) {
     const { start, end } = manifest.descriptor;
@@ -196,13 +199,14 @@ async function ingest(
         overlay.put(key, value);
         context.sample.update(key, value);
         intents.onWrite(key, value);
+        indexer.add(key, value);
       }
     }
     overlay.attributeTo(regionId);
     await overlay.flush();
     await maybeYield();
   }
-  return { sessions, intents };
+  return { sessions, intents, indexer };
 }
 
 /**

@@ -34,6 +34,7 @@ export async function applySplit(
   parent.setDescriptor(parts.parent);
   const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
   for (const { size } of [...children, parent]) size.inherit(parent.size, parts.children.length + 1);
+  context.expiryIndexes.onSplit(parent.regionId, children);
   parent.intents = parent.intents.slice(parts.parent);
   parent.intentWaits.wake();
   parent.advance(entry.index, entry.term);

@@ -1,5 +1,4 @@
 /** Writes one revision's rows at apply, and notifies watches, lock waiters, backup tracking and load statistics. */
-import { expiryOf } from "../format/value-envelope.js";
 import type { Region } from "./region.js";
 
 /** An engine key and its new envelope; undefined deletes it. */
@@ -23,6 +22,6 @@ export function writeRevision(region: Region, rows: readonly Row[], attemptId?: 
     region.context.hotRanges.note(region, key, envelope?.length ?? 0);
     region.load.wrote(1, key.length + (envelope?.length ?? 0));
     region.size.onWrite(key, envelope);
-    if (envelope !== undefined) region.expiries.note(expiryOf(envelope));
+    if (envelope !== undefined) region.context.expiryIndexes.onWrite(region, key, envelope);
   }
 }

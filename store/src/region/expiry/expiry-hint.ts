@@ -4,8 +4,10 @@
  */
 import type { Sweep } from "@rhea/proto";
 
-/** Writes lower it; only the end of a scan raises it. */
+/** Writes lower it; only the end of a scan, which is a sweep pass over the index or the rows, raises it. */
 export class ExpiryHint {
+  /** The index of the entry that began the last scan whose result was taken. */
+  completedScanIndex: number | undefined;
   /** Invariant: no row of the region expires before it. */
   #earliest: number;
   /**
@@ -34,6 +36,11 @@ export class ExpiryHint {
     if (this.#scan !== undefined && expiresAt < this.#scan.earliest) this.#scan.earliest = expiresAt;
   }
 
+  /** Ignores the result of the present scan, because apply has kept a row that the leader counts as deleted. */
+  abandonScan(): void {
+    this.#scan = undefined;
+  }
+
   /**
    * Applies a step of a sweep scan. A replica that missed the scan's start keeps its lower hint, which costs an extra
    * scan if it becomes leader.
@@ -42,6 +49,7 @@ export class ExpiryHint {
     if (begins) this.#scan = { index, earliest: Infinity };
     if (ends !== this.#scan?.index) return;
     this.#earliest = Math.min(earliest === 0 ? Infinity : earliest, this.#scan.earliest);
+    this.completedScanIndex = ends;
     this.#scan = undefined;
   }
 }

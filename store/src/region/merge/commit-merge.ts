@@ -8,7 +8,6 @@ import { applyStateKey, mergedKey, regionKey } from "../../format/keys.js";
 import type { MergeAttempt } from "../../format/merge-state.js";
 import type { MergeTombstone } from "../../format/merge-record.js";
 import { encodeJsonRecord } from "../../format/region-record.js";
-import { expiryOf } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
 import { totalOf } from "../../overlay/key-sample.js";
 import type { Region } from "../region.js";
@@ -68,7 +67,7 @@ function takeState(target: Region, source: Region, shiftMs: number, rows: readon
   const { descriptor, size } = target;
   for (const { key, value } of rows) {
     target.context.overlay.put(key, value);
-    target.expiries.note(expiryOf(value));
+    target.context.expiryIndexes.onWrite(target, key, value);
   }
   target.intents.include(source.intents, source.descriptor);
   target.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);

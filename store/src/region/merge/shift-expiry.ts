@@ -4,42 +4,35 @@
  * remaining TTL.
  */
 import { createYielder } from "../../base/time-slices.js";
-import { LOCKS, USER_NAMESPACES, namespaceRange } from "../../format/keys.js";
+import { LOCKS } from "../../format/keys.js";
 import { decodeLock, encodeLock } from "../../format/lock-record.js";
-import { decodeEnvelope, encodeEnvelope, expiryGroupOf, expiryOf, revisionOf } from "../../format/value-envelope.js";
-import { inSlices, type KvEntry } from "../../kv/engine.js";
+import { encodeEnvelope, expiryGroupOf, expiryOf, revisionOf, valueIn } from "../../format/value-envelope.js";
+import type { KvEntry } from "../../kv/engine.js";
+import { expiringRows, rowRanges } from "../expiry/expiring-rows.js";
 import type { Region } from "../region.js";
 
-const SLICE_ROWS = 512;
-
-/**
- * Returns the region's rows that have a TTL, with their expiry moved by `shiftMs`. A region without any is not scanned.
- * Throws CORRUPTION.
- */
-export async function shiftedRows({ context, descriptor, expiries }: Region, shiftMs: number): Promise<KvEntry[]> {
+/** Returns the region's rows that have a TTL, with their expiry moved by `shiftMs`. Throws CORRUPTION. */
+export async function shiftedRows(region: Region, shiftMs: number): Promise<KvEntry[]> {
+  const { context, descriptor, expiries } = region;
   const shifted: KvEntry[] = [];
   if (expiries.earliest === undefined) return shifted;
   const maybeYield = createYielder(context.env.clock, context.env.scheduler);
-  // Open all iterators now, because a snapshot may replace the rows during the scan.
-  const scans = USER_NAMESPACES.map((namespace) =>
-    context.overlay.iterate(namespaceRange(namespace, descriptor.start, descriptor.end)),
-  );
+  // A snapshot may replace the rows meanwhile.
+  const state = context.overlay.pin(rowRanges(descriptor));
   try {
-    for (let scan = scans.shift(); scan !== undefined; scan = scans.shift()) {
-      for await (const rows of inSlices(scan, SLICE_ROWS)) {
-        for (const row of rows) shifted.push(...shift(row, shiftMs));
-        await maybeYield();
-      }
+    for await (const rows of expiringRows(region, state)) {
+      for (const row of rows) shifted.push(...shift(row, shiftMs));
+      await maybeYield();
     }
   } finally {
-    for (const scan of scans) await scan.close();
+    await state.close();
   }
   return shifted;
 }
 
 function shift({ key, value: envelope }: KvEntry, shiftMs: number): KvEntry[] {
-  const stored = decodeEnvelope(key, envelope);
   if (expiryOf(envelope) === Infinity) return [];
+  const stored = valueIn(envelope);
   const endsAt = Math.max(1, expiryOf(envelope) + shiftMs);
   const value = key.startsWith(LOCKS) ? encodeLock({ ...decodeLock(stored), endsAt }) : stored;
   return [{ key, value: encodeEnvelope(key, value, revisionOf(envelope), endsAt, expiryGroupOf(envelope)) }];

@@ -23,6 +23,12 @@ export class Queue<T> {
     return this.#filledFront().pop();
   }
 
+  /** The first `count` items, which stay queued. */
+  peek(count: number): T[] {
+    const front = this.#front.slice(Math.max(0, this.#front.length - count)).reverse();
+    return front.concat(this.#back.slice(0, count - front.length));
+  }
+
   takeAll(): T[] {
     const all = this.#front.reverse().concat(this.#back);
     this.clear();

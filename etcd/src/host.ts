@@ -15,9 +15,14 @@ export interface RowIterator {
   close(): Promise<void>;
 }
 
+/** `high` is for apply. */
+export type PrefetchPriority = "high" | "normal";
+
 /** One keyspace's ordered map on one store. Reads throw CORRUPTION. */
 export interface Rows {
   get(key: string): Buffer | undefined;
+  /** Loads rows without blocking, so that `get` waits for no disk. Returns undefined if all are cached. */
+  prefetch?(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined;
   /**
    * Only while an entry is applied. `get` shows the write at once, a scan once the entry is published. Undefined
    * deletes.

@@ -27,7 +27,7 @@ import {
 } from "../state/requests.js";
 import { Authorizer } from "../state/authorizer.js";
 import { single } from "../state/span.js";
-import { beginRun, execute } from "../state/transaction.js";
+import { beginRun, execute, prefetchOperands } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, runWhile, keyCounter, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
@@ -89,6 +89,8 @@ function* readAtOneRevision({ replica, outbox }: CallContext, operation: Operati
 
 function* read(context: CallContext, operation: Operation): Work<Reply> {
   yield* context.begin(isSerializable(operation));
+  const loading = prefetchOperands(context.replica.state, operation, "normal");
+  if (loading !== undefined) yield loading;
   const work = readAtOneRevision(context, operation);
   return yield* sumOver(operation, listedBy) > SMALL_RANGE_KEYS ? withRangeSlot(context, work) : work;
 }

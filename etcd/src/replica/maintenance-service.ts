@@ -216,7 +216,7 @@ export function* snapshot(context: CallContext): Work<Reply> {
     replica.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
   }
   // Rows and in-memory state agree only between entries.
-  while (replica.isApplying) yield;
+  while (replica.isApplying) yield replica.applyPrefetch;
   if (replica.snapshots >= SNAPSHOT.maxConcurrent) throw ERRORS.tooManyRequests;
   context.reserveMemory(SNAPSHOT.bytesPerLease * replica.state.leases.size);
   const iterators = [replica.group.rows.scan(ROW.version), replica.group.rows.scan(ROW.version)];

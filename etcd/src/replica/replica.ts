@@ -13,7 +13,7 @@ import { ReplicaStats } from "../metrics/replica-stats.js";
 import { Backlog } from "../replies/backlog.js";
 import type { Outbox } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
-import { applyCommand } from "../state/commands.js";
+import { applyCommand, prefetchCommand } from "../state/commands.js";
 import type { Version } from "../state/key-index.js";
 import { KeyspaceState } from "../state/keyspace-state.js";
 import { Authorizer, requireAccess } from "../state/authorizer.js";
@@ -78,6 +78,8 @@ export class Replica implements WatchedReplica {
   movesAtMs: number[] = [];
   /** An entry is half done: the state is ahead of the published rows. */
   isApplying = false;
+  /** The prefetch that the current entry waits for, if any. */
+  applyPrefetch: Promise<unknown> | undefined;
   readonly #leaderTasks: LeaderTasks;
   readonly #bookmarks: Bookmarks;
   /** Undefined once the state is in memory. */
@@ -105,6 +107,7 @@ export class Replica implements WatchedReplica {
     this.backlog = new Backlog(this.tenant.budgets.responses);
     this.followerCapacity = new FollowerCapacity(group, this.host.storeId, deps.fetchIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
+    this.state.prefetcher.onLoad = (rowCount) => this.tenant.charge(rowCount * SCAN_COST_MS.row);
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...deps, state: this.state, backlog: this.backlog, group, onError });
     this.#bookmarks = new Bookmarks(this.streams, this.tenant);
@@ -158,6 +161,10 @@ export class Replica implements WatchedReplica {
     this.group.noteRead(version.size);
     return this.state.read(version);
   };
+
+  prefetch(batch: readonly Version[]): Promise<void> | undefined {
+    return this.state.prefetcher.load(batch);
+  }
 
   /** Encodes etcd's ResponseHeader: cluster ID (the keyspace's), member ID (the store's), revision and raft term. */
   header(revision: number): Reply {
@@ -275,6 +282,7 @@ export class Replica implements WatchedReplica {
     this.#tickStreams(nowMs);
     this.#bookmarks.tick(nowMs);
     this.state.clearRecentRows();
+    this.state.prefetcher.tick(nowMs);
     this.hub.clearIdleHistory();
     this.backlog.tick(nowMs);
     this.#leaderTasks.tick(nowMs);
@@ -365,6 +373,7 @@ export class Replica implements WatchedReplica {
     const before = state.record;
     this.isApplying = true;
     this.#idleUntilMs = 0;
+    let hasWaited = false;
     for (const [at, { command, proposer }] of commands.entries()) {
       if (at > 0) yield;
       const { action, request, caller, secret } = KeyspaceCommand.decode(command);
@@ -372,8 +381,13 @@ export class Replica implements WatchedReplica {
       const reply = proposal && Reply.withHeapLimit(this.host);
       const { record } = state;
       this.#prechargedBytes = proposal === undefined ? Infinity : command.length;
+      const waitForRows = (loading: Promise<void>): Work<void> => {
+        const later = hasWaited ? [] : commands.slice(at + 1);
+        hasWaited = true;
+        return this.#waitForRows(loading, later);
+      };
       try {
-        yield* applyCommand(action, { state, request, caller, secret, timestamp, reply });
+        yield* applyCommand(action, { state, request, caller, secret, timestamp, reply, waitForRows });
         if (reply !== undefined) proposal?.answer(reply.field(1, this.header(state.revision)));
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
@@ -384,6 +398,7 @@ export class Replica implements WatchedReplica {
       if (state.record !== record) yield* this.#reauthorize(record);
       if (state.record.compactedRevision === record.compactedRevision) continue;
       for (const stream of this.streams) if (stream.preloadCompacted()) yield;
+      for (const outbox of this.calls) outbox.onCompaction();
     }
     publish();
     this.stats.onApplied(commands.reduce((sum, { command }) => sum + command.length, 0));
@@ -394,6 +409,18 @@ export class Replica implements WatchedReplica {
     if (state.record.compactedRevision !== before.compactedRevision) this.#bookmarks.send();
     this.#endWaits();
     finish();
+  }
+
+  /** Also prefetches for the entry's later commands, so that the entry waits once instead of once per command. */
+  *#waitForRows(loading: Promise<void>, later: readonly Committed[]): Work<void> {
+    const loads = [loading];
+    for (const { command } of later) {
+      yield;
+      const load = prefetchCommand(this.state, command);
+      if (load !== undefined) loads.push(load);
+    }
+    yield (this.applyPrefetch = Promise.all(loads));
+    this.applyPrefetch = undefined;
   }
 
   /** Ends the calls that are no longer authorized. */

@@ -4,6 +4,7 @@
  *
  * `queue` reserves memory for a response in the `Backlog`, and `pump` schedules a job that encodes and writes one chunk
  * per step. Backpressure stops the job until `onDrain`. The memory is released after the last chunk.
+ * The job also stops while the next batch of cold rows is prefetched.
  */
 import type { TransientSet } from "@rhea/common";
 import { Queue, type Tenant } from "@rhea/common/admission";
@@ -11,6 +12,7 @@ import type { Status } from "../call.js";
 import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import { laterQueue } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
+import { prefetchBatches } from "../state/version-prefetcher.js";
 import { ERRORS } from "../status.js";
 import { unpooled } from "../unpooled.js";
 import type { Backlog, QueuedCall } from "./backlog.js";
@@ -22,6 +24,8 @@ const SHORT_BYTES = 16 << 10;
 const TINY_BYTES = 256;
 /** The largest response whose values may be preloaded. */
 const MAX_PRELOAD_BYTES = 16 << 20;
+/** A prefetch extends over this many queued responses, or a watch would wait once for each event. */
+const PREFETCH_REPLIES = 128;
 
 /** The response that is partly sent. */
 interface Sending {
@@ -30,6 +34,8 @@ interface Sending {
   reader: ReplyReader | undefined;
   /** Its reserved memory, including `preloaded`. */
   weight: number;
+  /** The number of versions that `reader` has yet to read. */
+  unreadRows: number;
   preloaded?: Map<Version, Uint8Array>;
 }
 
@@ -40,6 +46,7 @@ export interface Sender {
   /** The replica's open calls. */
   readonly calls: TransientSet<Outbox>;
   readonly read: (version: Version) => Uint8Array;
+  prefetch(batch: readonly Version[]): Promise<void> | undefined;
   readonly leaderStoreId: number;
   /** Converts a thrown error to the status that the client receives. */
   statusOf(error: unknown): Status;
@@ -69,6 +76,10 @@ export class Outbox implements QueuedCall {
   #weight = 0;
   #state: "open" | "ending" | "over" = "open";
   #isBlocked = false;
+  /** How many of the next versions may be read without another prefetch. */
+  #prefetchedRows = 0;
+  /** The prefetch that sending waits for. */
+  #loading: Promise<void> | undefined;
   #isPumping = false;
   #hasProgressed = true;
 
@@ -164,6 +175,16 @@ export class Outbox implements QueuedCall {
         sending.preloaded.set(version, unpooled(read(version)));
   }
 
+  /**
+   * Call it when the compacted revision rises, after any preload. A response that may lose its values stops waiting for
+   * prefetches, or a slow one would make it fail.
+   */
+  onCompaction(): void {
+    if (this.#isWatch ? this.#sending?.preloaded === undefined : !this.isPinnedToReplica) return;
+    if (!this.#isWatch) this.#prefetchedRows = Infinity;
+    if (this.#loading !== undefined) this.#resume();
+  }
+
   onDrain(): void {
     this.#isBlocked = false;
     this.pump();
@@ -182,7 +203,7 @@ export class Outbox implements QueuedCall {
   }
 
   pump(): void {
-    if (this.#isPumping || this.#isBlocked || this.#weight === 0) return;
+    if (this.#isPumping || this.#isBlocked || this.#loading !== undefined || this.#weight === 0) return;
     this.#isPumping = true;
     this.#sender.tenant.run(this.#step, this.#isWatch || this.#bytes > SHORT_BYTES ? "bulk" : laterQueue(this.call));
   }
@@ -193,7 +214,7 @@ export class Outbox implements QueuedCall {
     } catch (error) {
       this.fail(this.#sender.statusOf(error));
     }
-    this.#isPumping = !this.isOver && !this.#isBlocked && this.#weight > 0;
+    this.#isPumping = !this.isOver && !this.#isBlocked && this.#loading === undefined && this.#weight > 0;
     if (this.#isPumping) return true;
     if (this.#weight === 0 && this.#state === "ending") this.fail(SUCCESS);
     else if (this.#weight === 0 && this.#state === "open") this.onFlushed?.();
@@ -206,7 +227,11 @@ export class Outbox implements QueuedCall {
     const sending = this.#sending ?? this.#beginNext();
     if (sending === undefined) return;
     const { reply, reader } = sending;
-    if (reader !== undefined) this.#isBlocked = !this.call.write(reader.next());
+    const usesPrefetch = reader !== undefined && sending.unreadRows > 0 && sending.preloaded === undefined;
+    if (usesPrefetch && this.#prefetchedRows <= 0) this.#prefetch(reader);
+    if (this.#loading !== undefined) return;
+    if (reader !== undefined)
+      this.#isBlocked = !this.call.write(reader.next(usesPrefetch ? this.#prefetchedRows : Infinity));
     this.#hasProgressed = true;
     if (reader?.isDone === false || this.isOver) return;
     this.#sending = undefined;
@@ -215,13 +240,36 @@ export class Outbox implements QueuedCall {
     this.#sender.backlog.remove(this, sending.weight, this.#weight === 0);
   }
 
+  #prefetch(reader: ReplyReader): void {
+    const [batch = []] = prefetchBatches(this.#unreadVersions(reader));
+    this.#prefetchedRows = batch.length;
+    const loading = (this.#loading = this.#sender.prefetch(batch));
+    void loading?.then(() => this.#loading === loading && this.#resume());
+  }
+
+  *#unreadVersions(reader: ReplyReader): Iterable<Version> {
+    yield* reader.unreadVersions();
+    for (const reply of this.#replies.peek(PREFETCH_REPLIES)) yield* reply.versions();
+  }
+
+  #resume(): void {
+    this.#loading = undefined;
+    if (!this.isOver) this.pump();
+  }
+
   #beginNext(): Sending | undefined {
     const reply = this.#replies.shift();
     if (reply === undefined) return undefined;
-    const sending: Sending = (this.#sending = { reply, reader: undefined, weight: reply.weight });
+    const sending: Sending = (this.#sending = { reply, reader: undefined, weight: reply.weight, unreadRows: 0 });
     const sent = this.beforeSend === undefined ? reply : this.beforeSend(reply);
-    sending.reader =
-      sent && new ReplyReader(sent, (version) => sending.preloaded?.get(version) ?? this.#sender.read(version));
+    if (sent !== reply) this.#prefetchedRows = 0;
+    const read = (version: Version): Uint8Array => {
+      sending.unreadRows--;
+      this.#prefetchedRows--;
+      return sending.preloaded?.get(version) ?? this.#sender.read(version);
+    };
+    sending.unreadRows = sent?.versionCount ?? 0;
+    sending.reader = sent && new ReplyReader(sent, read);
     return this.#sending;
   }
 }

@@ -36,6 +36,8 @@ export class Reply {
   readonly parts: Part[] = [];
   /** Encoded bytes. */
   size = 0;
+  /** The number of {@link Reply.versions}. */
+  versionCount = 0;
   /** Estimated memory in bytes. */
   weight: number = WEIGHT.object;
   /** It exceeded a limit, ignores further parts, and cannot be sent. */
@@ -68,39 +70,49 @@ export class Reply {
   /** Appends a length-delimited field. A nested reply may be shared, and must not change afterwards. */
   field(field: number, value: Uint8Array | Version | Reply): this {
     const size = sizeOf(value);
-    if (this.#reserve(varintSize(field * 8) + varintSize(size) + size, weightOf(value)))
+    if (this.#reserve(varintSize(field * 8) + varintSize(size) + size, weightOf(value), versionCountOf(value)))
       this.parts.push(field * 8 + 2, size, value);
     return this;
   }
 
   /** Appends a small nested message by copying its parts, which halves its memory. */
-  inline(field: number, { size, parts }: Reply): this {
-    if (this.#reserve(varintSize(field * 8) + varintSize(size) + size, WEIGHT.part * parts.length))
+  inline(field: number, { size, parts, versionCount }: Reply): this {
+    if (this.#reserve(varintSize(field * 8) + varintSize(size) + size, WEIGHT.part * parts.length, versionCount))
       this.parts.push(field * 8 + 2, size, ...parts);
     return this;
   }
 
   /** Appends encoded fields. */
   raw(fields: Uint8Array | Reply): this {
-    if (this.#reserve(fields instanceof Reply ? fields.size : fields.length, weightOf(fields))) this.parts.push(fields);
+    if (this.#reserve(fields instanceof Reply ? fields.size : fields.length, weightOf(fields), versionCountOf(fields)))
+      this.parts.push(fields);
     return this;
   }
 
   /** The versions whose values are read when it is sent. */
-  *versions(): Iterable<Version> {
-    for (const part of this.parts) {
-      if (part instanceof Reply) yield* part.versions();
-      else if (typeof part !== "number" && !(part instanceof Uint8Array)) yield part;
-    }
+  versions(): Iterable<Version> {
+    return this.versionCount === 0 ? [] : versionsIn(this.parts, 0);
   }
 
-  #reserve(size: number, weight: number): boolean {
+  #reserve(size: number, weight: number, versionCount = 0): boolean {
     this.isTooLarge ||= this.size + size > MAX_SIZE || this.weight + weight > this.#maxBytes;
     if (this.isTooLarge) return false;
     this.size += size;
+    this.versionCount += versionCount;
     this.weight += WEIGHT.field + weight;
     return true;
   }
+}
+
+function* versionsIn(parts: readonly Part[], from: number): Iterable<Version> {
+  for (let at = from, part; (part = parts[at]) !== undefined; at++) {
+    if (part instanceof Reply) yield* part.versions();
+    else if (typeof part !== "number" && !(part instanceof Uint8Array)) yield part;
+  }
+}
+
+function versionCountOf(value: Uint8Array | Version | Reply): number {
+  return value instanceof Reply ? value.versionCount : Number(!(value instanceof Uint8Array));
 }
 
 function weightOf(value: Uint8Array | Version | Reply): number {
@@ -128,9 +140,15 @@ export class ReplyReader {
     return this.#left === 0;
   }
 
-  /** Throws what `read` throws. */
-  next(): Uint8Array {
-    const piece = this.#held !== undefined && sizeOf(this.#held) > CHUNK.bytes / 2 ? this.#takeHeld() : this.#fill();
+  *unreadVersions(): Iterable<Version> {
+    if (this.#held !== undefined && !(this.#held instanceof Uint8Array)) yield this.#held;
+    for (const { parts, at } of this.#path.toReversed()) yield* versionsIn(parts, at);
+  }
+
+  /** Reads at most `maxRows` versions, which must be positive while any are unread. Throws what `read` throws. */
+  next(maxRows = Infinity): Uint8Array {
+    const piece =
+      this.#held !== undefined && sizeOf(this.#held) > CHUNK.bytes / 2 ? this.#takeHeld() : this.#fill(maxRows);
     this.#left -= piece.length;
     return piece;
   }
@@ -141,21 +159,22 @@ export class ReplyReader {
     return held instanceof Uint8Array ? held : this.#read(held);
   }
 
-  #fill(): Uint8Array {
+  #fill(maxRows: number): Uint8Array {
     const [piece, maxBytes] = [SCRATCH, Math.min(this.#left, CHUNK.bytes)];
     let [end, rows] = [0, 0];
     if (!this.#isBegun) end = piece.writeUInt32BE(this.#left - GRPC_PREFIX_BYTES, piece.writeUInt8(0));
     this.#isBegun = true;
     // The longest varint has 8 bytes.
     while (end < maxBytes && end + 8 <= CHUNK.bytes && rows < CHUNK.rows) {
-      const part = this.#held === undefined ? this.#nextPart() : this.#takeHeld();
+      const part = this.#held ?? this.#nextPart();
+      this.#held = undefined;
       if (typeof part === "number") {
         let rest = part;
         for (; rest >= 128; rest = Math.floor(rest / 128)) piece[end++] = (rest % 128) + 128;
         piece[end++] = rest;
         continue;
       }
-      if (end + sizeOf(part) > maxBytes) {
+      if (end + sizeOf(part) > maxBytes || (rows >= maxRows && !(part instanceof Uint8Array))) {
         this.#held = part;
         break;
       }

@@ -16,6 +16,8 @@ export interface ApplyContext {
    * Receives the response, without its header. Set only on the proposing replica, so no state change may depend on it.
    */
   readonly reply: Reply | undefined;
+  /** Waits for a prefetch. */
+  readonly waitForRows: (loading: Promise<void>) => Work<void>;
 }
 
 /** Changes the state deterministically. If it throws an EtcdError, it has changed nothing except the NOSPACE alarm. */

@@ -3,22 +3,30 @@
  * level.
  */
 import { RheaError } from "@rhea/common";
+import { KeyspaceCommand } from "@rhea/proto";
 import { AlarmAction, AlarmRequest, DeleteRangeRequest, PutRequest } from "@rhea/proto/etcd";
-import { decode } from "../status.js";
+import { EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
 import * as auth from "./auth-commands.js";
 import type { ApplyContext, Command } from "./command.js";
 import { compact, sweep } from "./compaction.js";
+import type { KeyspaceState } from "./keyspace-state.js";
 import { expireLease, grantLease, renewLease, revokeLease } from "./lease-commands.js";
 import { manage } from "./manage.js";
 import { deleteOperation, putOperation, readTransaction, type Operation } from "./requests.js";
 import { Authorizer } from "./authorizer.js";
-import { beginRun, execute } from "./transaction.js";
+import { beginRun, execute, prefetchOperands } from "./transaction.js";
 
-const writing =
-  (read: (request: Uint8Array) => Operation) =>
-  ({ state, caller, request, reply }: ApplyContext): Work<void> =>
-    execute(beginRun(state, new Authorizer(state, caller), true), read(request), reply);
+const readPut = (request: Uint8Array): Operation => putOperation(decode(PutRequest, request));
+
+const writing = (read: (request: Uint8Array) => Operation) =>
+  function* ({ state, caller, request, reply, waitForRows }: ApplyContext): Work<void> {
+    const run = beginRun(state, new Authorizer(state, caller), true);
+    const operation = read(request);
+    const loading = prefetchOperands(state, operation, "high");
+    if (loading !== undefined) yield* waitForRows(loading);
+    yield* execute(run, operation, reply);
+  };
 
 function setAlarm({ state, caller, request }: ApplyContext): void {
   new Authorizer(state, caller).requireRoot();
@@ -26,7 +34,7 @@ function setAlarm({ state, caller, request }: ApplyContext): void {
 }
 
 const COMMANDS = {
-  put: [1, writing((request) => putOperation(decode(PutRequest, request)))],
+  put: [1, writing(readPut)],
   deleteRange: [2, writing((request) => deleteOperation(decode(DeleteRangeRequest, request)))],
   txn: [3, writing((request) => readTransaction(request))],
   compact: [4, compact],
@@ -56,6 +64,19 @@ export type Action = keyof typeof COMMANDS;
 const BY_NUMBER = new Map<number, Command>(Object.values<readonly [number, Command]>(COMMANDS));
 
 export const numberOf = (action: Action): number => COMMANDS[action][0];
+
+/** {@link prefetchOperands} for a command that will be applied soon. */
+export function prefetchCommand(state: KeyspaceState, command: Uint8Array): Promise<void> | undefined {
+  const { action, request } = KeyspaceCommand.decode(command);
+  if (action !== numberOf("txn") && action !== numberOf("put")) return undefined;
+  try {
+    return prefetchOperands(state, action === numberOf("txn") ? readTransaction(request) : readPut(request), "high");
+  } catch (error) {
+    // Applying the command reports the error.
+    if (error instanceof EtcdError) return undefined;
+    throw error;
+  }
+}
 
 /** Throws VERSION_UNSUPPORTED for a number that this build does not know: a replica must not guess. */
 export function* applyCommand(action: number, context: ApplyContext): Work<void> {

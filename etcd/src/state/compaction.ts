@@ -8,10 +8,11 @@ import { CompactionRequest } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
 import type { ApplyContext } from "./command.js";
-import { obsoleteCount, type History } from "./key-index.js";
+import { obsoleteCount, type History, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { Authorizer } from "./authorizer.js";
 import { NO_END } from "./span.js";
+import { prefetchBatches } from "./version-prefetcher.js";
 
 /** The limits of one sweep command. All replicas must have the same numbers, so changing one takes a feature level. */
 const SWEEP = { keys: 8_192, rows: 512 } as const;
@@ -101,9 +102,9 @@ export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> 
   const { compactedRevision } = state.record;
   let hash = 0;
   for (const slice of state.index.slices("", NO_END)) {
-    for (const history of slice) {
-      for (const version of history.versions.slice(obsoleteCount(history, compactedRevision))) {
-        if (version.revision > revision) break;
+    for (const batch of prefetchBatches(readableVersions(slice, compactedRevision, revision))) {
+      yield state.prefetcher.load(batch);
+      for (const version of batch) {
         hash = crc32(state.read(version), hash);
         yield;
       }
@@ -112,4 +113,13 @@ export function* hashUpTo(state: KeyspaceState, revision: number): Work<number> 
   }
   if (state.record.compactedRevision !== compactedRevision) throw ERRORS.compactedDuringRead;
   return hash;
+}
+
+function* readableVersions(histories: readonly History[], compacted: number, revision: number): Iterable<Version> {
+  for (const history of histories) {
+    for (const version of history.versions.slice(obsoleteCount(history, compacted))) {
+      if (version.revision > revision) break;
+      yield version;
+    }
+  }
 }

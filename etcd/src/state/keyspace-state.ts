@@ -12,6 +12,7 @@ import { ERRORS } from "../status.js";
 import { AuthStore } from "./auth-store.js";
 import { KeyIndex, liveAt, type History, type Version } from "./key-index.js";
 import { ROW, ROW_OVERHEAD, leaseKey, leaseOfKey, subOfKey, versionKey } from "./rows.js";
+import { VersionPrefetcher } from "./version-prefetcher.js";
 
 export interface Lease {
   readonly id: bigint;
@@ -54,6 +55,7 @@ export class KeyspaceState {
   readonly index = new KeyIndex();
   readonly leases = new IdMap<Lease>();
   readonly authStore: AuthStore;
+  readonly prefetcher: VersionPrefetcher;
   /** No lease ends before this. */
   earliestLeaseEnd = Infinity;
   /** The total size of the rows that this replica has written, including those deleted since. */
@@ -85,6 +87,7 @@ export class KeyspaceState {
       },
     };
     this.authStore = new AuthStore(this.#rows);
+    this.prefetcher = new VersionPrefetcher(rows);
   }
 
   get record(): Readonly<KeyspaceRecord> {
@@ -145,10 +148,14 @@ export class KeyspaceState {
     else this.authStore.restore(key, value);
   }
 
-  /** A version's encoded KeyValue. Throws `compactedDuringRead` for one that is gone, and CORRUPTION. */
+  /**
+   * A version's encoded KeyValue. It may block on the disk unless the version was prefetched. Throws
+   * `compactedDuringRead` for one that is gone, and CORRUPTION.
+   */
   read(version: Version): Uint8Array {
     if (version.isSwept) throw ERRORS.compactedDuringRead;
     const row = this.#recentRows.get(version) ?? this.#rows.get(versionKey(version));
+    this.prefetcher.noteRead(version);
     if (row?.length === version.size) return row;
     const what = `the row of revision ${version.revision}.${version.sub} is ${row === undefined ? "missing" : "another"}`;
     throw new RheaError("CORRUPTION", `a keyspace's index and rows differ: ${what}; this peer must be replaced`);
@@ -246,6 +253,7 @@ export class KeyspaceState {
 
   #change(key: string, kv: KeyValueInit): void {
     const [history, version] = this.#write(key, kv, this.#written++);
+    this.prefetcher.noteWrite(version);
     this.#changes.push(changeOf(history, version));
   }
 

@@ -3,6 +3,7 @@
  * chosen operations are validated.
  */
 import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
+import type { PrefetchPriority } from "../host.js";
 import { IdMap } from "../id-map.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
@@ -15,6 +16,7 @@ import type { Operation, OperationOf, Transaction } from "./requests.js";
 import type { Authorizer } from "./authorizer.js";
 import { ROW_OVERHEAD } from "./rows.js";
 import { single } from "./span.js";
+import { prefetchBatches } from "./version-prefetcher.js";
 
 /** The fields of a ResponseOp. */
 const RESPONSE_FIELD = { range: 1, put: 2, delete: 3, txn: 4 } as const;
@@ -50,6 +52,30 @@ export interface Run {
 export function beginRun(state: KeyspaceState, authorizer: Authorizer, isApplied = false): Run {
   const { revision } = state;
   return { state, authorizer, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
+}
+
+/** Prefetches one batch of the values that {@link execute} may compare or copy, except those of key ranges. */
+export function prefetchOperands(
+  state: KeyspaceState,
+  operation: Operation,
+  priority: PrefetchPriority,
+): Promise<void> | undefined {
+  const keys = operandKeys(operation);
+  if (keys.length === 0) return undefined;
+  const [batch = []] = prefetchBatches(
+    keys.slice(0, STEP_KEYS).flatMap((key) => liveAt(state.index.get(key), Infinity) ?? []),
+  );
+  return state.prefetcher.load(batch, priority);
+}
+
+function operandKeys(operation: Operation, keys: string[] = []): string[] {
+  if (operation.kind === "put" && operation.request.ignoreValue) keys.push(operation.span.start);
+  if (operation.kind !== "txn") return keys;
+  for (const { span, request } of operation.compares)
+    if (span.isSingle && request.target === CompareTarget.VALUE) keys.push(span.start);
+  for (const inner of operation.success) operandKeys(inner, keys);
+  for (const inner of operation.failure) operandKeys(inner, keys);
+  return keys;
 }
 
 /**

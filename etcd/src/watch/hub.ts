@@ -11,6 +11,7 @@ import type { Backlog } from "../replies/backlog.js";
 import { readOnce } from "../replies/reply.js";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
+import { prefetchBatches } from "../state/version-prefetcher.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, runWhile, keyCounter, perform, type Work } from "../work.js";
 import { pagesOf, since, filterKey, type Page, type WatchFilter } from "./events.js";
@@ -290,6 +291,11 @@ export class WatchHub {
     const [page] = pages;
     if (watchers < SHARED_ENCODING.watchers || page === undefined || pages.length > 1) return pages;
     if (page.events.size > Math.max(SHARED_ENCODING.bytes, page.events.weight)) return pages;
+    for (const batch of prefetchBatches(page.events.versions())) {
+      // Each stream waits for cold rows itself, so that the round continues for other watchers.
+      if (this.#deps.state.prefetcher.load(batch) !== undefined) return pages;
+      yield;
+    }
     try {
       const events = yield* readOnce(page.events, (version) => this.#deps.state.read(version));
       return [{ ...page, events, isRead: true }];

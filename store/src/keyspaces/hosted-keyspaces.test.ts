@@ -79,6 +79,20 @@ describe("a region that holds a keyspace", () => {
     assert.match(await get(subject), /^v@/);
   });
 
+  it("prefetches a row from before a restart under the key that it then reads", async () => {
+    const before = await withValue("v");
+    await settled(before.env, before.internal.context.overlay.flush());
+    const subject = await open(before);
+    const { kv } = subject.internal.context;
+    const prefetched: string[] = [];
+    kv.prefetch = async (keys) => void prefetched.push(...keys);
+    assert.equal(await get(subject), "v@2");
+    assert.deepEqual(
+      prefetched.map((key) => kv.get(key) !== undefined),
+      [true],
+    );
+  });
+
   it("is listed in the store's statistics while it has load, and not when it is small and idle", async () => {
     const subject = await withValue("v");
     const measure = createPressureMeasure(subject.engine);

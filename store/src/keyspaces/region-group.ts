@@ -4,6 +4,7 @@ import type { Group, GroupMember, Proposer, RowIterator, Rows } from "@rhea/etcd
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
 import { KEYSPACES } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
+import type { PrefetchPriority } from "../kv/engine.js";
 import type { Region } from "../region/region.js";
 import type { ReplySink } from "../region/reply-sink.js";
 import { EntryRows } from "./entry-rows.js";
@@ -131,6 +132,13 @@ export class RegionGroup implements Group, Rows {
     const key = this.#prefix + name;
     const envelope = this.#pending.get(key);
     return envelope && decodeEnvelope(key, envelope);
+  }
+
+  prefetch(names: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
+    return this.#region.context.kv.prefetch?.(
+      names.map((name) => this.#prefix + name),
+      priority,
+    );
   }
 
   put(name: string, value: Uint8Array | undefined): void {

@@ -12,11 +12,23 @@ export function fieldNames(json: string): string[] {
     else if (char === "}" || char === "]") depth--;
     else if (char === ",") isNameNext = depth === 1;
     else if (char === '"') {
-      const start = at++;
-      while (json[at] !== '"') at += json[at] === "\\" ? 2 : 1;
-      if (isNameNext) names.push(JSON.parse(json.slice(start, at + 1)) as string);
+      const start = at;
+      at = closingQuote(json, start);
+      if (isNameNext) names.push(unescaped(json.slice(start + 1, at)));
       isNameNext = false;
     }
   }
   return names;
+}
+
+function closingQuote(json: string, start: number): number {
+  for (let at = json.indexOf('"', start + 1); ; at = json.indexOf('"', at + 1)) {
+    let backslashes = 0;
+    while (json[at - backslashes - 1] === "\\") backslashes++;
+    if (backslashes % 2 === 0) return at;
+  }
+}
+
+function unescaped(text: string): string {
+  return text.includes("\\") ? (JSON.parse(`"${text}"`) as string) : text;
 }

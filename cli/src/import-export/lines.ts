@@ -2,7 +2,7 @@
  * Splits a stream into lines in bounded memory. Node's readline is unsuitable: from version 24 on it also splits at
  * U+2028, which JSON allows in strings.
  */
-import { isUtf8 } from "node:buffer";
+import { isAscii, isUtf8 } from "node:buffer";
 import { RheaError, fromLatin1, toLatin1, toUtf8Stream } from "@rhea/common";
 import { bytesText } from "../output.js";
 
@@ -28,12 +28,15 @@ export async function* readLines(
   for await (const chunk of toUtf8Stream(asBytes(input), source)) {
     if (chunk.length === 0) continue;
     const text = toLatin1(chunk);
-    const [first = "", ...others] = text.slice(isAfterCr && text.startsWith("\n") ? 1 : 0).split(/\r\n?|\n/);
+    const lineEnd = text.includes("\r") ? /\r\n?|\n/ : "\n";
+    const [first = "", ...others] = text.slice(isAfterCr && text.startsWith("\n") ? 1 : 0).split(lineEnd);
     isAfterCr = text.endsWith("\r");
     if (current.length <= maxBytes) current += first;
     const lines: Line[] = [];
+    // ASCII needs no decoding, but the first line may have begun in another chunk.
+    const isPlain = chunk.length <= maxBytes && isAscii(chunk);
     for (const next of others) {
-      lines.push(decodeLine(current, maxBytes));
+      lines.push(isPlain && lines.length > 0 ? current : decodeLine(current, maxBytes));
       current = next;
     }
     yield lines;

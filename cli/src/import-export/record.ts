@@ -10,6 +10,10 @@ export type ImportRecord =
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** Constants, because looking up a property by a concatenated name is slow. */
+const BASE64_NAMES = { key: "keyBase64", value: "valueBase64", sequence: "sequenceBase64" } as const;
+type BytesName = keyof typeof BASE64_NAMES;
+
 const KNOWN_FIELDS: Readonly<Record<ImportRecord["kind"], readonly string[]>> = {
   key: ["key", "keyBase64", "value", "valueBase64", "ttlMs"],
   sequence: ["sequence", "sequenceBase64", "next"],
@@ -34,8 +38,9 @@ export const quoteName = (name: string): string => JSON.stringify(name.slice(0, 
  */
 export function parseRecord(line: string, isBase64: boolean): { record: ImportRecord; ignored: readonly string[] } {
   const fields = parseObject(line);
-  const has = (name: string): boolean => isGiven(fields[name]) || isGiven(fields[`${name}Base64`]);
-  const isSequence = has("key") ? has("sequence") && has("next") : has("sequence") || has("next");
+  const has = (name: BytesName): boolean => isGiven(fields[name]) || isGiven(fields[BASE64_NAMES[name]]);
+  const hasNext = isGiven(fields["next"]);
+  const isSequence = has("key") ? has("sequence") && hasNext : has("sequence") || hasNext;
   if (isSequence && (has("key") || has("value")))
     throw invalid('it mixes "key" or "value" with "sequence" or "next": use one line for each');
   const known = KNOWN_FIELDS[isSequence ? "sequence" : "key"];
@@ -103,8 +108,8 @@ function integerField(fields: Fields, name: string, min: number, max: number): n
 }
 
 /** Reads `name` or `nameBase64`. `--base64 -o json` prints both, with the same text. */
-function bytesField(fields: Fields, name: string, isBase64: boolean): Buffer {
-  const base64Name = `${name}Base64`;
+function bytesField(fields: Fields, name: BytesName, isBase64: boolean): Buffer {
+  const base64Name = BASE64_NAMES[name];
   if (!isGiven(fields[base64Name])) return decodeField(fields, name, isBase64);
   const bytes = decodeField(fields, base64Name, true);
   const isRedundant = !isGiven(fields[name]) || fields[name] === fields[base64Name];

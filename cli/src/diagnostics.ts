@@ -5,9 +5,12 @@ import { durationText, renderRecord, type OutputFormat } from "./output.js";
 const REDRAW_MS = 250;
 /** The interval between progress reports without a terminal, where each adds a line of output. */
 const LINE_MS = 2_000;
-const BAR_WIDTH = 20;
+/** Leaves space for the rate and the time left in 80 columns. */
+const BAR_WIDTH = 10;
 /** An estimate from a shorter time is mostly noise. */
 const ESTIMATE_AFTER_MS = 2_000;
+/** The rate covers the last one to two such windows, because a long load slows down as the data grows. */
+const RATE_WINDOW_MS = 30_000;
 
 /** Where a command prints, and how. */
 export interface Reporting {
@@ -77,23 +80,39 @@ export function startProgress(context: Reporting): Progress {
 }
 
 /**
- * Starts a bar for one phase of the work, such as `loading [=====     ] 25% 1.0 MiB of 4.0 MiB, 6 s left`, and returns
- * the function that updates it. `total` may be an estimate. `format` prints an amount, as `bytesText` does.
+ * Starts a bar for one phase of the work, such as `loading [==      ] 25% 2.0 MiB of 8.0 MiB, 1.0 MiB/s, 6 s left`, and
+ * returns the function that updates it. `total` may be an estimate; without it, only the amount and the rate are shown.
+ * `format` prints an amount, as `bytesText` does.
  */
 export function progressBar(
   { cli }: Reporting,
   progress: Pick<Progress, "show">,
   label: string,
   format: (amount: number) => string = String,
-): (done: number, total: number) => void {
-  const startMs = cli.now();
+): (done: number, total: number | undefined) => void {
+  const measure = rateMeter(cli.now());
   return (done, total) => {
+    const perSecond = measure(cli.now(), done);
+    const rate = perSecond >= 1 ? `, ${format(Math.round(perSecond))}/s` : "";
+    if (total === undefined) {
+      progress.show(`${label} ${format(done)}${rate}`);
+      return;
+    }
     const ratio = done >= total ? 1 : done / total;
-    const elapsedMs = cli.now() - startMs;
     const bar = cli.isTerminal ? ` [${"=".repeat(Math.floor(ratio * BAR_WIDTH)).padEnd(BAR_WIDTH)}]` : "";
-    const hasEstimate = elapsedMs >= ESTIMATE_AFTER_MS && ratio > 0 && ratio < 1;
-    const left = hasEstimate ? `, ${durationText(Math.max(1_000, elapsedMs / ratio - elapsedMs))} left` : "";
+    const hasEstimate = perSecond > 0 && ratio < 1;
+    const left = hasEstimate ? `, ${durationText(Math.max(1, (total - done) / perSecond) * 1_000)} left` : "";
     const amounts = `${format(done)} of ${format(Math.max(done, total))}`;
-    progress.show(`${label}${bar} ${Math.floor(ratio * 100)}% ${amounts}${left}`);
+    progress.show(`${label}${bar} ${Math.floor(ratio * 100)}% ${amounts}${rate}${left}`);
+  };
+}
+
+/** Returns a function that takes the amount done so far, and gives the recent amount per second, or 0 at first. */
+function rateMeter(startMs: number): (atMs: number, done: number) => number {
+  let older = { atMs: startMs, done: 0 };
+  let newer = older;
+  return (atMs, done) => {
+    if (atMs - newer.atMs >= RATE_WINDOW_MS) [older, newer] = [newer, { atMs, done }];
+    return atMs - startMs < ESTIMATE_AFTER_MS ? 0 : ((done - older.done) * 1_000) / (atMs - older.atMs);
   };
 }

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { loadKeyspace, type LoadSource } from "@rhea/etcd/files";
 import { KEYSPACE_LOAD_LIMITS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
-import { startProgress, type Progress } from "../diagnostics.js";
+import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { authToLoad, readPasswords, type AuthOptions } from "./load-auth.js";
 import { recordOf, warnIfInaccessible } from "./manage.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
@@ -29,7 +29,8 @@ export async function runLoad(
     .then(async (source) => {
       const { auth, warning } = await authToLoad(name, source.auth, passwords, options);
       if (warning !== undefined) progress.warn(warning);
-      const onProgress = ({ keys }: { readonly keys: number }) => progress.show(`${keys} of ${source.keyCount} keys`);
+      const update = progressBar(context, progress, "loading keys");
+      const onProgress = ({ keys }: { readonly keys: number }) => update(keys, source.keyCount);
       return interruptible(context.cli, ({ signal }) =>
         loadKeyspace(keyspaces, name, { ...source, auth }, { settings, bumpRevision, signal, onProgress }),
       );

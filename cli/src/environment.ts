@@ -19,6 +19,8 @@ export interface Target {
   /** The address to really connect to, of a tunnel; absent: the address itself. */
   readonly dial?: ((address: string) => string) | undefined;
   readonly timeoutMs: number;
+  /** As the client's option; absent: its default. */
+  readonly maxOutstanding?: number;
   /** The client is served while the cluster is closed for a restore. */
   readonly forRestore?: boolean;
 }

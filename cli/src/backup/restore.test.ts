@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import type { Admin, RheaClient } from "@rhea/client";
 import { FEATURE_LEVEL } from "@rhea/proto";
+import type { Target } from "../environment.js";
 import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
@@ -28,9 +29,14 @@ async function restore(
     deleteAll: async (keys: Buffer[]) => keys.forEach((key) => values.delete(String(key))),
     admin: { clusterInfo: async () => ({ clusterId: 7, featureLevel: FEATURE_LEVEL, restore: null }) },
   } as unknown as RheaClient;
-  const environment = { isTerminal, stdin: Readable.from([input]), connect: async () => client };
+  const targets: Target[] = [];
+  const connect = async (target: Target) => {
+    targets.push(target);
+    return client;
+  };
+  const environment = { isTerminal, stdin: Readable.from([input]), connect };
   const result = await rheactl(`restore --from ${FIXTURE} --at 2023-11-14T22:13:21Z --prefix a ${flags}`, environment);
-  return { ...result, keys: [...values.keys()] };
+  return { ...result, targets, keys: [...values.keys()] };
 }
 
 describe("rheactl restore", () => {
@@ -38,6 +44,11 @@ describe("rheactl restore", () => {
     const { code, err, keys } = await restore("--replace", "yes\n", true);
     assert.match(err, /1 added, 0 changed, 1 deleted.*\+ a\n +- a-later\n.* is LOST\nType yes to restore: /s);
     assert.deepEqual([code, keys], [0, ["a"]]);
+  });
+
+  it("inspects the target with --timeout, and writes with five minutes and no load shedding", async () => {
+    const [inspecting, writing] = (await restore("--replace --yes", "", false)).targets;
+    assert.deepEqual([inspecting?.timeoutMs, writing?.timeoutMs, writing?.maxOutstanding], [10_000, 300_000, 1 << 20]);
   });
 
   it("changes nothing after any other answer", async () => {

@@ -17,7 +17,7 @@ import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { STARTED_EMPTY } from "@rhea/proto";
 import { grpcNet } from "@rhea/rpc";
-import { promptUser, printText, type CommandContext } from "../commands/context.js";
+import { bulkTimeoutMs, promptUser, printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, warn, type Progress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { clusterNameOf, openRepositoryStorage } from "./repository-flags.js";
@@ -26,8 +26,8 @@ import { countsText, planRecord, planText, scopeText } from "./restore-report.js
 import { writeResultFile } from "./result-file.js";
 import { RUNTIME } from "./run-source.js";
 
-/** A long load should outlast an election or a write stall. */
-const MIN_TIMEOUT_MS = 60_000;
+/** Above its default, this turns off the client's load shedding, which would fail throttled writes. */
+const MAX_OUTSTANDING = 1 << 20;
 
 interface RestoreRun {
   readonly context: CommandContext;
@@ -58,7 +58,11 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   const progress = startProgress(context);
   const dependencies: RestoreDependencies = {
     repository,
-    client: await context.anotherClient({ forRestore, timeoutMs: Math.max(context.timeoutMs, MIN_TIMEOUT_MS) }),
+    client: await context.anotherClient({
+      forRestore,
+      timeoutMs: bulkTimeoutMs(context),
+      maxOutstanding: MAX_OUTSTANDING,
+    }),
     scratch: scratchFiles(resolve(cli.cwd, flags.scratchDir ?? tmpdir())),
     nowMs: () => Date.now(),
     sleep: (ms) => cli.sleep(ms),

@@ -18,7 +18,7 @@ export interface CommandContext {
   /** Connects to the stores and PD; closed when the command ends. */
   client(): Promise<RheaClient>;
   /** Connects a further client, which shares nothing with the others; closed when the command ends. */
-  anotherClient(overrides?: Partial<Pick<Target, "forRestore" | "timeoutMs">>): Promise<RheaClient>;
+  anotherClient(overrides?: Partial<Pick<Target, "forRestore" | "timeoutMs" | "maxOutstanding">>): Promise<RheaClient>;
   /** Connects to PD alone; closed when the command ends. */
   admin(): Promise<Admin>;
 }
@@ -81,6 +81,11 @@ export function isTransient({ code, retryable }: RheaError): boolean {
   return retryable || code === "DEADLINE_EXCEEDED" || code === "SESSION_EXPIRED";
 }
 
+/** The timeout of the writes of an import or a restore, which must outlast elections and write throttling. */
+export function bulkTimeoutMs({ timeoutMs }: CommandContext): number {
+  return Math.max(timeoutMs, 300_000);
+}
+
 /** Reads a whole number of an argument. Throws INVALID_ARGUMENT. */
 export function wholeNumber(text: string, what: string, min = 1): number {
   const value = Number(text);
@@ -111,6 +116,7 @@ export function plainDigits(text: string): string {
 /** Decodes base64 strictly; padding is optional. Throws INVALID_ARGUMENT, which names `what`. */
 export function decodeBase64(text: string, what: string): Buffer {
   const bytes = Buffer.from(text, "base64");
-  if (bytes.toString("base64").replace(/=+$/, "") === text.replace(/=+$/, "")) return bytes;
+  const canonical = bytes.toString("base64");
+  if (canonical === text || canonical.replace(/=+$/, "") === text.replace(/=+$/, "")) return bytes;
   throw new RheaError("INVALID_ARGUMENT", `${what} is not base64${invisibleHint(text)}`);
 }

@@ -26,7 +26,7 @@ export function addImportExportCommands(program: Command, run: Runner): void {
     .command("import [file]")
     .description("load keys, TTLs and sequences from JSON lines in a file or on standard input")
     .option("--if-absent", "write only keys that have no value, so the first line of a key wins")
-    .option("--concurrency <n>", "concurrent writes, default 256")
+    .option("--concurrency <n>", "concurrent writes of up to 1,024 keys each, default 256")
     .option("--base64", "the fields key, value and sequence are given in base64")
     .addHelpText("after", IMPORT_HELP)
     .action(run(lazy(async () => (await import("./import-export/import.js")).importLines)));

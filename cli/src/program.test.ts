@@ -251,7 +251,7 @@ describe("rheactl", () => {
     connected = client;
     const lines = Array.from({ length: 8 }, (_, i) => JSON.stringify({ key: `${i}`, value: "x".repeat(600_000) }));
     await rheactl(["import"], lines.join("\n"));
-    assert.deepEqual([values.size, most], [8, 2]);
+    assert.deepEqual([values.size, most], [8, 4]);
   });
 
   it("refuses to import a directory", async () => {

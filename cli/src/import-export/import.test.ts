@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import { RheaError } from "@rhea/common";
-import type { RheaClient } from "@rhea/client";
+import { PartialWriteError, type RheaClient } from "@rhea/client";
 import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
@@ -20,6 +20,7 @@ function reorderingClient(delays: readonly number[] = [1]) {
   const client: RheaClient = {
     ...inner,
     put: (key, value) => delay().then(() => inner.put(key, value)),
+    putAll: (entries) => delay().then(() => inner.putAll(entries)),
     putIfAbsent: (key, value) => delay().then(() => inner.putIfAbsent(key, value)),
     getLatestSequence: async (key) => state.sequences.get(String(key)) ?? 0,
     async getSequence(key, step = 1) {
@@ -37,11 +38,13 @@ function importRows(client: RheaClient, rows: readonly (object | string)[], comm
   return rheactl(command, { stdin: Readable.from([text]), connect: async () => client });
 }
 
+const numbered = (length: number) => Array.from({ length }, (_, i) => ({ key: `${i}`, value: "" }));
+
 describe("rheactl import", () => {
   it("ends as if the lines were written in order, however writes overtake each other @slow", async () => {
     const name = fc.constantFrom("a", "b", "c");
     const row = fc.oneof(
-      fc.record({ key: name, value: fc.string() }),
+      fc.record({ key: name, value: fc.string(), ttlMs: fc.constantFrom(undefined, 5) }),
       fc.record({ sequence: name, next: fc.integer({ min: 1, max: 200 }) }),
     );
     const inputs = fc.record({
@@ -90,15 +93,58 @@ describe("rheactl import", () => {
     assert.match(err, /3 of 3 records failed.*may still take effect/);
   });
 
-  it("stops reading when the cluster no longer answers", async () => {
-    const { client } = reorderingClient();
-    client.put = () => Promise.reject(new RheaError("DEADLINE_EXCEEDED", "no answer"));
-    const { code, err } = await importRows(
+  for (const cause of ["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "DISK_FULL"] as const) {
+    it(`stops reading when a write times out with ${cause}`, async () => {
+      const { client } = reorderingClient();
+      client.put = client.putAll = () => Promise.reject(new RheaError(cause, "no answer"));
+      const { code, err } = await importRows(client, numbered(500));
+      assert.notEqual(code, 0);
+      assert.match(err, /stopped before line \d{1,2}, /);
+    });
+  }
+
+  it("sends batches of up to 1,024 keys with one TTL", async () => {
+    const { client } = reorderingClient([5]);
+    const batches: string[] = [];
+    client.putAll = async (entries) => void batches.push(`${entries.length} ${entries[0]?.ttlMs ?? "none"}`);
+    await importRows(client, [...numbered(1_030), ...["a", "b"].map((key) => ({ key, value: "", ttlMs: 7 }))]);
+    assert.deepEqual(batches, ["1024 none", "5 none", "2 7"]);
+  });
+
+  it("fails only the refused line of a batch", async () => {
+    const { client, state } = reorderingClient([5]);
+    const { err } = await importRows(
       client,
-      Array.from({ length: 5_000 }, (_, i) => ({ key: `${i}`, value: "" })),
+      ["a", "b", "bad", "c"].map((key) => ({ key, value: "" })),
     );
-    assert.notEqual(code, 0);
-    assert.match(err, /stopped before line \d{2,3}, /);
+    assert.match(err, /^line 3: VALUE_TOO_LARGE.*\n.*1 of 4 records failed/);
+    assert.deepEqual([...state.values.keys()], ["a", "b", "c"]);
+  });
+
+  it("counts the written part of a batch, and does not repeat a part that may still apply", async () => {
+    const { client, state } = reorderingClient([5]);
+    const denied = new RheaError("PERMISSION_DENIED", "no grant");
+    const late = new RheaError("DEADLINE_EXCEEDED", "no answer", { details: { maybeApplied: true } });
+    const at = (index: number) => [{ index, key: Buffer.from("k") }];
+    const outcome = { applied: at(0), notApplied: at(1), unknown: at(2) };
+    const failures = [denied, late].map((error) => ({ regionId: 1, count: 1, error }));
+    client.putAll = () => Promise.reject(new PartialWriteError("putAll", outcome, failures, denied));
+    const { err } = await importRows(client, numbered(4));
+    assert.match(err, /2 of 4 records failed.*may still take effect/);
+    assert.equal(state.writes, 1);
+  });
+
+  it("gives each write five minutes, unless the cluster is unreachable from the start", async () => {
+    const { client } = reorderingClient();
+    const timeouts = new Set<number | undefined>();
+    client.putAll = async (_entries, options) => void timeouts.add(options?.timeoutMs);
+    client.put = (_key, _value, options) => client.putAll([], options);
+    await importRows(client, numbered(20));
+    assert.deepEqual([...timeouts], [300_000]);
+    timeouts.clear();
+    client.get = () => Promise.reject(new RheaError("DEADLINE_EXCEEDED", "no answer"));
+    await importRows(client, numbered(20));
+    assert.deepEqual([...timeouts], [undefined]);
   });
 
   it("names an unknown field once, and imports its lines", async () => {

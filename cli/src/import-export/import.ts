@@ -3,30 +3,36 @@ import { open, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
 import { RheaError, invisibleHint } from "@rhea/common";
-import { optionalNumber, printText, type CommandContext } from "../commands/context.js";
+import { bulkTimeoutMs, optionalNumber, printText, type CommandContext } from "../commands/context.js";
 import type { BytesOptions } from "../commands/data.js";
-import { startProgress, type Progress } from "../diagnostics.js";
+import { progressBar, startProgress, type Progress } from "../diagnostics.js";
+import { bytesText } from "../output.js";
 import { readLines, type Line } from "./lines.js";
 import { parseRecord, quoteName } from "./record.js";
-import { WriteQueue } from "./write-queue.js";
+import { WriteQueue, isOutage } from "./write-queue.js";
 
 /** How many failed lines, and how many unknown field names, are shown one by one. */
 const MAX_SHOWN = 20;
-/** After this many timeouts the import stops reading: a long file would otherwise take hours to fail. */
-const MAX_TIMEOUTS = 20;
 
 interface ImportOptions extends BytesOptions {
-  /** Writes in flight; default 256. */
+  /** Calls in flight; default 256. */
   readonly concurrency?: string;
   /** Leaves keys alone that have a value. */
   readonly ifAbsent?: boolean;
+}
+
+interface Input {
+  readonly stream: Readable;
+  /** Unknown for a pipe. */
+  readonly totalBytes?: number | undefined;
 }
 
 /** Counts the outcomes of lines and reports problems on standard error. */
 class ImportReport {
   imported = 0;
   failed = 0;
-  timeouts = 0;
+  /** The import then stops reading: a long file would otherwise take hours to fail. */
+  hasTimedOut = false;
   readonly progress: Progress;
   readonly #ignoredNames = new Set<string>();
   #firstError: RheaError | undefined;
@@ -40,7 +46,7 @@ class ImportReport {
     const { code, message, details } = error;
     if (this.failed < MAX_SHOWN) this.progress.warn(`line ${line}: ${code}: ${message}`, { line, code });
     this.failed += lineCount;
-    if (code === "DEADLINE_EXCEEDED") this.timeouts++;
+    this.hasTimedOut ||= isOutage(error);
     this.#firstError ??= error;
     this.#maybeApplied ||= details.maybeApplied === true;
   }
@@ -71,23 +77,24 @@ export async function importLines(
   const concurrency = optionalNumber(options.concurrency, "--concurrency") ?? 256;
   const { cli } = context;
   const path = file === "-" ? undefined : file;
-  const stream = path === undefined ? undefined : await openFile(cli.cwd, path);
+  const opened = path === undefined ? undefined : await openFile(cli.cwd, path);
   const startMs = cli.now();
   const report = new ImportReport(context);
   try {
     const queue = new WriteQueue(await context.client(), {
       concurrency,
       isIfAbsent: options.ifAbsent === true,
+      timeoutMs: bulkTimeoutMs(context),
       onResult({ lineNumber, lineCount }, error) {
         if (error === undefined) report.imported += lineCount;
         else report.fail(lineNumber, error, lineCount);
       },
     });
-    const chunks = readLines(stream ?? cli.stdin, path ?? "standard input");
+    const chunks = readLines(withProgress(context, report, opened ?? { stream: cli.stdin }), path ?? "standard input");
     await queueLines(chunks, queue, report, options.base64 === true).finally(() => queue.drain());
   } finally {
     report.progress.clear();
-    stream?.destroy();
+    opened?.stream.destroy();
   }
   const seconds = Math.round((cli.now() - startMs) / 10) / 100;
   const { imported, failed } = report;
@@ -97,6 +104,18 @@ export async function importLines(
     `imported ${imported} records, ${failed} failed, ${seconds} s\n`,
   );
   report.throwIfFailed();
+}
+
+/** Progress counts the bytes read, which are ahead of those written by at most the write queue. */
+async function* withProgress(context: CommandContext, report: ImportReport, { stream, totalBytes }: Input) {
+  const show = (text: string) => report.progress.show(`${text}; ${report.imported} imported, ${report.failed} failed`);
+  const update = progressBar(context, { show }, "importing", bytesText);
+  let doneBytes = 0;
+  for await (const chunk of stream as AsyncIterable<string | Uint8Array>) {
+    update(doneBytes, totalBytes);
+    yield chunk;
+    doneBytes += Buffer.byteLength(chunk);
+  }
 }
 
 async function queueLines(
@@ -109,8 +128,8 @@ async function queueLines(
   for await (const lines of chunks) {
     for (const line of lines) {
       lineNumber++;
-      if (report.timeouts >= MAX_TIMEOUTS) {
-        const message = `stopped before line ${lineNumber}, because the cluster does not answer: run the import again`;
+      if (report.hasTimedOut) {
+        const message = `stopped before line ${lineNumber}, because the cluster does not accept writes: run the import again`;
         report.progress.warn(message, { line: lineNumber });
         return;
       }
@@ -123,16 +142,16 @@ async function queueLines(
       } catch (thrown) {
         report.fail(lineNumber, RheaError.from(thrown));
       }
-      report.progress.show(`${report.imported} imported, ${report.failed} failed`);
     }
   }
 }
 
-async function openFile(cwd: string, file: string): Promise<Readable> {
+async function openFile(cwd: string, file: string): Promise<Input> {
   const path = resolve(cwd, file);
   try {
-    if ((await stat(path)).isDirectory()) throw new RheaError("INVALID_ARGUMENT", "it is a directory");
-    return (await open(path)).createReadStream();
+    const stats = await stat(path);
+    if (stats.isDirectory()) throw new RheaError("INVALID_ARGUMENT", "it is a directory");
+    return { stream: (await open(path)).createReadStream(), totalBytes: stats.isFile() ? stats.size : undefined };
   } catch (cause) {
     const reason = RheaError.from(cause).message + invisibleHint(file);
     throw new RheaError("INVALID_ARGUMENT", `import: ${file} cannot be read: ${reason}`, { cause });

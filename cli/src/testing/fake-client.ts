@@ -11,6 +11,9 @@ export function fakeClient(values: Map<string, Buffer>): RheaClient {
       if (String(key).startsWith("bad")) throw new RheaError("VALUE_TOO_LARGE", "value: too large");
       values.set(String(key), Buffer.from(value));
     },
+    async putAll(entries) {
+      for (const { key, value } of entries) await client.put?.(key, value);
+    },
     async putIfAbsent(key, value) {
       const previous = values.get(String(key));
       if (previous === undefined) values.set(String(key), Buffer.from(value));

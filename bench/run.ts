@@ -6,6 +6,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   cluster: () => import("./cluster.js"),
   matrix: () => import("./matrix.js"),
   datasets: () => import("./datasets.js"),
+  "large-data": () => import("./large-data.js"),
   "slow-disks": () => import("./cloud/slow-disks.js"),
   "scale-out": () => import("./cloud/scale-out.js"),
   failover: () => import("./failover.js"),

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { say } from "../report.js";
 import type { Subject } from "./subjects.js";
 
 const SOURCE = new URL("load", import.meta.url);
@@ -30,10 +31,14 @@ export async function withLoadProgram(use: (load: LoadProgram) => Promise<void>)
     await run("go", ["build", "-o", program, "."], { cwd: SOURCE });
     await use(async ({ endpoints, pids }, flags) => {
       const all = Object.entries({ ...flags, endpoints, "server-pids": [...pids.values()] });
-      const { stdout } = await run(
+      const running = run(
         program,
         all.map(([flag, value]) => `-${flag}=${String(value)}`),
       );
+      running.child.stderr?.on("data", (text: string) => {
+        for (const line of text.match(/^prefill: .*/gm) ?? []) say(`    ${line}`);
+      });
+      const { stdout } = await running;
       const lines = stdout.trim().split("\n");
       return lines.map((line) => JSON.parse(line) as Cell).filter(({ op }) => op !== undefined);
     });

@@ -47,18 +47,25 @@ export async function runThenStop<T>(run: () => Promise<T>, stop: () => Promise<
   }
 }
 
+/** The RheaCluster of one PD member and three stores, with `more` in its spec. */
+export function manifestOf(more: Partial<RheaClusterSpec>) {
+  const spec = { pd: { replicas: 1 }, stores: { replicas: STORES }, ...more } as const;
+  return { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec } as const;
+}
+
 /** Starts a cluster as `npm start` does, uses it and removes it. After a failure its folder stays. */
 export async function withCluster<T>(
   use: (subject: LocalSubject) => Promise<T>,
   more: Partial<RheaClusterSpec> = {},
+  options: Partial<Parameters<typeof startLocalCluster>[0]> = {},
 ): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const beginMs = performance.now();
-  const spec = { pd: { replicas: 1 }, stores: { replicas: STORES }, ...more } as const;
   const cluster = await startLocalCluster({
     dataDir: join(folder, "data"),
-    source: { cluster: { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec } },
+    source: { cluster: manifestOf(more) },
     ports: "free",
+    ...options,
   });
   let client: RheaClient | undefined;
   let hasFailed = false;

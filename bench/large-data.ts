@@ -88,7 +88,7 @@ function reportSizes({ sizeRatios, monitor }: Scenario, when: string): void {
 async function deleteAll(scenario: Scenario): Promise<void> {
   const { subject } = scenario;
   const engineMiB = async (): Promise<number> =>
-    sum(await Promise.all(storesOf(subject).map(({ dataPath }) => diskMiB(join(dataPath, "kv")))));
+    sum(await Promise.all(storesOf(subject).map(({ dataPath }) => diskMiB(join(dataPath, "data/leveldb")))));
   const before = await engineMiB();
   atMost("disk usage of the engines", before, "MiB");
   scenario.isSizeKnown = false;

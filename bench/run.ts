@@ -7,6 +7,8 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   matrix: () => import("./matrix.js"),
   datasets: () => import("./datasets.js"),
   "large-data": () => import("./large-data.js"),
+  "cold-reads": () => import("./cold-reads.js"),
+  lifecycle: () => import("./lifecycle.js"),
   "slow-disks": () => import("./cloud/slow-disks.js"),
   "scale-out": () => import("./cloud/scale-out.js"),
   failover: () => import("./failover.js"),

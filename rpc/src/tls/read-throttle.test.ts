@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { PassThrough } from "node:stream";
+import { mock } from "node:test";
 import { throttleTlsReads } from "./read-throttle.js";
+
+/** Returns a function that spends time on the event loop. No other time passes. */
+function useFakeClock(): (ms: number) => void {
+  let nowMs = 0;
+  mock.method(performance, "now", () => nowMs);
+  mock.method(performance, "eventLoopUtilization", () => ({ active: nowMs, idle: 0, utilization: 1 }));
+  return (ms) => void (nowMs += ms);
+}
 
 describe("the TLS read throttle", () => {
   let server: Server;
@@ -15,10 +25,14 @@ describe("the TLS read throttle", () => {
       sockets.map((socket) => new Promise((resolve) => socket.on("error", resolve).on("close", resolve).resume())),
     );
   }
-  afterEach(() => void server.close());
+  afterEach(() => {
+    mock.reset();
+    server.close();
+  });
 
   it("forwards costly bytes of many connections a slice or two in an iteration, and all of them in order", async () => {
     const sent = Array.from({ length: 8 }, (_, i) => Buffer.alloc(60_000, `connection ${i}.`));
+    const work = useFakeClock();
     const received: Buffer[] = [];
     let [inThisIteration, most] = [0, 0];
     await serve(sent, (socket) => {
@@ -27,7 +41,7 @@ describe("the TLS read throttle", () => {
         if (slices.push(slice) === 2) setImmediate((paused) => paused.resume(), socket.pause());
         if (inThisIteration++ === 0) setImmediate(() => (inThisIteration = 0));
         most = Math.max(most, inThisIteration);
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+        work(5);
       });
       socket.on("end", () => {
         received.push(Buffer.concat(slices));
@@ -39,6 +53,7 @@ describe("the TLS read throttle", () => {
   });
 
   it("reads a newcomer before most connections of an address that floods the port", async () => {
+    const work = useFakeClock();
     const order: string[] = [];
     const sockets: Socket[] = [];
     const accepted = new EventEmitter();
@@ -46,7 +61,7 @@ describe("the TLS read throttle", () => {
       accepted.emit("one");
       socket.on("data", (from: Buffer) => {
         order.push(String(from));
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+        work(5);
         socket.destroy();
       });
     });
@@ -64,6 +79,33 @@ describe("the TLS read throttle", () => {
     );
     assert.ok(order.indexOf("127.0.0.1") < 10 && order.length === 31, order.join());
   });
+
+  for (const [otherWorkMs, slices] of [
+    [0, 2],
+    [12, 6],
+    [500, 8],
+  ] as const)
+    it(`reads ${slices} handshake messages of 2 ms in an iteration with ${otherWorkMs} ms of other work`, async () => {
+      const work = useFakeClock();
+      let read = 0;
+      server = createServer((socket) =>
+        socket.on("data", () => {
+          read++;
+          work(2);
+        }),
+      );
+      throttleTlsReads(server, { trusted: () => [], ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
+      const sockets = Array.from({ length: 60 }, () => new PassThrough());
+      for (const tcp of sockets) server.emit("connection", Object.assign(tcp, { setNoDelay: () => tcp }));
+      await new Promise((resolve) => setImmediate(resolve));
+      for (const tcp of sockets) tcp.write("x");
+      for (let iteration = 0; iteration < 5; iteration++) {
+        read = 0;
+        work(otherWorkMs);
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+      assert.equal(read, slices);
+    });
 
   it("ends a connection whose handshake is over 64 KiB", async () => {
     let bytes = 0;

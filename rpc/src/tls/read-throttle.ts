@@ -16,6 +16,8 @@ import { dropDataOnceDestroyed, transportOf, writesOf } from "../internals/node-
 /** An owner's budget per iteration, and the most overrun that is carried forward. */
 const BUDGET_MS = 4;
 const DEBT_MS = 32;
+/** The most that a port's handshakes get in an iteration. */
+const MAX_HANDSHAKE_BUDGET_MS = 16;
 const HANDSHAKE_BYTES = 64 << 10;
 /**
  * Limit on the replies that TLS generates itself, such as key updates, for a peer that is not reading. HTTP/2 flow
@@ -25,6 +27,7 @@ const UNREAD_REPLY_BYTES = 64 << 10;
 
 /** One owner's time budget and output buffers. */
 class Account {
+  #budgetMs = BUDGET_MS;
   #spentMs = 0;
   #isScheduled = false;
   /** Throttled connections by IP address, served round-robin because all unauthenticated peers share one account. */
@@ -36,7 +39,7 @@ class Account {
   }
 
   get hasTime(): boolean {
-    return this.#spentMs < BUDGET_MS;
+    return this.#spentMs < this.#budgetMs;
   }
 
   /** Small charges accumulate across iterations, which avoids scheduling a callback in each. */
@@ -46,7 +49,9 @@ class Account {
     this.#isScheduled = true;
     setImmediate(() => {
       this.#isScheduled = false;
-      this.spend(-Math.min(this.#spentMs, BUDGET_MS));
+      this.#spentMs = Math.max(0, this.#spentMs - this.#budgetMs);
+      this.#budgetMs = this.nextBudgetMs();
+      this.spend(0);
       // A reinserted address is visited again, after the others.
       for (const [address, queue] of this.#queues) {
         const [socket] = queue;
@@ -66,6 +71,35 @@ class Account {
   leave(socket: MeteredSocket): void {
     const queue = this.#queues.get(socket.from);
     if (queue?.delete(socket) === true && queue.size === 0) this.#queues.delete(socket.from);
+  }
+
+  protected nextBudgetMs(): number {
+    return BUDGET_MS;
+  }
+}
+
+/**
+ * A port's handshakes get as much time as other work took since their last budget. Node accepts a connection in every
+ * iteration, so on a busy server a fixed budget falls behind, until handshakes time out and their clients start again.
+ */
+class HandshakeAccount extends Account {
+  /** Of all ports, so that they do not raise each other's budgets. */
+  static #totalMs = 0;
+  #otherWorkMs = HandshakeAccount.#measureOtherWork();
+
+  static #measureOtherWork(): number {
+    return performance.eventLoopUtilization().active - HandshakeAccount.#totalMs;
+  }
+
+  override spend(ms: number): void {
+    HandshakeAccount.#totalMs += ms;
+    super.spend(ms);
+  }
+
+  protected override nextBudgetMs(): number {
+    const beforeMs = this.#otherWorkMs;
+    this.#otherWorkMs = HandshakeAccount.#measureOtherWork();
+    return Math.max(BUDGET_MS, Math.min(Math.round(this.#otherWorkMs - beforeMs), MAX_HANDSHAKE_BUDGET_MS));
   }
 }
 
@@ -188,7 +222,7 @@ export function throttleTlsReads(
 ): (socket: TLSSocket, owner: string) => void {
   const listeners = server.listeners("connection") as ((socket: Duplex) => void)[];
   const openAccount = (owner: string) => new Account((why) => onEnded?.(owner, why));
-  const unauthenticated = openAccount("unauthenticated");
+  const unauthenticated = new HandshakeAccount((why) => onEnded?.("unauthenticated", why));
   const accounts = new Map<string | undefined, Account>();
   const charge = (socket: TLSSocket, owner: string | undefined): void => {
     if (owner !== undefined && !accounts.has(owner)) accounts.set(owner, openAccount(owner));

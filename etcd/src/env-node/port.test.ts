@@ -208,6 +208,29 @@ describe("the etcd port", () => {
     }
   });
 
+  it("finishes a burst of handshakes before it serves the new connections (needs openssl) @slow", async function () {
+    if (!hasOpenssl) this.skip();
+    const { own, files: tls } = selfSigned("a");
+    const time = new VirtualTime();
+    time.wallOffsetMs = Date.parse(new X509Certificate(own.cert).validFrom);
+    let handshakes = 0;
+    const authenticator = { ...unused, admit: async () => (handshakes++, session), enter: () => session };
+    port = await openEtcdPort({ address: "127.0.0.1:0", tls, authenticator, logger: silentLogger }, time);
+    const options = { secureContext: createSecureContext(own), rejectUnauthorized: false };
+    const dial = () => connectTls(Number(port!.address.split(":")[1]), "127.0.0.1", options);
+    const sockets = Array.from({ length: 40 }, dial);
+    const handshakesAtReply = await Promise.all(
+      sockets.map(async (socket) => {
+        socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+        await once(socket, "data");
+        socket.destroy();
+        return handshakes;
+      }),
+    );
+    // The batch does not wait for the last few, whose clients have yet to answer.
+    assert.ok(Math.min(...handshakesAtReply) >= 30, handshakesAtReply.join());
+  });
+
   it("outlives certificates with garbled extensions, and so do its other connections (needs openssl) @slow", async function () {
     if (!hasOpenssl) this.skip();
     this.timeout(60_000);

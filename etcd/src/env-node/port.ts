@@ -21,6 +21,7 @@ import { TICK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
 import type { Time } from "../http2/ping-acks.js";
 import { GRPC } from "../http2/protocol.js";
 import { CODE } from "../status.js";
+import { AcceptBatch } from "./accept-batch.js";
 import { SignatureCache, readClientCertificate } from "./client-certificate.js";
 import { Http1Connection } from "./http1-connection.js";
 import { SocketLink } from "./socket-link.js";
@@ -104,6 +105,7 @@ class Port {
   readonly #keyspaces = new Map<string, KeyspaceUsage>();
   readonly #load = new MemoryAccount("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
   readonly #signatures = new SignatureCache();
+  readonly #accepts: AcceptBatch;
   #tickTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
 
@@ -112,6 +114,7 @@ class Port {
     this.#logger = rateLimitedLogger(logger, time.clock);
     this.#audit = audit;
     this.#time = time;
+    this.#accepts = new AcceptBatch(time.clock);
     this.#tls =
       tls &&
       new TlsListener(tls, {
@@ -185,6 +188,7 @@ class Port {
       this.#refuse(tcp, `it has not reached a keyspace within ${UNAUTHENTICATED.timeoutMs} ms`),
     );
     this.#unauthenticated.set(tcp, timer);
+    if (this.#tls !== undefined) this.#accepts.add(tcp);
     // "close" follows each error.
     tcp.on("error", () => undefined).once("close", () => this.#cancelDeadline(tcp));
     if (this.#tls === undefined)
@@ -202,8 +206,9 @@ class Port {
     return this.#authenticator.enter(dedicatedTo, { isDedicatedPort: true });
   }
 
-  /** Nothing reads from the socket until the authenticator has answered. */
+  /** Nothing reads from the socket until the authenticator has answered and the batch of accepts has ended. */
   async #onSecured({ socket, tcp, selected, chargeTo }: Handshake): Promise<void> {
+    this.#accepts.onSecured(tcp);
     const address = auditAddressOf(tcp);
     let certificate: ReturnType<typeof readClientCertificate>;
     try {
@@ -214,6 +219,7 @@ class Port {
         selected?.verification,
       );
       const session = await this.#authenticator.admit(certificate, selected?.keyspace, selected?.route);
+      await this.#accepts.untilEnded();
       if (!isOpen(socket) || !isOpen(tcp)) return;
       chargeTo(session.keyspace);
       const authorization = { endsMs: certificate?.expiresMs ?? Infinity, isLockedOut: () => session.isLockedOut() };

@@ -24,6 +24,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),
   etcd: () => import("./etcd.js"),
+  "check-perf": () => import("./check-perf.js"),
   gateway: () => import("./gateway.js"),
   tenants: () => import("./tenants.js"),
   dashboard: () => import("./dashboard.js"),

@@ -357,7 +357,7 @@ export class ClientStream {
     const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
     const pending = { id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id };
     this.#window.onWrite(id, (this.#queued.usedBytes + message.length) / bytes.length);
-    this.#writer.submit(region, pending, epoch, deadlineMs);
+    this.#writer.submit(region, pending, epoch);
     return undefined;
   }
 

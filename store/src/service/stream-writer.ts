@@ -1,11 +1,17 @@
 /** Passes one client stream's admitted commands through the write throttle, to their region or coordinator. */
+import { RheaError } from "@rhea/common";
 import type { Epoch } from "../format/descriptor.js";
 import { needsSpace } from "../region/commands/table.js";
-import { DEADLINE_PASSED } from "../region/reads.js";
 import type { Region } from "../region/region.js";
 import type { PendingCommand } from "../region/reply-sink.js";
 import type { ServedEngine } from "./served-engine.js";
 import { ByteBucket } from "./write-throttle.js";
+
+const THROTTLED = new RheaError(
+  "SERVER_BUSY",
+  "large writes are throttled, because the key-value engine is behind or the region waits for its split; retry later",
+  { details: { retryAfterMs: 50 } },
+);
 
 export class StreamWriter {
   readonly #engine: ServedEngine;
@@ -15,8 +21,8 @@ export class StreamWriter {
     this.#engine = engine;
   }
 
-  /** Deletes are never delayed, because they are the way out of an oversized region. `deadlineMs` is monotonic. */
-  submit(region: Region, pending: PendingCommand, epoch: Epoch, deadlineMs: number): void {
+  /** Deletes are never delayed, because they are the way out of an oversized region. */
+  submit(region: Region, pending: PendingCommand, epoch: Epoch): void {
     const { writeThrottle } = this.#engine;
     const bytes = pending.bytes.length;
     if (!needsSpace(pending.command) || writeThrottle.admits(region, bytes, this.#allowance)) {
@@ -24,8 +30,8 @@ export class StreamWriter {
       return;
     }
     const resume = (isOverdue: boolean): void =>
-      isOverdue ? pending.sink.error(pending.id, DEADLINE_PASSED) : this.#start(region, pending, epoch);
-    writeThrottle.delay({ region, bytes, deadlineMs, resume });
+      isOverdue ? pending.sink.error(pending.id, THROTTLED) : this.#start(region, pending, epoch);
+    writeThrottle.delay({ region, bytes, resume });
   }
 
   #start(region: Region, pending: PendingCommand, epoch: Epoch): void {

@@ -17,26 +17,21 @@ function create() {
     descriptor: { epoch: { version: 1 } },
     proposals: { submit: ({ sink }: { sink: { command(): void } }) => sink.command() },
   });
-  /** A client. `send` issues writes all at once, and counts their outcomes as they come. */
+  /** A client, which issues writes all at once, repeats rejected ones, and counts their outcomes. */
   const connect = () => {
     const writer = new StreamWriter({ writeThrottle } as never);
-    return (
-      region: unknown,
-      count: number,
-      bytes = MB / 10,
-      kind: CommandKind = CommandKind.CMD_PUT,
-      timeoutMs = Infinity,
-    ) => {
-      const seen = { started: 0, failed: 0 };
-      const sink = { command: () => void seen.started++, error: () => void seen.failed++, read: () => undefined };
-      const pending = {
-        id: 0,
-        sink,
-        command: Command.decode(Command.encode({ kind }).finish()),
-        bytes: Buffer.alloc(bytes),
+    return (region: unknown, count: number, bytes = MB / 10, kind: CommandKind = CommandKind.CMD_PUT) => {
+      const seen = { started: 0, rejected: 0 };
+      const error = (_id: number, { code }: { code: string }) => {
+        assert.equal(code, "SERVER_BUSY");
+        seen.rejected++;
+        send();
       };
-      const deadlineMs = env.clock.monotonicMs() + timeoutMs;
-      for (let n = 0; n < count; n++) writer.submit(region as never, pending, { confVer: 1, version: 1 }, deadlineMs);
+      const sink = { command: () => void seen.started++, error, read: () => undefined };
+      const command = Command.decode(Command.encode({ kind }).finish());
+      const pending = { id: 0, sink, command, bytes: Buffer.alloc(bytes) };
+      const send = (): void => writer.submit(region as never, pending, { confVer: 1, version: 1 });
+      for (let n = 0; n < count; n++) send();
       return seen;
     };
   };
@@ -101,10 +96,10 @@ describe("the write throttle", () => {
     assert.equal(heavy.started, 50);
   });
 
-  it("does not start a write whose deadline has passed", async () => {
+  it("rejects a write before its client would suspect the leader", async () => {
     const { connect, regionOf, time } = create();
-    const heavy = connect()(regionOf(200 * MB), 10, MB, CommandKind.CMD_PUT, 500);
-    await time.advance(600);
-    assert.deepEqual(heavy, { started: 1, failed: 9 });
+    const heavy = connect()(regionOf(200 * MB), 10, MB);
+    await time.advance(400);
+    assert.deepEqual(heavy, { started: 1, rejected: 9 });
   });
 });

@@ -7,6 +7,8 @@ import type { Extent } from "@rhea/proto";
 import type { Region } from "../region/region.js";
 
 const POLL_MS = 10;
+/** After 450 ms without a response, a client would suspect the leader, and later send the write a second time. */
+const MAX_DELAY_MS = 350;
 /** A shorter command is never delayed. Even the store's peak rate of them adds little data. */
 const SMALL_BYTES = 512;
 /** What each writer may send without delay, per second and in one burst. */
@@ -47,9 +49,7 @@ type ThrottledRegion = Pick<Region, "descriptor" | "isLeader"> & {
 export interface ThrottledWrite {
   readonly region: ThrottledRegion;
   readonly bytes: number;
-  /** Monotonic. */
-  readonly deadlineMs: number;
-  /** Called once. An overdue write has used none of the rate, and must not start. */
+  /** Called once. A write that has waited too long must not start. */
   readonly resume: (isOverdue: boolean) => void;
 }
 
@@ -67,7 +67,7 @@ export class WriteThrottle {
   readonly #engine = new ByteBucket();
   readonly #oversized = new WeakMap<ThrottledRegion, { version: number; sinceMs: number; bucket: ByteBucket }>();
   /** Oldest first. Invariant: a poll is scheduled unless it is empty. */
-  #queue: ThrottledWrite[] = [];
+  #queue: (ThrottledWrite & { readonly deadlineMs: number })[] = [];
 
   constructor(options: WriteThrottleOptions) {
     this.#options = options;
@@ -88,7 +88,8 @@ export class WriteThrottle {
 
   delay(write: ThrottledWrite): void {
     this.delayedWrites++;
-    if (this.#queue.push(write) === 1) this.#schedulePoll();
+    const deadlineMs = this.#options.env.clock.monotonicMs() + MAX_DELAY_MS;
+    if (this.#queue.push({ ...write, deadlineMs }) === 1) this.#schedulePoll();
   }
 
   #schedulePoll(): void {

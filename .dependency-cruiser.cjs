@@ -65,7 +65,7 @@ const arrows = PACKAGES.map((name) => ({
  * The folders of store/src, lowest first, one row per layer (store/README.md). Each may import only those before it.
  */
 const STORE_FOLDERS = [
-  ["kv", "format", "overlay", "base"],
+  ["kv", "format", "overlay", "base", "tombstones"],
   ["sessions", "procedures", "changelog", "key-tracking", "region"],
   ["retention", "peers", "transactions", "snapshot-reads", "merge", "expiry", "verify", "maintenance"],
   ["audit", "service", "keyspaces", "backup"],

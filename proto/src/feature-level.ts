@@ -8,7 +8,7 @@
  * leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the changelog that watches
  * read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces. 8: what backup,
  * restore and recovery need, and transactions. 9: snapshot reads and versions. 10: no store may compact beside a
- * LevelDB snapshot any more.
+ * LevelDB snapshot any more, and range tombstones.
  */
 export const FEATURE_LEVEL = 10;
 
@@ -46,6 +46,8 @@ export const SIZE_SAMPLE_LEVEL = 10;
 export const REPAIRED_ENGINE_LEVEL = 10;
 /** From this level on stores index expiry times. An older build would write rows without indexing them. */
 export const EXPIRY_INDEX_LEVEL = 10;
+/** From this level on a large range deletion writes a tombstone. Older builds would serve the rows that it hides. */
+export const RANGE_TOMBSTONES_LEVEL = 10;
 
 /** The message for a feature that the cluster cannot use yet. Pass the cluster's `activeLevel` if it is known. */
 export function needsLevel(feature: string, level: number, activeLevel?: number): string {

@@ -145,6 +145,22 @@ describe("a watch", () => {
       assert.deepEqual(((await next(slow)).value as WatchEvent).value, Buffer.alloc(100_000, key));
   });
 
+  it("is cut at once by a huge deleteRange of its keys, which a cache and other watches survive @slow", async () => {
+    const limits = { rangeRows: 2, watchedRangeRows: 5 };
+    const { client, run, watch, take, next, time } = await start([], {}, 3, { limits });
+    await run(client.putAll(entries(numbered("k", 6))));
+    const [inside, beside] = [await watch({ prefix: "k" }), await watch({ prefix: "x" })];
+    const cache = await run(client.cache({ prefix: "" }));
+    await time.advance(100);
+    await run(client.deleteRange({ prefix: "k" }));
+    await run(client.putAll(entries(["k", "x"])));
+    const cut = await rejection(next(inside));
+    assert.ok(cut instanceof CompactedError);
+    assert.deepEqual(await take(await watch({ from: cut.oldest }), 1), ["put k=v"]);
+    assert.deepEqual(await take(beside, 1), ["put x=v"]);
+    await time.until("the cache has listed its keys again", () => cache.size === 2, 3_000);
+  });
+
   it("is cut with the oldest position when it falls behind the changelog, which spares a quiet region @slow", async () => {
     const { client, run, watch, take, next, time } = await start(["m"], {}, 3, { limits: { changelogBytes: 1 << 20 } });
     const [slow, quiet] = [await watch({ prefix: "" }), await watch({ prefix: "x" })];

@@ -75,6 +75,8 @@ export class SimStore extends SimProcess<RunningStore> {
 
   protected async open(incarnation: Incarnation): Promise<void> {
     const { env, isOver, onFatal } = incarnation;
+    // Simulated ranges are small. Two stores in three use tombstones even so, and must agree with the third.
+    const limits = { rangeRows: [512, 0, 1][this.node.charCodeAt(this.node.length - 1) % 3] ?? 0 };
     const running = await startStore(configOf(this.#context, this.node), {
       env,
       openKv: async (directory) =>
@@ -83,7 +85,7 @@ export class SimStore extends SimProcess<RunningStore> {
       procedures: this.#context.procedures?.(),
       statusAddress: `${this.node}:7411`,
       onFatal,
-      engine: { raft: this.#context.raft, observer: this.#observer() },
+      engine: { raft: this.#context.raft, observer: this.#observer(), limits },
       ...this.#context.overrides?.(this, incarnation),
     });
     this.storeId = running.storeId;

@@ -11,6 +11,7 @@ import {
   type ChangeMarkInit,
   type KeyChange,
 } from "@rhea/proto";
+import { rangeTombstoneKey } from "../format/keys.js";
 import { inSlices } from "../kv/engine.js";
 import {
   bytes,
@@ -70,6 +71,53 @@ async function storedKeys({ kv }: Subject, start = "Lv"): Promise<string[]> {
   for await (const rows of inSlices(kv.iterate({ start, end: "Lx" }), 100)) keys.push(...rows.map(({ key }) => key));
   return keys;
 }
+
+describe("a range deletion of more rows than watchers get events for", () => {
+  const limits = { watchedRangeRows: 3 };
+  const deletion = { kind: CMD_DELETE_RANGE, key: bytes("k"), endKey: bytes("l") };
+
+  async function filled(rows: number) {
+    const subject = await openAtLevel(FEATURE_LEVEL, { limits });
+    await putAll(subject, numbered(rows));
+    const from = (await page(subject)).next;
+    await put(subject, "a", "1");
+    return { subject, from };
+  }
+
+  it("begins above the limit", async () => {
+    const { subject, from } = await filled(3);
+    await execute(subject, deletion);
+    assert.deepEqual(await since(subject, from), ["+a", "-k10000", "-k10001", "-k10002"]);
+  });
+
+  it("cuts the history of its own keys only, also after a restart and a snapshot", async () => {
+    const { subject, from } = await filled(4);
+    await execute(subject, deletion);
+    await put(subject, "k", "new");
+    const other = await openAtLevel(FEATURE_LEVEL);
+    await settled(other.env, (await sendSnapshot(subject.internal, other))(other.internal));
+    const restarted = await restart(subject);
+    const { oldest } = await page(restarted, from);
+    assert.deepEqual(await since(restarted, oldest ?? assert.fail("not compacted")), ["+k"]);
+    assert.deepEqual(await since(restarted, from, { end: "k" }), ["+a"]);
+    const steps = ["", "k"].map((end) => other.internal.changes.oldest({ start: "", end }, false).step);
+    assert.deepEqual(steps, [oldest?.step, from.step]);
+  });
+
+  it("cuts it when the store is killed between the tombstone and the apply state", async () => {
+    const { subject, from } = await filled(4);
+    const { kv } = subject;
+    const write = kv.write.bind(kv);
+    kv.write = async (batch) => {
+      await write(batch);
+      if (kv.get(rangeTombstoneKey("dk")) !== undefined) kv.hold();
+    };
+    await execute(subject, deletion);
+    const restarted = await open({ ...subject, kv: kv.clone(), limits });
+    await restarted.env.time.settle();
+    assert.equal((await page(restarted, from)).oldest?.step, restarted.internal.changes.head.step);
+  });
+});
 
 describe("a changelog", () => {
   it("is not kept before somebody watches, and goes when nobody has for long", async () => {

@@ -4,7 +4,8 @@
  * key. Pure.
  */
 import { intersection, overlaps, type KeyRange } from "@rhea/common";
-import type { Recording, RecordingLease, Segment } from "../format/region-record.js";
+import type { HistoryGap, Recording, RecordingLease, Segment } from "../format/region-record.js";
+import { withGap } from "./history-gaps.js";
 
 /** Beyond this many, the segments that ended first are dropped, and positions in them are COMPACTED. */
 const MAX_SEGMENTS = 128;
@@ -55,13 +56,21 @@ export function joinRecordings(sides: readonly Side[], step: number): Recording 
   const histories = new Set([...leases.flatMap(({ former = [] }) => former), ...leases.map(({ since }) => since)]);
   histories.delete(first.since);
   const segments = sides.flatMap((side) => segmentsOf(side, step));
+  const gaps = sides.flatMap(gapsOf).reduce<HistoryGap[]>(withGap, []);
   return {
     since: first.since,
     former: [...histories].slice(-MAX_FORMER_HISTORIES),
     until: latest(({ until }) => until),
     previous: previousUntil === -Infinity ? undefined : { until: previousUntil, fromStep: 0 },
     segments: newestOf(segments),
+    ...(gaps.length > 0 && { gaps }),
   };
+}
+
+/** A region also inherits the gaps of keys that it lost in a split. */
+function gapsOf({ range, recording }: Side): HistoryGap[] {
+  const own = (recording?.gaps ?? []).filter((gap) => overlaps(gap, range));
+  return own.map((gap) => ({ ...gap, ...intersection(gap, range) }));
 }
 
 /** Sorts by end, not by start: an idle region's only segment began long ago and still has watchers. */

@@ -17,6 +17,7 @@ import { PeerDestroyer } from "../peers/peer-destroyer.js";
 import { SizeChecker } from "../maintenance/size-checker.js";
 import { BUSY_REASONS, listUnverified } from "../peers/summaries.js";
 import type { BusyReason } from "../peers/summaries.js";
+import { RangeTombstones } from "../tombstones/range-tombstones.js";
 import { TransactionCoordinator } from "../transactions/coordinator.js";
 
 const TICK_MS = 1_000;
@@ -37,6 +38,7 @@ export class BackgroundTasks {
   readonly diskReservations: DiskReservations;
   readonly space: DiskSpaceMonitor;
   readonly retention: RetentionManager;
+  readonly tombstones: RangeTombstones;
   readonly destroyer: PeerDestroyer;
   readonly merges: Merges;
   readonly transactions: TransactionCoordinator;
@@ -74,6 +76,7 @@ export class BackgroundTasks {
       resolveStore: (storeId) => options.resolveStore(storeId),
       allStores: () => (options.knownStores?.() ?? []).map(({ storeId }) => storeId ?? 0),
     });
+    this.tombstones = this.#createTombstones(table);
     this.destroyer = new PeerDestroyer({
       options,
       log: parts.log,
@@ -145,10 +148,21 @@ export class BackgroundTasks {
     this.sizeChecker.close();
     this.transactions.router.close();
     this.#indexBuilder.close();
-    await this.retention.close();
+    await Promise.all([this.retention.close(), this.tombstones.close()]);
     this.comparisons.close();
     this.#upgradeComparisons.close();
     await this.pinnedStates.close();
+  }
+
+  #createTombstones({ ranges }: PeerTable): RangeTombstones {
+    const { options, overlay } = this.#parts;
+    return new RangeTombstones({
+      env: options.env,
+      kv: options.kv,
+      overlay,
+      regionsIn: (range) => ranges.overlapping(range),
+      isShortOfSpace: () => this.space.space !== "enough",
+    });
   }
 
   readonly #warnUnmeasured = (error: unknown): void => {
@@ -166,6 +180,7 @@ export class BackgroundTasks {
       this.transactions.resolver.tick(regions);
       this.#indexBuilder.tick(regions);
       this.#sweeper.tick(regions);
+      this.tombstones.tick();
       onTick();
       this.#scheduleTick(onTick);
     });

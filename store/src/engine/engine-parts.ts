@@ -6,10 +6,11 @@ import type { StoreEngineOptions, StoreLimits } from "../base/api.js";
 import type { EngineCounters } from "../base/counters.js";
 import type { ActiveFeatureLevel } from "../base/feature-level.js";
 import type { FlushQueue } from "../base/flush-queue.js";
+import type { FilteredKv } from "../tombstones/filtered-kv.js";
 
 /** What `StoreEngineCore` is built from. */
 export interface EngineParts {
-  readonly options: StoreEngineOptions;
+  readonly options: StoreEngineOptions & { readonly kv: FilteredKv };
   readonly limits: StoreLimits;
   readonly log: RaftLog;
   /** The last log frame that is reported to other stores as durable. */

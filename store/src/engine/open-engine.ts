@@ -12,6 +12,8 @@ import { openBatchMarkers } from "../overlay/batch-markers.js";
 import type { StoreEngine, StoreEngineOptions, StoreLimits } from "../base/api.js";
 import { EngineCounters } from "../base/counters.js";
 import { ActiveFeatureLevel, readFeatureLevel } from "../base/feature-level.js";
+import { nextTurn } from "../base/time-slices.js";
+import { FilteredKv } from "../tombstones/filtered-kv.js";
 import { loadRegions } from "../peers/load-regions.js";
 import { planStartup } from "../peers/startup-plan.js";
 import { requireUpgradeComparisons } from "../verify/upgrade-comparisons.js";
@@ -27,6 +29,7 @@ const DEFAULT_LIMITS: StoreLimits = {
   changelogMs: 3_600_000,
   changelogBytes: 256 << 20,
   rangeRows: 512,
+  watchedRangeRows: 20_000,
   scanRows: 10_000,
   scanBytes: 1 << 20,
   entryBytes: 1 << 20,
@@ -47,10 +50,12 @@ export const openStoreEngine: (options: StoreEngineOptions) => Promise<StoreEngi
 
 /** Like {@link openStoreEngine}, but exposes the engine's internals to this package. */
 export async function openEngine(
-  options: StoreEngineOptions,
+  given: StoreEngineOptions,
   raft: RaftConstructors = { openLog, createRaftHost },
 ): Promise<StoreEngineCore> {
-  const { env, kv } = options;
+  const { env } = given;
+  const kv = await FilteredKv.open(given.kv, () => nextTurn(env.scheduler));
+  const options = { ...given, kv };
   let isFailed = false;
   const fatal = (error: RheaError): void => {
     if (isFailed) return;

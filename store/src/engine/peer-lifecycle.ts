@@ -42,7 +42,7 @@ export class PeerLifecycle {
     }
     const state = initialState(initial, this.#context.storeId);
     const { descriptor } = state.record;
-    await this.#tasks.retention.retained.evacuateRange(descriptor);
+    await this.#context.evacuateRange(descriptor);
     const [owner] = this.#table.ranges.overlapping(descriptor);
     if (owner !== undefined) {
       throw new RheaError(

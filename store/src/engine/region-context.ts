@@ -49,6 +49,7 @@ export function createRegionContext(
     writeBatcher: new Batcher(options.env.scheduler),
     readBatcher: new Batcher(options.env.scheduler),
     diskReservations: tasks.diskReservations,
+    tombstones: tasks.tombstones,
     pinnedStates: tasks.pinnedStates,
     changeLogs: engine.changeLogs,
     expiryIndexes: tasks.expiryIndexes,
@@ -79,7 +80,10 @@ export function createRegionContext(
       engine.lifecycle.start(child, campaign, true);
     },
     retain: (stored, reason) => tasks.retention.retained.retain(stored, reason),
-    evacuateRange: (range) => tasks.retention.retained.evacuateRange(range),
+    evacuateRange: async (range) => {
+      await tasks.retention.retained.evacuateRange(range);
+      await tasks.tombstones.evacuate(range);
+    },
     destroyRemoved: (region) => tasks.destroyer.leave(region),
     markCorrupt: (region, reason) => engine.lifecycle.markCorrupt(region, reason),
     ...createListeners(parts, tasks, engine),

@@ -214,6 +214,10 @@ export class StoreEngineCore implements StoreEngine {
     return this.#tasks.retention.clears.size;
   }
 
+  get rangeTombstones(): number {
+    return this.#tasks.tombstones.count;
+  }
+
   /** The retained data of removed peers, which `rheactl kept` manages. */
   get retained(): RetainedData {
     return this.#tasks.retention.retained;

@@ -252,7 +252,8 @@ class LevelKv implements KvEngine {
       const value = values[at] ?? null;
       const bytes = value?.length ?? 0;
       this.#prefetcher.onWritten(key, bytes);
-      if ((isSmallBatch && bytes <= WRITE_THROUGH.valueBytes) || this.#rows.mayHave(key)) this.#rows.put(key, value);
+      const isWorthCaching = isSmallBatch && value !== null && bytes <= WRITE_THROUGH.valueBytes;
+      if (isWorthCaching || this.#rows.mayHave(key)) this.#rows.put(key, value);
     });
   }
 }

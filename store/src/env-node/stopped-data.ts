@@ -20,6 +20,7 @@ import { checkData, type DataCheck } from "../inspect/check-data.js";
 import { Findings, reasonOf } from "../inspect/findings.js";
 import { readRegions, type LoggedGroup } from "../inspect/stopped-regions.js";
 import { openBatchMarkers } from "../overlay/batch-markers.js";
+import { FilteredKv } from "../tombstones/filtered-kv.js";
 import { openLevelKv } from "./leveldb-engine.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
@@ -53,7 +54,9 @@ export function withStoppedData<T>(
   storeDirectory: string,
   run: (replicas: readonly StoppedReplica[]) => Promise<T>,
 ): Promise<T> {
-  return withStoppedEngine(storeDirectory, async (kv) => run(await listReplicas(kv, `${storeDirectory}/data/kept`)));
+  return withStoppedEngine(storeDirectory, async (kv) =>
+    run(await listReplicas(await FilteredKv.open(kv), `${storeDirectory}/data/kept`)),
+  );
 }
 
 /** Reads the groups of the store's log, while the store's lock is held; undefined: the log is unavailable. */

@@ -24,6 +24,7 @@ const APPLY_STATE = `${LOCAL}a`;
 const SESSION = `${LOCAL}s`;
 const BATCH_MARKER = `${LOCAL}m`;
 const PENDING_CLEAR = `${LOCAL}c`;
+const RANGE_TOMBSTONE = `${LOCAL}d`;
 const RETAINED = `${LOCAL}k`;
 const RETAINED_SESSION = `${LOCAL}t`;
 const MERGED = `${LOCAL}g`;
@@ -87,6 +88,8 @@ export const sessionKey = (regionId: number, clientId: string): string =>
 export const batchMarkerKey = (sequence: number): string => BATCH_MARKER + bigEndian(sequence);
 /** Key of a range that must still be cleared. */
 export const pendingClearKey = (sequence: number): string => PENDING_CLEAR + bigEndian(sequence);
+/** Key of the range tombstone that begins at the engine key `start`. */
+export const rangeTombstoneKey = (start: string): string => RANGE_TOMBSTONE + start;
 
 /** Key of the record of a removed replica's retained data. */
 export const retainedKey = (id: number): string => RETAINED + bigEndian(id);
@@ -117,6 +120,7 @@ export const REGION_RANGE = { start: REGION, end: prefixEnd(REGION) } as const;
 export const SAMPLE_RANGE = { start: `${LOCAL}z`, end: prefixEnd(`${LOCAL}z`) } as const;
 export const BATCH_MARKER_RANGE = { start: BATCH_MARKER, end: prefixEnd(BATCH_MARKER) } as const;
 export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDING_CLEAR) } as const;
+export const RANGE_TOMBSTONE_RANGE = { start: RANGE_TOMBSTONE, end: prefixEnd(RANGE_TOMBSTONE) } as const;
 export const CHANGE_LOG_RANGE = { start: CHANGE_LOG, end: prefixEnd(CHANGE_LOG) } as const;
 export const EXPIRY_INDEX_RANGE = { start: EXPIRY_INDEX, end: prefixEnd(EXPIRY_INDEX) } as const;
 /** All records of retained data. */

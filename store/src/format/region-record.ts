@@ -39,6 +39,13 @@ export interface RecordingLease {
   readonly until: number;
   /** Absent: it does not record previous values. `fromStep`: since when it does. */
   readonly previous?: { readonly until: number; readonly fromStep: number } | undefined;
+  /** Ordered by step. From feature level 10. */
+  readonly gaps?: readonly HistoryGap[] | undefined;
+}
+
+/** A range of user keys whose recorded changes are complete only from `step` on. */
+export interface HistoryGap extends KeyRange {
+  readonly step: number;
 }
 
 /** A log has the region's changes from `fromStep` until the next segment begins. */

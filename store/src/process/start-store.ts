@@ -78,7 +78,7 @@ export interface StoreDependencies {
    */
   readonly onRestart?: () => void;
   /** What the configuration has no key for; for the simulator. */
-  readonly engine?: Pick<StoreEngineOptions, "observer" | "raft">;
+  readonly engine?: Pick<StoreEngineOptions, "observer" | "raft" | "limits">;
 }
 
 export interface RunningStore {
@@ -290,6 +290,7 @@ function engineOptions(
     initialRegions: initialRegions(fakePd, identity.storeId),
     retainedDirectory: `${dataDirectory}/kept`,
     limits: {
+      ...dependencies.engine?.limits,
       overlayBytes: config["overlay.maxBytes"],
       reserveBytes: config["disk.reserveBytes"],
       keepMs: config["kept.ms"],

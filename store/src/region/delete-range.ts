@@ -1,17 +1,20 @@
 /**
- * Applies a range deletion. A small range is an ordinary write; a large one is deleted in batches while the region's
- * other work waits.
+ * Applies a range deletion (docs/internals/range-deletion.md). A small range is an ordinary write, and a large one is
+ * hidden by a tombstone. Rows are deleted in batches only to give watchers their events, or below feature level 10.
  */
 import { toLatin1 } from "@rhea/common";
-import type { Command } from "@rhea/proto";
+import { RANGE_TOMBSTONES_LEVEL, type Command } from "@rhea/proto";
+import { createYielder } from "../base/time-slices.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvRange } from "../kv/engine.js";
 import type { Region } from "./region.js";
 import { writeRevision } from "./write-revision.js";
 
-/** Above this size, even a few rows are deleted in batches. */
+/** Above this size, even a few rows are not an ordinary write. */
 const FEW_BYTES = 256 << 10;
+/** Above this size, watchers get no events. */
+const WATCHED_BYTES = 32 << 20;
 /** A scan that takes this long is charged to its user. */
 const SLOW_MS = 50;
 
@@ -25,8 +28,9 @@ export async function deleteRange(
   user: number,
   onSlowWork: (ms: number) => void,
 ): Promise<() => void> {
-  const { env, overlay, rangeDeletions } = region.context;
-  const range = namespaceRange(DATA, toLatin1(key), toLatin1(endKey));
+  const { env, overlay, limits, featureLevel, rangeDeletions, tombstones } = region.context;
+  const userKeys = { start: toLatin1(key), end: toLatin1(endKey) };
+  const range = namespaceRange(DATA, userKeys.start, userKeys.end);
   const scan = <T>(work: () => Promise<T>): Promise<T> =>
     rangeDeletions.enqueue(user, async () => {
       const startMs = env.clock.monotonicMs();
@@ -35,7 +39,8 @@ export async function deleteRange(
       if (tookMs >= SLOW_MS) onSlowWork(tookMs);
       return result;
     });
-  const few = region.context.limits.rangeRows === 0 ? undefined : await scan(() => fewRows(region, range));
+  if (tombstones.overlaps(range)) await overlay.flush();
+  const few = limits.rangeRows === 0 ? undefined : await scan(() => fewRows(region, range));
   if (region.state === "destroyed") return () => undefined;
   const before = region.changes.beginEntry();
   if (few !== undefined) {
@@ -51,21 +56,37 @@ export async function deleteRange(
     };
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
+  const givesEvents = (): Promise<boolean> => isShortScan(region, range, limits.watchedRangeRows, WATCHED_BYTES);
+  if (before !== undefined) await overlay.flush();
+  const isRowByRow = featureLevel < RANGE_TOMBSTONES_LEVEL || (before !== undefined && (await scan(givesEvents)));
   await region.runExclusive(async () => {
-    const { keys, keyBytes } = await scan(() => overlay.clearRange(region.regionId, range, onSlice));
-    region.load.wrote(keys, keyBytes);
+    if (region.state === "destroyed") return;
+    // With the first batch, because a replay of this entry may find few rows.
+    region.size.onRangeDeleted(range);
+    if (isRowByRow) {
+      const { keys, keyBytes } = await scan(() => overlay.clearRange(region.regionId, range, onSlice));
+      region.load.wrote(keys, keyBytes);
+    } else {
+      // Both go into one batch: a replay of this entry finds no rows, and would not know that events are missing.
+      region.changes.recordGap(region.revision + 1, userKeys);
+      tombstones.add(range, region.revision);
+      region.load.wrote(1, key.length + endKey.length);
+      await overlay.flush();
+    }
     region.isAheadOfRevision = true;
   });
   return () => {
     region.isAheadOfRevision = false;
     region.revision++;
     region.changedKeys.begin(region.revision)?.addRange(range);
-    region.size.onRangeDeleted(range);
   };
 }
 
-/** All rows of the range; undefined if they are many. */
-async function fewRows({ context: { overlay, limits } }: Region, range: KvRange): Promise<KvEntry[] | undefined> {
+/** All rows of the range; undefined if they are many. Flush the overlay first if the range has a tombstone. */
+async function fewRows(region: Region, range: KvRange): Promise<KvEntry[] | undefined> {
+  const { overlay, limits, tombstones } = region.context;
+  // The few rows may lie among any number of hidden ones.
+  if (tombstones.overlaps(range) && !(await isShortScan(region, range, limits.rangeRows, FEW_BYTES))) return undefined;
   const rows: KvEntry[] = [];
   let bytes = 0;
   for await (const slice of inSlices(overlay.iterate(range), limits.rangeRows + 1)) {
@@ -73,6 +94,18 @@ async function fewRows({ context: { overlay, limits } }: Region, range: KvRange)
     if (rows.push(...slice) > limits.rangeRows || bytes > FEW_BYTES) return undefined;
   }
   return rows;
+}
+
+/** Whether a scan of the range stays within these limits, counting hidden rows too. Flush the overlay first. */
+async function isShortScan({ context }: Region, range: KvRange, maxRows: number, maxBytes: number): Promise<boolean> {
+  const maybeYield = createYielder(context.env.clock, context.env.scheduler);
+  let [rows, bytes] = [0, 0];
+  for await (const slice of context.tombstones.rowsToScan(range)) {
+    for (const { value } of slice) bytes += value.length;
+    if ((rows += slice.length) > maxRows || bytes > maxBytes) return false;
+    await maybeYield();
+  }
+  return true;
 }
 
 function record(region: Region, rows: readonly KvEntry[]): void {

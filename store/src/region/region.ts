@@ -25,6 +25,7 @@ import type { KvEngine } from "../kv/engine.js";
 import type { KeySample } from "../overlay/key-sample.js";
 import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
+import type { RangeTombstones } from "../tombstones/range-tombstones.js";
 import type { PinnedStates } from "./verify/pinned-states.js";
 import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
@@ -93,6 +94,7 @@ export interface RegionKeyspaces {
 export interface RegionContext extends StoreView {
   readonly kv: KvEngine;
   readonly sample: KeySample;
+  readonly tombstones: RangeTombstones;
   readonly ranges: RangeIndex<Region>;
   readonly diskReservations: DiskReservations;
   readonly host: RaftHost;
@@ -114,7 +116,7 @@ export interface RegionContext extends StoreView {
    * `rheactl kept`.
    */
   retain(stored: StoredRegion, reason: string): void;
-  /** Resolves when the range has no data of former regions. Call it before writing there. */
+  /** Resolves when the range has no data of former regions and no hidden rows. Call it before writing there. */
   evacuateRange(range: KeyRange): Promise<void>;
   /** This peer is no member any more: destroys it once the members can do without its vote. */
   destroyRemoved(region: Region): void;

@@ -172,6 +172,11 @@ export const STORE_METRICS = [
     "Ranges of former regions that are still to be cleared",
     ({ engine }) => engine.pendingClears,
   ),
+  gauge(
+    "range_tombstones",
+    "Deleted ranges whose disk space is still to be freed",
+    ({ engine }) => engine.rangeTombstones,
+  ),
   gauge("kept_ranges", "Removed replicas whose data is still kept", ({ engine }) => engine.retained.list().length),
   gauge("kept_bytes", "Approximate bytes kept from removed replicas", ({ engine }) => engine.retained.bytes),
   gauge("data_free_bytes", "Bytes free on the data volume", ({ space }) => space.freeBytes),

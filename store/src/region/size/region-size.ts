@@ -41,6 +41,8 @@ export class RegionSize implements Extent {
     this.#state = stored.sizeState ?? (this.#isSampled ? "exact" : "guess");
     this.#estimate = this.#totalOfSample();
     this.#scannedSamples = expectedSamples(this.#estimate);
+    // The range of a peer without rows may hold retained data.
+    if (stored.revision > 0 && this.isEstimated) this.#size = this.#estimate;
   }
 
   get bytes(): number {

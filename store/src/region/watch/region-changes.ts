@@ -3,7 +3,7 @@
  * expires, at the same log index on every replica. Invariant: while recording, the logs hold every change from
  * {@link RegionChanges.oldest} on.
  */
-import { InvariantError, type KeyRange } from "@rhea/common";
+import { InvariantError, overlaps, type KeyRange } from "@rhea/common";
 import { TRANSACTION_IDS_LEVEL, type KeepChanges } from "@rhea/proto";
 import type { ExpiryHint } from "../expiry/expiry-hint.js";
 import { isBefore, positionAt, type LogPosition } from "../../format/changes.js";
@@ -12,6 +12,7 @@ import type { Overlay } from "../../overlay/overlay.js";
 import type { ChangeLog } from "../../changelog/change-log.js";
 import type { ChangeLogs } from "../../changelog/change-logs.js";
 import { describeChanges, type Replacement } from "../../changelog/describe-changes.js";
+import { withGap } from "../../changelog/history-gaps.js";
 import { PreviousRows } from "./previous-rows.js";
 import { leaseOf, oldestOf, withLogs } from "../../changelog/segments.js";
 import { joinRecordings, rangeHistoriesOf, type Side } from "../../changelog/range-history.js";
@@ -58,10 +59,11 @@ export class RegionChanges {
     return positionAt(2 * this.#region.revision + 1);
   }
 
-  /** Whether a range deletion has recorded changes of a revision that has not come yet. */
+  /** Whether a range deletion has recorded changes, or a gap, of a revision that has not come yet. */
   get isAheadOfHead(): boolean {
     const own = this.#segments.at(-1)?.log;
-    return own !== undefined && isBefore(this.head, own.end);
+    const gapStep = this.#lease?.gaps?.at(-1)?.step ?? 0;
+    return own !== undefined && (isBefore(this.head, own.end) || this.head.step < gapStep);
   }
 
   get logIds(): number[] {
@@ -82,6 +84,8 @@ export class RegionChanges {
       for (const position of [oldestOf(segments), positionAt(withPrevious ? previousFrom : 0)])
         if (isBefore(oldest, position)) oldest = position;
     }
+    for (const gap of this.#lease?.gaps ?? [])
+      if (gap.step > oldest.step && overlaps(gap, range)) oldest = positionAt(gap.step);
     return isBefore(oldest, head) ? oldest : head;
   }
 
@@ -201,6 +205,17 @@ export class RegionChanges {
    */
   record(revision: number, rows: readonly Replacement[]): void {
     this.#append(revision, rows, this.#localId(revision));
+  }
+
+  /**
+   * Records that `revision`, the next one, changes a range of user keys without events. Earlier positions of watches
+   * that overlap the range become COMPACTED. Call it in the same event-loop iteration as the write.
+   */
+  recordGap(revision: number, range: KeyRange): void {
+    if (this.#lease === undefined) return;
+    this.#region.watchWaits.wakeAll();
+    this.#lease = { ...this.#lease, gaps: withGap(this.#lease.gaps ?? [], { ...range, step: 2 * revision + 1 }) };
+    this.#region.markRecordDirty();
   }
 
   /** The transaction ID of a write within the region. After a split or merge, the revision alone would be ambiguous. */

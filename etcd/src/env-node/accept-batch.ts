@@ -45,8 +45,11 @@ export class AcceptBatch {
     }
     this.#accepted = 0;
     this.#handshaking.clear();
-    for (const waiting = this.#waiting.splice(0); waiting.length > 0; await nextIteration())
+    const waiting = this.#waiting.splice(0);
+    while (waiting.length > 0) {
       for (const release of waiting.splice(0, RELEASES_PER_ITERATION)) release();
+      await nextIteration();
+    }
   }
 }
 

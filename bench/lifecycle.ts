@@ -1,4 +1,4 @@
-/** `npm run bench -- lifecycle`: loads, repairs, scales, backs up and restores more data than the stores have memory. */
+/** `npm run bench -- lifecycle`: loads, repairs, scales, backs up and restores more data than fits in memory. */
 import { appendFileSync, cpSync, mkdtempSync, renameSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

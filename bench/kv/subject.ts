@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { runLoad, type Load, type Operation } from "@rhea/cli/load";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import type { RheaClusterSpec } from "@rhea/operator";
+import type { RheaCluster, RheaClusterSpec } from "@rhea/operator";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
 import { HandCluster, freeAddresses } from "../../e2e/harness/hand-cluster.js";
 import { PD, TlsCluster } from "../../e2e/harness/tls-cluster.js";
@@ -48,9 +48,9 @@ export async function runThenStop<T>(run: () => Promise<T>, stop: () => Promise<
 }
 
 /** The RheaCluster of one PD member and three stores, with `more` in its spec. */
-export function manifestOf(more: Partial<RheaClusterSpec>) {
+export function manifestOf(more: Partial<RheaClusterSpec>): RheaCluster {
   const spec = { pd: { replicas: 1 }, stores: { replicas: STORES }, ...more } as const;
-  return { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec } as const;
+  return { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "bench" }, spec };
 }
 
 /** Starts a cluster as `npm start` does, uses it and removes it. After a failure its folder stays. */

@@ -1,4 +1,4 @@
-/** The client of the bulk data. It has its own process, so that it does not delay the calls that are timed beside it. */
+/** The client of the bulk data. It has its own process, so that it does not delay the timed calls. */
 import { fork, type ChildProcess } from "node:child_process";
 import { on } from "node:events";
 import type { Job, Report } from "./bulk-process.js";

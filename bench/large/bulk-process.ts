@@ -40,13 +40,15 @@ function countFailure(error: unknown): void {
 }
 
 async function retry(call: () => Promise<unknown>): Promise<void> {
-  for (const deadlineMs = performance.now() + RETRY_LIMIT_MS; ; await sleep(100)) {
+  const deadlineMs = performance.now() + RETRY_LIMIT_MS;
+  for (;;) {
     try {
       await call();
       return;
     } catch (error) {
       if (!(error instanceof RheaError) || performance.now() > deadlineMs) throw error;
       countFailure(error);
+      await sleep(100);
     }
   }
 }

@@ -69,7 +69,7 @@ class StoreCgroups {
   }
 }
 
-/** The limit includes the page cache. Processes that start later inherit the heap limit of operator/src/specs/heap.ts. */
+/** The limit includes the page cache. New processes inherit the heap limit of operator/src/specs/heap.ts. */
 export function limitMemory(mib: number): StoreCgroups {
   const heapMiB = Math.floor(Math.max(64, Math.min(mib / 2, mib - 160)));
   process.env["NODE_OPTIONS"] = `${process.env["NODE_OPTIONS"] ?? ""} --max-old-space-size=${heapMiB}`;

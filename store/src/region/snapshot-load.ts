@@ -40,6 +40,9 @@ const ENGINE_COPIES = 2;
 export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: SavedSnapshot): Promise<void> {
   const { context, regionId } = region;
   const { disk } = context.env;
+  // The leader counts this peer as caught up from now on. It must be neither promoted nor handed the leadership before
+  // it can apply, because each attempt would pause the region's writes.
+  region.node?.setLoading(true);
   const manifest = decodeManifest(await readWholeFile(disk, `${files.directory}/${SNAPSHOT_FILES.manifest}`));
   if (manifest.descriptor.regionId !== regionId || manifest.applied.index !== saved.index) {
     throw snapshotDamaged(
@@ -52,7 +55,6 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   refuseOverlap(region, manifest.descriptor);
   const file = await disk.open(`${files.directory}/${SNAPSHOT_FILES.data}`, { create: false });
   try {
-    reportLoading(region, manifest);
     await checkData(region, manifest, file);
     if (region.state === "destroyed") {
       throw new RheaError("REGION_NOT_FOUND", `region ${regionId} left store ${context.storeId} before its snapshot`);
@@ -68,6 +70,8 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   } finally {
     await file.close();
   }
+  // A keyspace has yet to load its index, and clears the flag itself.
+  if (keyspaceAt(manifest.descriptor.start, manifest.descriptor.end) === undefined) region.node?.setLoading(false);
   context.onSnapshotApplied();
   context.onChanged(region);
 }
@@ -138,14 +142,6 @@ function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
   );
 }
 
-/**
- * Loading an etcd keyspace can take long, and the peer must not count as electable meanwhile. The keyspace clears the
- * flag when it serves.
- */
-function reportLoading({ node }: Region, { descriptor: { start, end } }: SnapshotManifest): void {
-  node?.setLoading(keyspaceAt(start, end) !== undefined);
-}
-
 async function checkData(region: Region, manifest: SnapshotManifest, file: DiskFile): Promise<void> {
   let hash = 0;
   const size = await file.size();
@@ -176,7 +172,7 @@ async function ingest(
   region.unfinished = "snapshot";
   context.keyspaces.forget(region);
   const indexer = new SnapshotIndexer(context.expiryIndexes, regionId, manifest.applied.earliestExpiry);
-  reportLoading(region, manifest);
+  region.node?.setLoading(true); // closing the keyspace may have cleared it
   for (const namespace of USER_NAMESPACES) {
     const { start, end } = manifest.descriptor;
     await overlay.clearRange(regionId, namespaceRange(namespace, start, end));

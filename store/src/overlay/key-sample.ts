@@ -14,6 +14,8 @@ import type { Overlay } from "./overlay.js";
 const SAMPLE_BYTES = 128 << 10;
 /** Added to each row's size, so that tiny rows are selected often enough to count them. */
 const ROW_OVERHEAD_BYTES = 128;
+/** With fewer samples, the standard error is above an eighth. That is below 8 MiB, and below 65,536 keys. */
+export const MIN_SAMPLES = 64;
 
 /** An etcd keyspace counts its own rows, and never splits. */
 const NAMESPACES = USER_NAMESPACES.filter((namespace) => namespace !== KEYSPACES);

@@ -2,8 +2,8 @@
 import type { Clock, Disk } from "@rhea/common";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 
-/** Delay after a scan, per file. A terabyte is scanned every few minutes, and a small store at every call. */
-const DELAY_MS_PER_FILE = 5;
+/** Delay after a scan, per file. Ten GiB are scanned every two minutes, and a small store at every call. */
+const DELAY_MS_PER_FILE = 20;
 /** Stops symlink cycles. A store's own directories are never this deep. */
 const MAX_DEPTH = 6;
 

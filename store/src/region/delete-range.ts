@@ -8,6 +8,7 @@ import { createYielder } from "../base/time-slices.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvRange } from "../kv/engine.js";
+import { MIN_SAMPLES, totalOf } from "../overlay/key-sample.js";
 import type { Region } from "./region.js";
 import { writeRevision } from "./write-revision.js";
 
@@ -56,7 +57,7 @@ export async function deleteRange(
     };
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
-  const givesEvents = (): Promise<boolean> => isShortScan(region, range, limits.watchedRangeRows, WATCHED_BYTES);
+  const givesEvents = async (): Promise<boolean> => !isFarTooLargeToWatch(region, range) && isShortScan(region, range, limits.watchedRangeRows, WATCHED_BYTES);
   if (before !== undefined) await overlay.flush();
   const isRowByRow = featureLevel < RANGE_TOMBSTONES_LEVEL || (before !== undefined && (await scan(givesEvents)));
   await region.runExclusive(async () => {
@@ -80,6 +81,13 @@ export async function deleteRange(
     region.revision++;
     region.changedKeys.begin(region.revision)?.addRange(range);
   };
+}
+
+/** Saves the scan for most regions of a very large deletion, which would wait for each other's. */
+function isFarTooLargeToWatch({ context: { sample, limits } }: Region, range: KvRange): boolean {
+  const sampled = sample.keysIn([range]);
+  const { keys, bytes } = totalOf(sampled);
+  return sampled.length >= MIN_SAMPLES && (keys > 2 * limits.watchedRangeRows || bytes > 1.5 * WATCHED_BYTES);
 }
 
 /** All rows of the range; undefined if they are many. Flush the overlay first if the range has a tombstone. */

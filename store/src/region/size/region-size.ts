@@ -2,10 +2,7 @@
 import type { KeyRange } from "@rhea/common";
 import type { Extent } from "@rhea/proto";
 import type { ApplyState, SizeState } from "../../format/region-record.js";
-import { expectedSamples, sampledRanges, totalOf, type KeySample } from "../../overlay/key-sample.js";
-
-/** With fewer samples, the standard error is above an eighth. That is below 8 MiB, and below 65,536 keys. */
-const MIN_SAMPLES = 64;
+import { MIN_SAMPLES, expectedSamples, sampledRanges, totalOf, type KeySample } from "../../overlay/key-sample.js";
 
 const isSmall = (extent: Extent): boolean => expectedSamples(extent) < MIN_SAMPLES;
 

@@ -155,7 +155,6 @@ export class KeyspaceState {
   read(version: Version): Uint8Array {
     if (version.isSwept) throw ERRORS.compactedDuringRead;
     const row = this.#recentRows.get(version) ?? this.#rows.get(versionKey(version));
-    this.prefetcher.noteRead(version);
     if (row?.length === version.size) return row;
     const what = `the row of revision ${version.revision}.${version.sub} is ${row === undefined ? "missing" : "another"}`;
     throw new RheaError("CORRUPTION", `a keyspace's index and rows differ: ${what}; this peer must be replaced`);

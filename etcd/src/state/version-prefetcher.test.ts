@@ -85,14 +85,14 @@ describe("cold rows of a keyspace", () => {
   });
 
   for (const bytes of [1, 100_000]) {
-    it(`do not include a value of ${bytes} bytes that is new or often read`, async () => {
+    it(`do not include a value of ${bytes} bytes that is new`, async () => {
       await start(1, "v".repeat(bytes));
       rig.at(1).begin("Range", ALL);
       assert.deepEqual(await release(), [1]);
       for (let second = 0; second < 8; second++) {
         await rig.at(1).must("Put", { key: "new", value: "v".repeat(bytes) });
         await rig.time.advance(1_000);
-        await rig.at(1).must("Range", ALL);
+        await rig.at(1).must("Range", { key: "new" });
       }
       assert.equal(disk.held.length, 0);
     });

@@ -11,9 +11,7 @@ const BATCH_WEIGHT = 256 << 10;
  * shedding. Otherwise cancelled calls could queue prefetches without bound.
  */
 const MAX_LOADING_WEIGHT = 16 << 20;
-/** The store's row cache has a limit of 16 KiB, including the key and the envelope. */
-const CACHEABLE_BYTES = 15 << 10;
-/** A row counts as being in memory for one to two periods after its use. */
+/** A row counts as being in memory for one to two periods after it is written. */
 const PERIOD_MS = 2_000;
 
 /** Divides versions into batches to prefetch. A batch ends with the version that reaches the limit. */
@@ -29,20 +27,14 @@ export function* prefetchBatches(versions: Iterable<Version>): Generator<Version
   if (batch.length > 0) yield batch;
 }
 
-const newPeriod = () => ({
-  /** The lowest revision that was written. */
-  firstRevision: Infinity,
-  /** The loaded rows that the row cache cannot keep. Prefetching them again would read them twice each time. */
-  largeRows: new WeakSet<Version>(),
-});
-
 export class VersionPrefetcher {
   /** Called with the number of rows of each prefetch that needs a thread. */
   onLoad: (rowCount: number) => void = () => undefined;
   readonly #rows: Pick<Rows, "prefetch">;
   readonly #loadingWeight = { high: 0, normal: 0 };
-  #current = newPeriod();
-  #previous = newPeriod();
+  /** The lowest revisions that were written in the current and the previous period. */
+  #current = Infinity;
+  #previous = Infinity;
   #periodEndMs = 0;
 
   constructor(rows: Pick<Rows, "prefetch">) {
@@ -60,28 +52,21 @@ export class VersionPrefetcher {
     this.onLoad(cold.length);
     const onLoaded = (): void => {
       this.#loadingWeight[priority] -= weight;
-      for (const version of cold) this.noteRead(version);
     };
     return loading.then(onLoaded, onLoaded);
   }
 
   /** A new row is in the store's write buffers or the page cache, even if the row cache lacks it. */
   noteWrite({ revision }: Version): void {
-    this.#current.firstRevision = Math.min(this.#current.firstRevision, revision);
-  }
-
-  noteRead(version: Version): void {
-    if (version.size > CACHEABLE_BYTES) this.#current.largeRows.add(version);
+    this.#current = Math.min(this.#current, revision);
   }
 
   tick(nowMs: number): void {
     if (nowMs < this.#periodEndMs) return;
-    [this.#previous, this.#current, this.#periodEndMs] = [this.#current, newPeriod(), nowMs + PERIOD_MS];
+    [this.#previous, this.#current, this.#periodEndMs] = [this.#current, Infinity, nowMs + PERIOD_MS];
   }
 
   #isRecent(version: Version): boolean {
-    if (version.revision >= Math.min(this.#current.firstRevision, this.#previous.firstRevision)) return true;
-    if (version.size <= CACHEABLE_BYTES) return false;
-    return this.#current.largeRows.has(version) || this.#previous.largeRows.has(version);
+    return version.revision >= Math.min(this.#current, this.#previous);
   }
 }

@@ -51,7 +51,7 @@ export interface StoreLimits {
   readonly changelogBytes: number;
   /** A range deletion of up to this many small rows does not wait for the disk; default 512. 0: each one does. */
   readonly rangeRows: number;
-  /** A range deletion of more rows than this, and than `rangeRows`, gives watchers no events; default 20,000. */
+  /** A range deletion of more rows than this, and than `rangeRows`, gives watchers no events; default 100,000. */
   readonly watchedRangeRows: number;
   /** Rows of a scan page at most; default 10,000. */
   readonly scanRows: number;

@@ -148,7 +148,9 @@ export class BackgroundTasks {
     this.sizeChecker.close();
     this.transactions.router.close();
     this.#indexBuilder.close();
-    await Promise.all([this.retention.close(), this.tombstones.close()]);
+    // A compaction can take long, so the engine waits for the purge only once raft has stopped.
+    void this.tombstones.close();
+    await this.retention.close();
     this.comparisons.close();
     this.#upgradeComparisons.close();
     await this.pinnedStates.close();
@@ -161,7 +163,7 @@ export class BackgroundTasks {
       kv: options.kv,
       overlay,
       regionsIn: (range) => ranges.overlapping(range),
-      isShortOfSpace: () => this.space.space !== "enough",
+      space: () => this.space.space,
     });
   }
 

@@ -29,7 +29,7 @@ const DEFAULT_LIMITS: StoreLimits = {
   changelogMs: 3_600_000,
   changelogBytes: 256 << 20,
   rangeRows: 512,
-  watchedRangeRows: 20_000,
+  watchedRangeRows: 100_000,
   scanRows: 10_000,
   scanBytes: 1 << 20,
   entryBytes: 1 << 20,

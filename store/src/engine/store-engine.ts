@@ -285,6 +285,7 @@ export class StoreEngineCore implements StoreEngine {
       region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} is shutting down`));
     }
     await this.host.close();
+    await this.#tasks.tombstones.close();
     await this.#parts.overlay.flush();
     await this.#parts.log.close();
   }

@@ -261,3 +261,14 @@ describe("the expiry index", () => {
     assert.deepEqual(await indexKeys(subject), []);
   }).timeout(60_000);
 });
+
+describe("a damaged expiry index", () => {
+  it("does not keep the store from starting, or its rows from expiring", async () => {
+    const before = await openFilled();
+    await putEach(before, ["ttl"], () => 2_000);
+    for (const key of await keysUnder(before, "Li")) before.kv.plant(key, bytes("\x01damaged"));
+    const subject = await restart(before);
+    await subject.env.time.advance(5_000);
+    assert.deepEqual(await keysUnder(subject, "dttl"), []);
+  });
+});

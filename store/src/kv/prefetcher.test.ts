@@ -67,6 +67,13 @@ describe("the prefetcher", () => {
     );
   });
 
+  it("does not load the newest of the rows that are too large for the cache", () => {
+    const { prefetcher } = create();
+    for (const key of keysOf(20)) prefetcher.onWritten(key, 1 << 20);
+    assert.equal(prefetcher.prefetch(keysOf(20).slice(4), "normal"), undefined);
+    assert.ok(prefetcher.prefetch(["k3"], "normal"));
+  });
+
   it("caches nothing of a read that fails", async () => {
     const { prefetcher, reads, cached } = create();
     const done = prefetcher.prefetch(["a"], "normal");

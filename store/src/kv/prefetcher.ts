@@ -1,6 +1,7 @@
 /** Loads rows into the row cache on other threads, in batches, so that the gets that follow wait for no disk. */
 import { Queue } from "@rhea/common/admission";
 import { LARGE_ROW_BYTES, type PrefetchPriority } from "./engine.js";
+import { LARGEST_BYTES } from "./row-cache.js";
 
 export interface PrefetcherOptions {
   /** How many reads may run at a time. One more is reserved for high priority. */
@@ -15,6 +16,8 @@ export interface PrefetcherOptions {
 const READ_KEYS = { min: 8, max: 32 } as const;
 /** A request ends early after this many bytes. Its caller reads no more at once, and the cache could not keep them. */
 const REQUEST_BYTES = 4 << 20;
+/** The block and page caches are assumed to hold this much of the newest rows that the row cache cannot keep. */
+const RECENT_BYTES = 16 << 20;
 
 interface Request {
   /** The keys that no read has taken yet, in reverse order. */
@@ -32,6 +35,9 @@ export class Prefetcher {
   readonly #loading = new Map<string, readonly string[]>();
   /** A read holds all its values in memory, so it takes at most one of these keys. */
   readonly #largeRows = new Set<string>();
+  /** Their sizes, oldest first. Without this, each use of a hot large row would read it twice. */
+  readonly #recent = new Map<string, number>();
+  #recentBytes = 0;
   #queuedKeys = 0;
   #reads = 0;
   #isScheduled = false;
@@ -42,7 +48,7 @@ export class Prefetcher {
 
   /** See `KvEngine.prefetch`. */
   prefetch(keys: readonly string[], priority: PrefetchPriority): Promise<void> | undefined {
-    const missing = keys.filter((key) => !this.#options.isCached(key));
+    const missing = keys.filter((key) => !this.#isCached(key));
     if (missing.length === 0) return undefined;
     this.#queuedKeys += missing.length;
     if (!this.#isScheduled) void Promise.resolve().then(() => this.#startReads());
@@ -55,12 +61,28 @@ export class Prefetcher {
   /** Call it for each key of a batch, once the batch is written. */
   onWritten(key: string, valueBytes: number): void {
     if (this.#loading.size > 0) this.#loading.delete(key);
-    this.noteSize(key, valueBytes);
+    this.#noteUse(key, valueBytes);
   }
 
   noteSize(key: string, valueBytes: number): void {
     if (valueBytes >= LARGE_ROW_BYTES) this.#largeRows.add(key);
     else if (this.#largeRows.size > 0) this.#largeRows.delete(key);
+  }
+
+  #isCached(key: string): boolean {
+    return this.#options.isCached(key) || this.#recent.has(key);
+  }
+
+  #noteUse(key: string, valueBytes: number): void {
+    this.noteSize(key, valueBytes);
+    if (key.length + valueBytes <= LARGEST_BYTES || this.#recent.has(key)) return;
+    this.#recent.set(key, valueBytes);
+    this.#recentBytes += valueBytes;
+    for (const [oldest, bytes] of this.#recent) {
+      if (this.#recentBytes <= RECENT_BYTES) return;
+      this.#recent.delete(oldest);
+      this.#recentBytes -= bytes;
+    }
   }
 
   #startReads(): void {
@@ -79,7 +101,7 @@ export class Prefetcher {
       const key = request.keys.pop() ?? "";
       this.#queuedKeys--;
       if (request.keys.length > 0) queue.push(request);
-      if (request.loadedBytes >= REQUEST_BYTES || this.#options.isCached(key)) {
+      if (request.loadedBytes >= REQUEST_BYTES || this.#isCached(key)) {
         resolveIfDone(request);
         continue;
       }
@@ -99,7 +121,7 @@ export class Prefetcher {
     for (const [at, request] of requests.entries()) {
       const [key = "", value] = [keys[at], values?.[at]];
       if (this.#loading.get(key) === keys && this.#loading.delete(key) && values !== undefined) {
-        this.noteSize(key, value?.length ?? 0);
+        this.#noteUse(key, value?.length ?? 0);
         this.#options.onLoaded(key, value);
       }
       request.loadedBytes += value?.length ?? 0;

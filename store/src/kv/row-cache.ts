@@ -5,7 +5,8 @@
  * the front, so that cold reads do not evict hot rows.
  */
 
-const LARGEST_BYTES = 16 << 10;
+/** The limit on a key and its value. */
+export const LARGEST_BYTES = 16 << 10;
 const CHUNK_BYTES = 128 << 10;
 /** A row is `slot u32 | key length u16 | value length u16 | key | value`. */
 const HEADER_BYTES = 8;

@@ -3,7 +3,7 @@
  * hidden by a tombstone. Rows are deleted in batches only to give watchers their events, or below feature level 10.
  */
 import { toLatin1 } from "@rhea/common";
-import { RANGE_TOMBSTONES_LEVEL, type Command } from "@rhea/proto";
+import { RANGE_TOMBSTONES_LEVEL, type Command, type Extent } from "@rhea/proto";
 import { createYielder } from "../base/time-slices.js";
 import { DATA, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
@@ -16,6 +16,7 @@ import { writeRevision } from "./write-revision.js";
 const FEW_BYTES = 256 << 10;
 /** Above this size, watchers get no events. */
 const WATCHED_BYTES = 32 << 20;
+const SLICE_ROWS = 512;
 /** A scan that takes this long is charged to its user. */
 const SLOW_MS = 50;
 
@@ -41,7 +42,9 @@ export async function deleteRange(
       return result;
     });
   if (tombstones.overlaps(range)) await overlay.flush();
-  const few = limits.rangeRows === 0 ? undefined : await scan(() => fewRows(region, range));
+  const ordinary = { keys: limits.rangeRows, bytes: FEW_BYTES };
+  const mayBeFew = limits.rangeRows > 0 && !isFarAbove(region, range, ordinary);
+  const few = mayBeFew ? await scan(() => fewRows(region, range, ordinary)) : undefined;
   if (region.state === "destroyed") return () => undefined;
   const before = region.changes.beginEntry();
   if (few !== undefined) {
@@ -57,9 +60,10 @@ export async function deleteRange(
     };
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
-  const givesEvents = async (): Promise<boolean> => !isFarTooLargeToWatch(region, range) && isShortScan(region, range, limits.watchedRangeRows, WATCHED_BYTES);
-  if (before !== undefined) await overlay.flush();
-  const isRowByRow = featureLevel < RANGE_TOMBSTONES_LEVEL || (before !== undefined && (await scan(givesEvents)));
+  const watched = { keys: limits.watchedRangeRows, bytes: WATCHED_BYTES };
+  const givesEvents = async (): Promise<boolean> =>
+    !isFarAbove(region, range, watched) && scan(() => isWithin(region, inSlices(overlay.iterate(range), SLICE_ROWS), watched));
+  const isRowByRow = featureLevel < RANGE_TOMBSTONES_LEVEL || (before !== undefined && (await givesEvents()));
   await region.runExclusive(async () => {
     if (region.state === "destroyed") return;
     // With the first batch, because a replay of this entry may find few rows.
@@ -83,34 +87,33 @@ export async function deleteRange(
   };
 }
 
-/** Saves the scan for most regions of a very large deletion, which would wait for each other's. */
-function isFarTooLargeToWatch({ context: { sample, limits } }: Region, range: KvRange): boolean {
-  const sampled = sample.keysIn([range]);
+/** Asks the sample. This saves the scan for most regions of a very large deletion, which would wait for each other's. */
+function isFarAbove({ context }: Region, range: KvRange, limit: Extent): boolean {
+  const sampled = context.sample.keysIn([range]);
   const { keys, bytes } = totalOf(sampled);
-  return sampled.length >= MIN_SAMPLES && (keys > 2 * limits.watchedRangeRows || bytes > 1.5 * WATCHED_BYTES);
+  return sampled.length >= MIN_SAMPLES && (keys > 1.4 * limit.keys || bytes > 1.4 * limit.bytes);
 }
 
 /** All rows of the range; undefined if they are many. Flush the overlay first if the range has a tombstone. */
-async function fewRows(region: Region, range: KvRange): Promise<KvEntry[] | undefined> {
-  const { overlay, limits, tombstones } = region.context;
+async function fewRows(region: Region, range: KvRange, limit: Extent): Promise<KvEntry[] | undefined> {
+  const { overlay, tombstones } = region.context;
   // The few rows may lie among any number of hidden ones.
-  if (tombstones.overlaps(range) && !(await isShortScan(region, range, limits.rangeRows, FEW_BYTES))) return undefined;
+  if (tombstones.overlaps(range) && !(await isWithin(region, tombstones.rowsToScan(range), limit))) return undefined;
   const rows: KvEntry[] = [];
   let bytes = 0;
-  for await (const slice of inSlices(overlay.iterate(range), limits.rangeRows + 1)) {
+  for await (const slice of inSlices(overlay.iterate(range), limit.keys + 1)) {
     for (const row of slice) bytes += row.value.length;
-    if (rows.push(...slice) > limits.rangeRows || bytes > FEW_BYTES) return undefined;
+    if (rows.push(...slice) > limit.keys || bytes > limit.bytes) return undefined;
   }
   return rows;
 }
 
-/** Whether a scan of the range stays within these limits, counting hidden rows too. Flush the overlay first. */
-async function isShortScan({ context }: Region, range: KvRange, maxRows: number, maxBytes: number): Promise<boolean> {
+async function isWithin({ context }: Region, slices: AsyncIterable<KvEntry[]>, limit: Extent): Promise<boolean> {
   const maybeYield = createYielder(context.env.clock, context.env.scheduler);
   let [rows, bytes] = [0, 0];
-  for await (const slice of context.tombstones.rowsToScan(range)) {
+  for await (const slice of slices) {
     for (const { value } of slice) bytes += value.length;
-    if ((rows += slice.length) > maxRows || bytes > maxBytes) return false;
+    if ((rows += slice.length) > limit.keys || bytes > limit.bytes) return false;
     await maybeYield();
   }
   return true;

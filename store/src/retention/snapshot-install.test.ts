@@ -56,6 +56,15 @@ describe("a snapshot that is installed over older data", () => {
     await over(subject.env, loadSnapshot(subject.engine.internal(regionId) as Region, files, saved));
   }
 
+  it("keeps its peer from the leadership until it is installed", async () => {
+    const [subject, saved] = [await openSplit("target", "old"), await saveNewer(CHILD)];
+    const changes: [boolean, string][] = [];
+    const value = () => String(subject.engine.region(CHILD)?.getLocal(bytes("x")));
+    subject.engine.internal(CHILD)!.requireNode().setLoading = (isLoading) => void changes.push([isLoading, value()]);
+    await land(subject, saved);
+    assert.deepEqual([changes[0], changes.find(([isLoading]) => !isLoading)], [[true, "old"], [false, "new"]]);
+  });
+
   async function check(subject: Subject, step: string): Promise<void> {
     const { retained: kept } = subject.engine;
     const found: string[] = [];

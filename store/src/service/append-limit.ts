@@ -16,6 +16,8 @@ const MAX_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
 const SMALL_BYTES = 64 << 10;
 /** With this many unapplied bytes, any value of the region may become large before the append is applied. */
 const UNAPPLIED_BYTES = 256 << 10;
+/** The assumed size of a row that is neither cached nor sampled. */
+const UNKNOWN_BYTES = 16 << 10;
 const RETRY_MS = 25;
 
 /** Counts what the command will copy. Returns the sink for its response, or SERVER_BUSY. */
@@ -38,10 +40,10 @@ export function admitCopy<S extends ReplySink>(region: Region, command: Command,
   return { ...sink, ...afterEachResponse(sink, release) };
 }
 
-/** Waits for no disk. The sample has every large row, and a small one that is not cached counts as empty. */
+/** Waits for no disk. The sample has every large row. */
 function storedBytes({ context: { overlay, sample } }: Region, command: Command): number {
   const bytesOf = (key: string): number =>
-    sample.bytesOf(key) || (overlay.prefetch([key], "high") === undefined ? (overlay.get(key)?.length ?? 0) : 0);
+    sample.bytesOf(key) || (overlay.prefetch([key], "high") === undefined ? (overlay.get(key)?.length ?? 0) : UNKNOWN_BYTES);
   try {
     return ruleOf(command)
       .readSet(command)

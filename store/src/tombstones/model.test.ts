@@ -32,7 +32,7 @@ async function start(disk: FakeKv, random: SimRandom) {
   };
   const kv = await env.time.finish(FilteredKv.open(slow));
   const overlay = await env.time.finish(openOverlay(kv));
-  const tombstones = new RangeTombstones({ env, kv, overlay, regionsIn: () => [], isShortOfSpace: () => false });
+  const tombstones = new RangeTombstones({ env, kv, overlay, regionsIn: () => [], space: () => "enough" });
   return { disk, time: env.time, overlay, tombstones };
 }
 

@@ -115,6 +115,20 @@ describe("a large range deletion", () => {
     assert.deepEqual([work.compacted.length, flushes, await storedRows(subject)], [2, 1, 2]);
   });
 
+  it("is not purged while a memtable flush could find no space", async () => {
+    const subject = await filled(20);
+    const { env } = subject;
+    let freeBytes = 1 << 20;
+    env.disk.space = async () => ({ freeBytes, totalBytes: 1 << 30 });
+    await env.time.advance(1_500);
+    await execute(subject, DELETION);
+    await env.time.advance(5_000);
+    assert.equal(await storedRows(subject), 22);
+    freeBytes = 100 << 20;
+    await purged(subject);
+    assert.equal(await storedRows(subject), 2);
+  });
+
   it("writes no tombstone while an older build may return", async () => {
     const subject = await filled(20, { level: RANGE_TOMBSTONES_LEVEL - 1 });
     await execute(subject, DELETION);

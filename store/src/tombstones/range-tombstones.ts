@@ -3,6 +3,7 @@
  * and removes the tombstone, a piece at a time. See docs/internals/range-deletion.md.
  */
 import { RheaError, isInRange, type KeyRange } from "@rhea/common";
+import type { DiskSpace } from "@rhea/raft";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, eachInSlices, nextTurn } from "../base/time-slices.js";
 import { DATA, namespaceRange, rangeTombstoneKey } from "../format/keys.js";
@@ -11,7 +12,7 @@ import { inSlices, type KvEntry } from "../kv/engine.js";
 import { RangeSet } from "../kv/range-set.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { FilteredKv } from "./filtered-kv.js";
-import { hidesRow, type Tombstone } from "./tombstone-set.js";
+import { hidesKey, hidesRow, type Tombstone } from "./tombstone-set.js";
 import { partsToRead } from "./visible-rows.js";
 import { WrittenKeys } from "./written-keys.js";
 
@@ -35,7 +36,7 @@ interface Dependencies {
   readonly overlay: Overlay;
   /** The store's regions in a range of user keys. */
   readonly regionsIn: (range: KeyRange) => readonly { readonly regionId: number }[];
-  readonly isShortOfSpace: () => boolean;
+  readonly space: () => DiskSpace;
 }
 
 /** A part of a tombstone whose hidden rows, of this many bytes, are durably deleted. */
@@ -97,6 +98,8 @@ export class RangeTombstones {
   /** Called once a second. Starts the purge, unless it is running. */
   tick(): void {
     const { clock, logger } = this.#store.env;
+    // A memtable flush that finds no space ends the process.
+    if (this.#store.space() === "none") return;
     const dueAtMs = this.count > 0 ? this.#retryAtMs : this.#finalFlushAtMs;
     if (this.#purging !== undefined || clock.monotonicMs() < dueAtMs) return;
     this.#purging = (this.count > 0 ? this.#purge() : this.#flushMemtable())
@@ -116,14 +119,15 @@ export class RangeTombstones {
   }
 
   async #purge(): Promise<void> {
-    const { env, overlay, isShortOfSpace } = this.#store;
+    const { env, overlay, space } = this.#store;
     const maybeSleep = createBackgroundYielder(env.clock, env.scheduler);
     const pause = (): Promise<void> =>
-      isShortOfSpace() || this.count > MAX_PACED_TOMBSTONES ? nextTurn(env.scheduler) : maybeSleep();
+      space() !== "enough" || this.count > MAX_PACED_TOMBSTONES ? nextTurn(env.scheduler) : maybeSleep();
     // A new LevelDB puts its first table in the last level, where rows and their deletions would stay side by side.
     if (!this.#hasFlushedMemtable) await this.#flushMemtable();
     while (this.count > 0) {
       const piece = await this.#deletePiece(pause);
+      if (space() === "none") return;
       await this.#compact(piece);
       for (const purged of piece) for (const part of this.#unchangedParts(purged)) this.#replace(part, []);
       await overlay.flush();
@@ -137,10 +141,10 @@ export class RangeTombstones {
   }
 
   async #deletePiece(pause: () => Promise<void>): Promise<Purged[]> {
-    const { kv, isShortOfSpace } = this.#store;
+    const { kv, space } = this.#store;
     const ahead = kv.tombstones.within({ start: this.#cursor, end: "" });
     const piece: Purged[] = [];
-    let leftBytes = isShortOfSpace() ? PIECE_BYTES.shortOfSpace : PIECE_BYTES.usual;
+    let leftBytes = space() !== "enough" ? PIECE_BYTES.shortOfSpace : PIECE_BYTES.usual;
     for (const tombstone of ahead.length > 0 ? ahead : kv.tombstones.all) {
       this.#cursor = tombstone.end; // after an error, the others go first
       const purged = await this.#deleteHidden(tombstone, leftBytes, pause);
@@ -157,6 +161,7 @@ export class RangeTombstones {
     while (start < tombstone.end && bytes < maxBytes) {
       this.#requireOpen();
       const slice = await this.#findHidden({ ...tombstone, start });
+      await this.#store.overlay.prefetch(slice.keys.filter((key) => !hidesKey(tombstone, key)), "normal");
       await this.#deleteAbsent(slice.keys, slice);
       await pause();
       start = slice.end;
@@ -197,14 +202,14 @@ export class RangeTombstones {
   }
 
   async #compact(piece: readonly Purged[]): Promise<void> {
-    const { env, kv, isShortOfSpace } = this.#store;
+    const { env, kv, space } = this.#store;
     for (const { start, end } of new RangeSet(piece).ranges) {
       const parts = piece.filter((part) => isInRange(part.start, start, end));
       const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
       // An earlier process, or the removal of a replica, may have deleted any number of rows.
       const isSizeUnknown = parts.some((part) => part.written === undefined || part.bytes === 0);
       this.#requireOpen();
-      if (!isSizeUnknown && bytes < MIN_COMPACTED_BYTES && !isShortOfSpace()) continue;
+      if (!isSizeUnknown && bytes < MIN_COMPACTED_BYTES && space() === "enough") continue;
       await kv.reclaim(start, end);
       this.#finalFlushAtMs = env.clock.monotonicMs() + FINAL_FLUSH_MS;
     }

@@ -64,7 +64,13 @@ export class ExpiryIndexes {
   async load(): Promise<void> {
     const loaded = new Map<number, IndexRun>();
     for await (const rows of inSlices(this.#kv.iterate(EXPIRY_INDEX_RANGE), 500))
-      for (const { key, value } of rows) this.#loadIndex(sequenceOfKey(key), decodeExpiryIndex(value), loaded);
+      for (const { key, value } of rows) {
+        try {
+          this.#loadIndex(sequenceOfKey(key), decodeExpiryIndex(value), loaded);
+        } catch {
+          this.#overlay.put(key, undefined); // a damaged index is built again from the rows
+        }
+      }
     const iterator = this.#kv.iterate({ ...expiryRunsRange(0, Number.MAX_SAFE_INTEGER), reverse: true });
     const [last] = await iterator.next(1).finally(() => iterator.close());
     this.#nextRunId = last === undefined ? 0 : sequenceOfKey(last.key) + 1;

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- soak [--minutes N | --seconds N] [--value-bytes N]`: memory and pauses under full put load. 
+ * `npm run bench -- soak [--minutes N | --seconds N] [--value-bytes N]`: memory and pauses under full put load.
  * Resident memory also counts Node's binary once per store, and the tables that a
  * compaction has mapped, which are page cache.
  */
@@ -56,5 +56,11 @@ await withCluster(async (subject) => {
   row({ name: "change of memory, second to last third", unit: "%", measured: change, goal: 10, better: "less" });
   row({ name: "longest pause", unit: "ms", measured: pauseMs, goal: 50, better: "less" });
   row({ name: "peak anonymous memory of three stores", unit: "MiB", measured: peakMiB, better: "less" });
-  row({ name: "peak resident memory, with mapped files", unit: "MiB", measured: peakResidentMiB, goal: 400, better: "less" });
+  row({
+    name: "peak resident memory, with mapped files",
+    unit: "MiB",
+    measured: peakResidentMiB,
+    goal: 400,
+    better: "less",
+  });
 });

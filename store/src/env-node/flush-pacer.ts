@@ -10,12 +10,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freeGradually } from "@rhea/common/env-node";
 import { newestFile } from "./leveldb/files.js";
+import { HeldTables } from "./leveldb/held-tables.js";
 
 /**
  * The raft log's fsync waits for whatever LevelDB has written since the last step. Listing a large store's tables costs
  * too much for every step.
  */
-const SYNC = { stepMs: 2, stepsPerListing: 8 } as const;
+const SYNC = { stepMs: 2, stepsPerListing: 8, namesPerStep: 64 } as const;
 /** A flush that has failed never deletes its log. */
 const MAX_LISTINGS = 500;
 
@@ -26,23 +27,19 @@ interface Log {
   bytes: number;
 }
 
-async function syncInSteps(path: string): Promise<void> {
-  const table = await open(path, "r");
-  try {
-    for (let step = 0, syncedBytes = 0; step < SYNC.stepsPerListing; step++) {
-      const { size } = fstatSync(table.fd);
-      if (size > syncedBytes) await table.datasync();
-      syncedBytes = size;
-      await sleep(SYNC.stepMs);
-    }
-  } finally {
-    await table.close();
+async function syncInSteps(table: FileHandle, steps: number): Promise<void> {
+  for (let step = 0, syncedBytes = 0; step < steps; step++) {
+    const { size } = fstatSync(table.fd);
+    if (size > syncedBytes) await table.datasync();
+    syncedBytes = size;
+    await sleep(SYNC.stepMs);
   }
 }
 
 export class FlushPacer {
   readonly #directory: string;
   readonly #onFlush: (() => void) | undefined;
+  readonly #tables = new HeldTables();
   #log: Log | undefined;
   #running: Promise<void> | undefined;
   #isEnabled = process.platform === "linux";
@@ -59,15 +56,17 @@ export class FlushPacer {
       .finally(() => (this.#running = undefined)));
   }
 
-  /** Stops holding the log's disk space, until the next check. */
+  /** Stops holding the disk space of the log and of deleted tables, until the next check. */
   async release(): Promise<void> {
     await this.#running;
     await this.#closeLog();
+    await this.#tables.releaseDeleted();
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isEnabled = false;
-    return this.release();
+    await this.release();
+    await this.#tables.close();
   }
 
   async #run(): Promise<void> {
@@ -95,10 +94,11 @@ export class FlushPacer {
   async #syncTableUntilDeleted(log: Log): Promise<void> {
     for (let listing = 0; listing < MAX_LISTINGS && this.#isEnabled; listing++) {
       const names = await readdir(this.#directory);
-      if (!names.includes(log.name)) return;
       const name = newestFile(names, ".ldb");
-      if (name === undefined) await sleep(SYNC.stepMs * SYNC.stepsPerListing);
-      else await syncInSteps(join(this.#directory, name));
+      const table = name === undefined ? undefined : await this.#tables.hold(join(this.#directory, name));
+      if (!names.includes(log.name)) return;
+      if (table === undefined) await sleep(SYNC.stepMs * SYNC.stepsPerListing);
+      else await syncInSteps(table, Math.max(SYNC.stepsPerListing, names.length / SYNC.namesPerStep));
     }
   }
 

@@ -56,13 +56,10 @@ const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
 const WRITE_BUFFER_BYTES = 64 * MIB;
-/**
- * Written rows enter the cache only up to these sizes of the value and its batch. Large values and bulk loads would
- * evict many rows for little gain.
- */
-const WRITE_THROUGH = { valueBytes: 512, batchKeys: 1_024 } as const;
-/** LevelDB starts a compaction at 4 tables in level 0, and stops all writes at 12. */
-const LEVEL_0_TABLES = { behind: 8, stalled: 12 } as const;
+/** Values up to this size are cached when they are written. Larger ones would evict many rows for little gain. */
+const WRITE_THROUGH_BYTES = 512;
+/** LevelDB starts a compaction at 4 tables in level 0, and stops all writes at 12. The last is for light writers. */
+const LEVEL_0_TABLES = { behind: 8, full: 11 } as const;
 
 /**
  * Opens (and makes, if absent) a LevelDB. Throws LOCKED if another process has it, CORRUPTION if it does not open,
@@ -174,8 +171,8 @@ class LevelKv implements KvEngine {
   }
 
   headroomBytes(): number {
-    const { behind, stalled } = LEVEL_0_TABLES;
-    return this.#level0Tables < behind ? Infinity : (stalled - this.#level0Tables) * this.#writeBufferBytes;
+    const { behind, full } = LEVEL_0_TABLES;
+    return this.#level0Tables < behind ? Infinity : (full - this.#level0Tables) * this.#writeBufferBytes;
   }
 
   batch(): KvBatch {
@@ -247,12 +244,11 @@ class LevelKv implements KvEngine {
   }
 
   #updateCache({ keys, values }: LevelBatch): void {
-    const isSmallBatch = keys.length <= WRITE_THROUGH.batchKeys;
     keys.forEach((key, at) => {
       const value = values[at] ?? null;
       const bytes = value?.length ?? 0;
       this.#prefetcher.onWritten(key, bytes);
-      const isWorthCaching = isSmallBatch && value !== null && bytes <= WRITE_THROUGH.valueBytes;
+      const isWorthCaching = value !== null && bytes <= WRITE_THROUGH_BYTES;
       if (isWorthCaching || this.#rows.mayHave(key)) this.#rows.put(key, value);
     });
   }

@@ -65,7 +65,8 @@ export class SizeChecker {
     try {
       for (const region of Array.from(this.#due)) {
         const { size, state, fault } = region;
-        if (this.#creditMs[kind] <= 0) return;
+        // A scan would first sort all unflushed writes.
+        if (this.#creditMs[kind] <= 0 || region.context.overlay.isBehind) return;
         if (size.dueScan === undefined || state !== "live" || fault !== undefined) this.#due.delete(region);
         if (size.dueScan !== kind || !this.#isSteady(region)) continue;
         // Requeue at the back, even if the scan fails.

@@ -55,13 +55,18 @@ export class MapLayer implements Layer {
   }
 }
 
-/** Merges adjacent map layers into one. The result has the same contents, oldest layer first. */
+/** Copying a larger layer, and sorting it again, would stall the event loop. */
+const MAX_JOINED_KEYS = 4_096;
+
+const isJoinable = (layer: Layer | undefined): boolean => layer instanceof MapLayer && layer.size <= MAX_JOINED_KEYS;
+
+/** Merges adjacent small map layers into one. The result has the same contents, oldest layer first. */
 export function joinLayers(layers: readonly Layer[]): Layer[] {
   const fewer: Layer[] = [];
   let joined: MapLayer | undefined;
   for (const [at, layer] of layers.entries()) {
-    if (!(layer instanceof MapLayer)) joined = undefined;
-    else if (joined === undefined && layers[at + 1] instanceof MapLayer) fewer.push((joined = new MapLayer()));
+    if (!isJoinable(layer)) joined = undefined;
+    else if (joined === undefined && isJoinable(layers[at + 1])) fewer.push((joined = new MapLayer()));
     if (joined === undefined) fewer.push(layer);
     else for (const [key, value] of layer.entries()) joined.put(key, value);
   }

@@ -144,7 +144,7 @@ export class Overlay {
   /** How many more bytes can be written before the engine stalls or this buffer is full; Infinity if both keep up. */
   get headroomBytes(): number {
     // The buffer drains as soon as the engine is free, so its space is used several times over.
-    const own = this.isBehind ? 8 * (this.#maxBytes / 2 - this.bytes) : Infinity;
+    const own = this.isBehind ? 16 * (this.#maxBytes / 2 - this.bytes) : Infinity;
     return Math.min(own, this.#kv.headroomBytes?.() ?? Infinity);
   }
 

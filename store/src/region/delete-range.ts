@@ -62,7 +62,8 @@ export async function deleteRange(
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
   const watched = { keys: limits.watchedRangeRows, bytes: WATCHED_BYTES };
   const givesEvents = async (): Promise<boolean> =>
-    !isFarAbove(region, range, watched) && scan(() => isWithin(region, inSlices(overlay.iterate(range), SLICE_ROWS), watched));
+    !isFarAbove(region, range, watched) &&
+    scan(() => isWithin(region, inSlices(overlay.iterate(range), SLICE_ROWS), watched));
   const isRowByRow = featureLevel < RANGE_TOMBSTONES_LEVEL || (before !== undefined && (await givesEvents()));
   await region.runExclusive(async () => {
     if (region.state === "destroyed") return;

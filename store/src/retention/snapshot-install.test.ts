@@ -62,7 +62,13 @@ describe("a snapshot that is installed over older data", () => {
     const value = () => String(subject.engine.region(CHILD)?.getLocal(bytes("x")));
     subject.engine.internal(CHILD)!.requireNode().setLoading = (isLoading) => void changes.push([isLoading, value()]);
     await land(subject, saved);
-    assert.deepEqual([changes[0], changes.find(([isLoading]) => !isLoading)], [[true, "old"], [false, "new"]]);
+    assert.deepEqual(
+      [changes[0], changes.find(([isLoading]) => !isLoading)],
+      [
+        [true, "old"],
+        [false, "new"],
+      ],
+    );
   });
 
   async function check(subject: Subject, step: string): Promise<void> {

@@ -43,7 +43,8 @@ export function admitCopy<S extends ReplySink>(region: Region, command: Command,
 /** Waits for no disk. The sample has every large row. */
 function storedBytes({ context: { overlay, sample } }: Region, command: Command): number {
   const bytesOf = (key: string): number =>
-    sample.bytesOf(key) || (overlay.prefetch([key], "high") === undefined ? (overlay.get(key)?.length ?? 0) : UNKNOWN_BYTES);
+    sample.bytesOf(key) ||
+    (overlay.prefetch([key], "high") === undefined ? (overlay.get(key)?.length ?? 0) : UNKNOWN_BYTES);
   try {
     return ruleOf(command)
       .readSet(command)

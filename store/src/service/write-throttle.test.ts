@@ -49,12 +49,12 @@ describe("the write throttle", () => {
 
   it("slows a heavy writer as the engine falls behind, but never stops it", async () => {
     const { connect, regionOf, engine, time } = create();
-    engine.headroomBytes = 100 * MB;
+    engine.headroomBytes = 200 * MB;
     const heavy = connect()(regionOf(MB), 200);
     await time.advance(1_000);
     assertNear(heavy.started, 100);
     [engine.headroomBytes, heavy.started] = [0, 0];
-    await time.advance(2_000);
+    await time.advance(7_000);
     assertNear(heavy.started, 20);
     engine.headroomBytes = Infinity;
     await time.advance(10);

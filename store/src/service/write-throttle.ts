@@ -13,10 +13,14 @@ const MAX_DELAY_MS = 350;
 const SMALL_BYTES = 512;
 /** What each writer may send without delay, per second and in one burst. */
 const FREE_BYTES = 64 << 10;
-/** Writes get the rate at which they would use up the remaining headroom in this time. */
-const HORIZON_MS = { engine: 10_000, region: 3_000 } as const;
-/** Delayed writes always get 1 MB/s. */
-const MIN_BYTES_PER_MS = 1_000;
+/** Writes get the rate at which they would use up the remaining headroom in `horizonMs`, or the minimum. */
+interface Rate {
+  readonly horizonMs: number;
+  readonly minBytesPerMs: number;
+}
+/** An engine also takes the writes that other leaders admit. */
+const ENGINE_RATE: Rate = { horizonMs: 20_000, minBytesPerMs: 300 };
+const REGION_RATE: Rate = { horizonMs: 3_000, minBytesPerMs: 1_000 };
 /** A split that has not come by then is not about to: PD is down or paused, or the limit was lowered. */
 const MAX_SPLIT_WAIT_MS = 30_000;
 
@@ -107,9 +111,9 @@ export class WriteThrottle {
   #tryTake(region: ThrottledRegion, bytes: number): boolean {
     if (!region.isLeader) return true; // it is about to be redirected
     const nowMs = this.#options.env.clock.monotonicMs();
-    const allows = (bucket: ByteBucket, bytesPerMs: number): boolean =>
-      bucket.refill(nowMs, Math.max(MIN_BYTES_PER_MS, bytesPerMs), 5 * POLL_MS);
-    if (!allows(this.#engine, this.#options.headroomBytes() / HORIZON_MS.engine)) return false;
+    const allows = (bucket: ByteBucket, headroomBytes: number, rate: Rate): boolean =>
+      bucket.refill(nowMs, Math.max(rate.minBytesPerMs, headroomBytes / rate.horizonMs), 5 * POLL_MS);
+    if (!allows(this.#engine, this.#options.headroomBytes(), ENGINE_RATE)) return false;
     const { size, descriptor } = region;
     const limit = this.#options.regionLimit();
     const fillRatio = Math.max(size.bytes / limit.bytes, size.keys / limit.keys);
@@ -121,7 +125,7 @@ export class WriteThrottle {
         this.#oversized.set(region, (state = { version, sinceMs: nowMs, bucket: new ByteBucket() }));
       // The headroom ends at twice the limit.
       const headroomBytes = nowMs > state.sinceMs + MAX_SPLIT_WAIT_MS ? Infinity : size.bytes * (2 / fillRatio - 1);
-      if (!allows(state.bucket, headroomBytes / HORIZON_MS.region)) return false;
+      if (!allows(state.bucket, headroomBytes, REGION_RATE)) return false;
       state.bucket.take(bytes);
     }
     this.#engine.take(bytes);

@@ -2,7 +2,15 @@
 import { RheaError, type KeyRange } from "@rhea/common";
 import { RANGE_TOMBSTONE_RANGE } from "../format/keys.js";
 import { decodeTombstone } from "../format/range-tombstone.js";
-import { inSlices, type KvBatch, type KvEngine, type KvIterator, type KvRange, type KvSnapshot, type PrefetchPriority } from "../kv/engine.js";
+import {
+  inSlices,
+  type KvBatch,
+  type KvEngine,
+  type KvIterator,
+  type KvRange,
+  type KvSnapshot,
+  type PrefetchPriority,
+} from "../kv/engine.js";
 import { TombstoneSet, type Tombstone } from "./tombstone-set.js";
 import { getVisible, iterateVisible } from "./visible-rows.js";
 

@@ -17,7 +17,8 @@ import { partsToRead } from "./visible-rows.js";
 import { WrittenKeys } from "./written-keys.js";
 
 /** What is read for one batch of deletions. */
-const SLICE = { rows: 512, bytes: 4 << 20 } as const;
+const SLICE = { rows: 4_096, bytes: 4 << 20 } as const;
+const READ_ROWS = 512;
 /** The rows deleted between two compactions. Deleting takes space until then, so a full disk gets smaller pieces. */
 const PIECE_BYTES = { usual: 32 << 20, shortOfSpace: 4 << 20 } as const;
 /** A compaction flushes the memtable, so less than this is left to the engine's own compactions. */
@@ -79,7 +80,7 @@ export class RangeTombstones {
   /** The rows, hidden or not, that a scan of the range has to read from the engine. */
   async *rowsToScan(range: KeyRange): AsyncGenerator<KvEntry[]> {
     const { tombstones, unfiltered } = this.#store.kv;
-    for (const part of partsToRead(tombstones, range)) yield* inSlices(unfiltered.iterate(part), SLICE.rows);
+    for (const part of partsToRead(tombstones, range)) yield* inSlices(unfiltered.iterate(part), READ_ROWS);
   }
 
   /**
@@ -161,7 +162,10 @@ export class RangeTombstones {
     while (start < tombstone.end && bytes < maxBytes) {
       this.#requireOpen();
       const slice = await this.#findHidden({ ...tombstone, start });
-      await this.#store.overlay.prefetch(slice.keys.filter((key) => !hidesKey(tombstone, key)), "normal");
+      await this.#store.overlay.prefetch(
+        slice.keys.filter((key) => !hidesKey(tombstone, key)),
+        "normal",
+      );
       await this.#deleteAbsent(slice.keys, slice);
       await pause();
       start = slice.end;
@@ -188,7 +192,7 @@ export class RangeTombstones {
     const { start, end } = tombstone;
     const keys: string[] = [];
     let [bytes, readRows, readBytes] = [0, 0, 0];
-    for await (const rows of inSlices(this.#store.kv.unfiltered.iterate({ start, end }), SLICE.rows)) {
+    for await (const rows of inSlices(this.#store.kv.unfiltered.iterate({ start, end }), READ_ROWS)) {
       for (const { key, value } of rows) {
         if (hidesRow(tombstone, key, value)) {
           keys.push(key);

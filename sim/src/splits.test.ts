@@ -62,7 +62,8 @@ async function untilMeasured(sim: Simulation, after: string, keys: number): Prom
         sizes.push(...some.map(({ key, value }) => key.length + value.length));
       await iterator.close();
       const truth = `${sizes.reduce((a, b) => a + b, 0)}/${sizes.length}`;
-      for (const told of [region.load, health.find(({ regionId }) => regionId === region.regionId)]) {
+      const own = { approximateSize: region.size.bytes, approximateKeys: region.size.keys };
+      for (const told of [own, health.find(({ regionId }) => regionId === region.regionId)]) {
         const figures = `${told?.approximateSize ?? "?"}/${told?.approximateKeys ?? "?"}`;
         if (figures !== truth) return `region ${region.regionId} has ${truth}, not ${figures}`;
       }

@@ -58,24 +58,7 @@ export class BackgroundTasks {
     this.#parts = parts;
     this.#store = store;
     this.diskReservations = new DiskReservations(options.env.disk);
-    this.retention = new RetentionManager({
-      env: options.env,
-      clusterId: options.clusterId,
-      storeId: options.storeId,
-      kv: options.kv,
-      overlay,
-      sample: parts.sample,
-      onFailed: fatal,
-      directory: options.retainedDirectory ?? `${options.snapshotDirectory}-kept`,
-      keepMs: limits.keepMs,
-      diskReservations: this.diskReservations,
-      reserveBytes: limits.reserveBytes,
-      liveRegions: (range) =>
-        table.ranges.overlapping(range).flatMap(({ state, descriptor }) => (state === "live" ? [descriptor] : [])),
-      unsureRegions: () => listUnverified(store.host().waitingGroups(), table.regions.values()),
-      resolveStore: (storeId) => options.resolveStore(storeId),
-      allStores: () => (options.knownStores?.() ?? []).map(({ storeId }) => storeId ?? 0),
-    });
+    this.retention = this.#createRetention(table);
     this.tombstones = this.#createTombstones(table);
     this.destroyer = new PeerDestroyer({
       options,
@@ -154,6 +137,28 @@ export class BackgroundTasks {
     this.comparisons.close();
     this.#upgradeComparisons.close();
     await this.pinnedStates.close();
+  }
+
+  #createRetention(table: PeerTable): RetentionManager {
+    const { options, overlay, sample, limits, fatal } = this.#parts;
+    return new RetentionManager({
+      env: options.env,
+      clusterId: options.clusterId,
+      storeId: options.storeId,
+      kv: options.kv,
+      overlay,
+      sample,
+      onFailed: fatal,
+      directory: options.retainedDirectory ?? `${options.snapshotDirectory}-kept`,
+      keepMs: limits.keepMs,
+      diskReservations: this.diskReservations,
+      reserveBytes: limits.reserveBytes,
+      liveRegions: (range) =>
+        table.ranges.overlapping(range).flatMap(({ state, descriptor }) => (state === "live" ? [descriptor] : [])),
+      unsureRegions: () => listUnverified(this.#store.host().waitingGroups(), table.regions.values()),
+      resolveStore: (storeId) => options.resolveStore(storeId),
+      allStores: () => (options.knownStores?.() ?? []).map(({ storeId }) => storeId ?? 0),
+    });
   }
 
   #createTombstones({ ranges }: PeerTable): RangeTombstones {

@@ -221,7 +221,7 @@ describe("the expiry index", () => {
     const reads = countReads(subject);
     const rows = await settled(subject.env, shiftedRows(subject.internal, 7));
     const left = rows.map(({ key, value }) => [key, expiryOf(value) - subject.internal.time.timestamp]);
-    assert.deepEqual([left, reads.values], [[["dt0", 5_010]], 3]);
+    assert.deepEqual([left, reads.values], [[["dt0", 5_010]], 2]);
   });
 
   it("serves a new leader after a merge, and goes with the merged region @slow", async () => {

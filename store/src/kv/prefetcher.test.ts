@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { VirtualTime } from "@rhea/testkit";
 import { Prefetcher } from "./prefetcher.js";
 
-const turn = () => new Promise(setImmediate);
+const turn = () => new VirtualTime().settle();
 const keysOf = (count: number) => Array.from({ length: count }, (_, n) => `k${n}`);
 
 function create(valueBytes = 1) {

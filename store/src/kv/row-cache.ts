@@ -1,8 +1,8 @@
 /**
  * Recently used rows. A read from LevelDB costs as much as all the rest of a get, even when it has the row in memory.
  * Rows are packed into a ring of buffers with a set-associative index, because a million objects would slow every
- * garbage collection. The oldest buffer is evicted first, and a row that is read in the oldest quarter of the ring moves to
- * the front, so that cold reads do not evict hot rows.
+ * garbage collection. The oldest buffer is evicted first, and a row that is read in the oldest quarter of the ring
+ * moves to the front, so that cold reads do not evict hot rows.
  */
 
 /** The limit on a key and its value. */

@@ -14,7 +14,7 @@ describe("the key sample", () => {
   ] as const) {
     it(`gives the size of a full region of ${rows} rows within a tenth${rows > 100_000 ? " @slow" : ""}`, () => {
       let stored = 0;
-      const sample = new KeySample({ put: () => void stored++ });
+      const sample = new KeySample({ put: () => stored++ });
       const value = Buffer.alloc(valueBytes);
       for (let n = 0; n < rows; n++) sample.update(`d${1_000_000 + n}`, value);
       const { bytes, keys } = totalOf(sample.keysIn(ALL));

@@ -1,7 +1,7 @@
 /**
  * A sample of the store's rows, from which the size, key count and split keys of any range follow without a scan. As in
- * FoundationDB's byte sample, a key's hash selects its row with a probability that grows with the row's size, so a write
- * need not read what it replaces. Selected keys are stored in the batch that writes their rows.
+ * FoundationDB's byte sample, a key's hash selects its row with a probability that grows with the row's size, so a
+ * write need not read what it replaces. Selected keys are stored in the batch that writes their rows.
  */
 import { createOrderedMap, crc32OfLatin1, type KeyRange } from "@rhea/common";
 import type { Extent } from "@rhea/proto";

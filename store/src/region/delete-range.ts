@@ -88,7 +88,7 @@ export async function deleteRange(
   };
 }
 
-/** Asks the sample. This saves the scan for most regions of a very large deletion, which would wait for each other's. */
+/** Asks the sample, so that the regions of a very large deletion need not wait for each other's scans. */
 function isFarAbove({ context }: Region, range: KvRange, limit: Extent): boolean {
   const sampled = context.sample.keysIn([range]);
   const { keys, bytes } = totalOf(sampled);

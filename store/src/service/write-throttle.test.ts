@@ -27,7 +27,7 @@ function create() {
         seen.rejected++;
         send();
       };
-      const sink = { command: () => void seen.started++, error, read: () => undefined };
+      const sink = { command: () => seen.started++, error, read: () => undefined };
       const command = Command.decode(Command.encode({ kind }).finish());
       const pending = { id: 0, sink, command, bytes: Buffer.alloc(bytes) };
       const send = (): void => writer.submit(region as never, pending, { confVer: 1, version: 1 });

@@ -29,7 +29,7 @@ export class ByteBucket {
   #bytes = 0;
   #filledMs = -Infinity;
 
-  /** Adds what has accrued since the last call, up to `burstMs` worth, and returns whether the bucket is out of debt. */
+  /** Adds what has accrued since the last call, up to `burstMs` worth, and returns whether it is out of debt. */
   refill(nowMs: number, bytesPerMs: number, burstMs: number): boolean {
     const filled = Math.min(this.#bytes + (nowMs - this.#filledMs) * bytesPerMs, burstMs * bytesPerMs);
     this.#bytes = bytesPerMs === Infinity ? 0 : filled;

@@ -131,9 +131,9 @@ export class RegionSize implements Extent {
   }
 
   #setEstimate(estimate: Extent): void {
-    const wasEstimated = this.isEstimated;
+    const staysSmall = isSmall(this.#estimate) && isSmall(estimate);
     this.#estimate = estimate;
-    if (!wasEstimated && !this.isEstimated) return;
+    if (staysSmall || !this.#isSampled) return;
     this.#size = estimate;
     this.#state = "guess";
   }

@@ -148,7 +148,7 @@ for (const kind of ["leveldb", "memory"] as const) {
       await region.execute({ kind: CommandKind.CMD_DELETE_RANGE, key: b("k1"), endKey: b("k3") });
       await expect(2, 6);
       await region.execute({ kind: CommandKind.CMD_DELETE_RANGE, key: b("k3"), endKey: b("l") });
-      await expect(7, 21);
+      await expect(5, 15); // an estimate: more than `rangeRows`, and none in the sample
       await expect(0, 0);
     });
 

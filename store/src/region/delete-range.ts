@@ -67,6 +67,7 @@ export async function deleteRange(
   const isRowByRow = featureLevel < RANGE_TOMBSTONES_LEVEL || (before !== undefined && (await givesEvents()));
   await region.runExclusive(async () => {
     if (region.state === "destroyed") return;
+    const sampled = region.context.sample.keysIn([range]);
     // With the first batch, because a replay of this entry may find few rows.
     region.size.onRangeDeleted(range);
     if (isRowByRow) {
@@ -76,7 +77,8 @@ export async function deleteRange(
       // Both go into one batch: a replay of this entry finds no rows, and would not know that events are missing.
       region.changes.recordGap(region.revision + 1, userKeys);
       tombstones.add(range, region.revision);
-      region.load.wrote(1, key.length + endKey.length);
+      const keys = Math.max(Math.round(totalOf(sampled).keys), limits.rangeRows + 1);
+      region.load.wrote(keys, keys * (sampled[0]?.key ?? range.start).length);
       await overlay.flush();
     }
     region.isAheadOfRevision = true;

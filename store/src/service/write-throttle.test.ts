@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { Command, CommandKind } from "@rhea/proto";
+import { open, put, type Subject } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { StreamWriter } from "./stream-writer.js";
-import { WriteThrottle } from "./write-throttle.js";
+import { ByteBucket, WriteThrottle } from "./write-throttle.js";
 
 const MB = 1_000_000;
 
@@ -102,4 +103,29 @@ describe("the write throttle", () => {
     await time.advance(400);
     assert.deepEqual(heavy, { started: 1, rejected: 9 });
   });
+});
+
+describe("a store's write throttle", () => {
+  const causes: Record<string, (subject: Subject) => unknown> = {
+    "its engine has no headroom": ({ kv }) => (kv.headroomBytes = () => 0),
+    "unflushed writes pile up": (subject) => {
+      subject.kv.hold();
+      return put(subject, "a", "v".repeat(0.3 * MB));
+    },
+    "a region exceeds PD's limit": async (subject) => {
+      subject.engine.sizeChecker.limit = { bytes: 4_096, keys: 100 };
+      await put(subject, "a", "v".repeat(8_000));
+      await subject.env.time.advance(2_000);
+    },
+  };
+  for (const [name, cause] of Object.entries(causes)) {
+    it(`starts when ${name}`, async () => {
+      const subject = await open({ limits: { overlayBytes: MB } });
+      const admitsBurst = () =>
+        [MB, MB].every((bytes) => subject.engine.writeThrottle.admits(subject.internal, bytes, new ByteBucket()));
+      assert.equal(admitsBurst(), true);
+      await cause(subject);
+      assert.equal(admitsBurst(), false);
+    });
+  }
 });

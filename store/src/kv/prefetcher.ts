@@ -35,7 +35,7 @@ export class Prefetcher {
   readonly #loading = new Map<string, readonly string[]>();
   /** A read holds all its values in memory, so it takes at most one of these keys. */
   readonly #largeRows = new Set<string>();
-  /** Their sizes, oldest first. Without this, each use of a hot large row would read it twice. */
+  /** The sizes of the rows within {@link RECENT_BYTES}, oldest first. Without this, each use would read them twice. */
   readonly #recent = new Map<string, number>();
   #recentBytes = 0;
   #queuedKeys = 0;

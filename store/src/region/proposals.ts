@@ -208,17 +208,18 @@ export class ProposalQueue implements BatchTask {
       const node = region.requireNode();
       // The timestamp is good for this term only.
       node.apply({ data, context, lazyCommit, expectedTerm: node.term });
-      // The disk is read during the raft round, so that apply seldom holds up the region.
-      void prefetchForApply(
-        region.context,
-        pending.map(({ command }) => command),
-      );
     } catch (error) {
       this.settle(context);
       const refusal = RheaError.from(error);
       const response = refusal.code === "NOT_LEADER" ? notLeaderError(region) : refusal;
       for (const { id, sink } of pending) sink.error(id, response);
+      return;
     }
+    // The disk is read during the raft round, so that apply seldom holds up the region.
+    void prefetchForApply(
+      region.context,
+      pending.map(({ command }) => command),
+    );
   }
 
   /**

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { RheaError } from "@rhea/common";
 import { CommandKind, EXPIRY_INDEX_LEVEL } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import { decodeExpiryChunk } from "../format/expiry-index.js";
@@ -222,6 +223,23 @@ describe("the expiry index", () => {
     const rows = await settled(subject.env, shiftedRows(subject.internal, 7));
     const left = rows.map(({ key, value }) => [key, expiryOf(value) - subject.internal.time.timestamp]);
     assert.deepEqual([left, reads.values], [[["dt0", 5_010]], 2]);
+  });
+
+  it("is read again by a merge whose engine snapshot has expired @slow", async () => {
+    const stores = await new VirtualStores().begin("m");
+    await stores.put(2, "n", "v", { ttlMs: 60_000 });
+    const { overlay } = stores.replica(2, 2).context;
+    const pin = overlay.pin.bind(overlay);
+    let failures = 0;
+    const get = () => {
+      failures++;
+      throw new RheaError("SNAPSHOT_EXPIRED", "the disk is full");
+    };
+    overlay.pin = (ranges) => (failures < 2 ? { ...pin(ranges), get } : pin(ranges));
+    await stores.merge(1, 2);
+    await stores.time.advance(2_000);
+    assert.deepEqual([failures, stores.replica(1, 2).fault], [2, undefined]);
+    await stores.verify(1);
   });
 
   it("serves a new leader after a merge, and goes with the merged region @slow", async () => {

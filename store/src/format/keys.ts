@@ -159,3 +159,7 @@ export const positionOfChunkKey = (key: string): { step: number; key: string } =
   step: idAt(key, CHANGE_CHUNK.length + 8),
   key: key.slice(CHANGE_CHUNK.length + 16),
 });
+
+/** The engine ranges that hold a range of user keys. */
+export const rowRanges = ({ start, end }: KeyRange): KeyRange[] =>
+  USER_NAMESPACES.map((namespace) => namespaceRange(namespace, start, end));

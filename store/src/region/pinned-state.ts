@@ -8,6 +8,7 @@ import {
   applyStateKey,
   namespaceRange,
   regionKey,
+  rowRanges,
   sessionRange,
 } from "../format/keys.js";
 import type { MergeState } from "../format/merge-state.js";
@@ -65,16 +66,11 @@ export async function pinState({ context, regionId }: PinnedRegion): Promise<Pin
     const { descriptor, confState, recording, bond } = decodeRegionRecord(record);
     const applied = decodeApplyState(state);
     // Nothing was awaited, so both snapshots show the same state.
-    const snapshot = context.kv.snapshot(rangesOf(descriptor));
+    const snapshot = context.kv.snapshot([LOCAL_RANGE, ...rowRanges(descriptor)]);
     return { descriptor, confState, recording, bond, applied, sessions: sessionRange(regionId), snapshot };
   } finally {
     void records.close();
   }
-}
-
-/** The engine's keys that can belong to a region: its rows, and the store's own records. */
-function rangesOf({ start, end }: RegionDescriptor): KvRange[] {
-  return [LOCAL_RANGE, ...USER_NAMESPACES.map((namespace) => namespaceRange(namespace, start, end))];
 }
 
 /** Scans all replicated rows, by namespace and then by key. The caller should yield between slices. */

@@ -1,7 +1,7 @@
 /** Reads the rows that may have a TTL, in slices. Callers yield between slices. Everything throws CORRUPTION. */
 import { isInRange, type KeyRange } from "@rhea/common";
 import { SLICE_MS } from "../../base/time-slices.js";
-import { USER_NAMESPACES, namespaceRange } from "../../format/keys.js";
+import { rowRanges } from "../../format/keys.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
 import { inSlices, type KvEntry, type KvView } from "../../kv/engine.js";
 import type { Region } from "../region.js";
@@ -13,10 +13,6 @@ const MAX_POINT_READS = 16_384;
 
 /** Whether an engine key belongs to a range of user keys. */
 export const isRowIn = (key: string, { start, end }: KeyRange): boolean => isInRange(key.slice(1), start, end);
-
-/** The engine ranges that hold a range of user keys. */
-export const rowRanges = ({ start, end }: KeyRange): KeyRange[] =>
-  USER_NAMESPACES.map((namespace) => namespaceRange(namespace, start, end));
 
 /** Gives every row of the region that has a TTL, and possibly others. */
 export async function* expiringRows(region: Region, state: KvView): AsyncGenerator<KvEntry[]> {

@@ -29,7 +29,12 @@ const TIMEOUT_MS = 10_000;
 export async function absorb(target: Region, merge: MergeAttempt, entry: CommittedEntry): Promise<void> {
   const source = await frozenSource(target, merge);
   const shiftMs = target.time.timestamp - source.time.timestamp;
-  const rows = await shiftedRows(source, shiftMs);
+  const rows = await shiftedRows(source, shiftMs).catch((error: unknown) => {
+    // An engine that is short of disk space ends all of its snapshots. The source is frozen, and can be read again.
+    if (RheaError.from(error).code !== "SNAPSHOT_EXPIRED") throw error;
+    return sleep(target.context.env.scheduler, POLL_MS);
+  });
+  if (rows === undefined) return absorb(target, merge, entry);
   // A snapshot of the same frozen state may have begun to install meanwhile.
   while (!isReady(target, source, merge)) await frozenSource(target, merge);
   takeState(target, source, shiftMs, rows);

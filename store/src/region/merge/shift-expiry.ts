@@ -4,14 +4,14 @@
  * remaining TTL.
  */
 import { createYielder } from "../../base/time-slices.js";
-import { LOCKS } from "../../format/keys.js";
+import { LOCKS, rowRanges } from "../../format/keys.js";
 import { decodeLock, encodeLock } from "../../format/lock-record.js";
 import { encodeEnvelope, expiryGroupOf, expiryOf, revisionOf, valueIn } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
-import { expiringRows, rowRanges } from "../expiry/expiring-rows.js";
+import { expiringRows } from "../expiry/expiring-rows.js";
 import type { Region } from "../region.js";
 
-/** Returns the region's rows that have a TTL, with their expiry moved by `shiftMs`. Throws CORRUPTION. */
+/** Returns the rows that have a TTL, with their expiry moved by `shiftMs`. Throws CORRUPTION and SNAPSHOT_EXPIRED. */
 export async function shiftedRows(region: Region, shiftMs: number): Promise<KvEntry[]> {
   const { context, descriptor, expiries } = region;
   const shifted: KvEntry[] = [];

@@ -121,7 +121,7 @@ module.exports = {
       from: {
         path: "^[^/]+/src/",
         pathNot: [
-          "^store/src/env-node/(?:leveldb/(?:database|iterator)|stopped-store)\\.ts$",
+          "^store/src/env-node/(?:leveldb/(?:batch|database|iterator)|stopped-store)\\.ts$",
           "\\.test\\.ts$",
           "/testing/",
         ],

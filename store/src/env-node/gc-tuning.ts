@@ -60,7 +60,7 @@ function growingPercent(utilization: number, heapBytes: number): number {
  * Collects when the process has grown and is idle, and sooner than V8 would when it is busy. Keeps no process alive.
  */
 export function keepHeapSmall({ servesKeyspaces }: { readonly servesKeyspaces: boolean }): void {
-  // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it
+  // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's largest batches, which it
   // does not count.
   let percent = GROWING_PERCENT;
   setFlagsFromString(`--heap-growing-percent=${percent}`);

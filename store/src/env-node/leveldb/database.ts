@@ -11,12 +11,14 @@
  * the gets that overlapped the step before it.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ClassicLevel, type ChainedBatch, type DatabaseOptions } from "classic-level";
-import { asBuffer, fromLatin1, type RheaError } from "@rhea/common";
-import type { KvBatch, KvIterator, KvRange, KvView } from "../../kv/engine.js";
+import { ClassicLevel, type DatabaseOptions } from "classic-level";
+import { fromLatin1, type RheaError } from "@rhea/common";
+import type { KvIterator, KvRange, KvView } from "../../kv/engine.js";
+import { DatabaseBatch } from "./batch.js";
 import { openError, readError, writeError } from "./errors.js";
 import { LogTracker, prepareDirectory } from "./files.js";
 import { Iterators, type Level, type LevelSnapshot } from "./iterator.js";
+import { scratchKey } from "./scratch-key.js";
 
 export type Tuning = Pick<
   DatabaseOptions<Buffer, Buffer>,
@@ -30,33 +32,6 @@ export type Tuning = Pick<
 export type WriteHook = (before: KvView, commit: () => Promise<void>) => Promise<void>;
 
 const SWITCH_POLL_MS = 2;
-
-/** One buffer for each length of a short key. */
-const SCRATCH_KEYS = Array.from({ length: 64 }, (_, length) => Buffer.allocUnsafeSlow(length));
-
-/** Encodes a key into a buffer that the next call may overwrite. Only for LevelDB calls that do not keep the buffer. */
-function scratchKey(key: string): Buffer {
-  const bytes = SCRATCH_KEYS[key.length];
-  if (bytes === undefined) return fromLatin1(key);
-  for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i);
-  return bytes;
-}
-
-export class DatabaseBatch implements KvBatch {
-  readonly chained: ChainedBatch<Level, Buffer, Buffer>;
-
-  constructor(level: Level) {
-    this.chained = level.batch();
-  }
-
-  put(key: string, value: Uint8Array): void {
-    this.chained.put(scratchKey(key), asBuffer(value));
-  }
-
-  delete(key: string): void {
-    this.chained.del(scratchKey(key));
-  }
-}
 
 export class Database implements KvView {
   readonly directory: string;
@@ -146,7 +121,7 @@ export class Database implements KvView {
    */
   write(batch: DatabaseBatch, { sync, hook }: { readonly sync: boolean; readonly hook?: WriteHook }): Promise<void> {
     const commit = async (): Promise<void> => {
-      await batch.chained.write({ sync });
+      await batch.commit(sync);
       if (sync) await this.#logs.afterWrite();
     };
     return this.#enqueue("write a batch", async () => {

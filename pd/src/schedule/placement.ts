@@ -42,10 +42,15 @@ export function placementRefusal(store: StoreView, context: ScheduleContext): st
   if (isStalled(store)) return "busy";
   if (stats.drainingLeaders) return "shutting down";
   if (isFull(stats.capacity, stats.available)) return `full (${mebibytes(stats.available)} free)`;
-  const snapshots = stats.receivingSnapCount + stats.applyingSnapCount;
+  const snapshots = incomingSnapshots(store);
   if (snapshots >= SNAPSHOT_LIMIT) return `${snapshots} snapshots in progress`;
   const { incoming } = context.influence(store.storeId);
   return incoming >= INCOMING_LIMIT ? `${incoming} peers being added` : undefined;
+}
+
+/** The snapshots that a store was receiving or applying at its last heartbeat. */
+export function incomingSnapshots(store: StoreView | undefined): number {
+  return store?.stats === undefined ? 0 : store.stats.receivingSnapCount + store.stats.applyingSnapCount;
 }
 
 /** Whether balancing may transfer leaders to the store. */

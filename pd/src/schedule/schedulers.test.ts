@@ -45,6 +45,19 @@ describe("balance-leaders", () => {
     assert.match(reasons[1]!, /store 1 leads 2 regions, store 3 0: region 3 .* to store 3, transfer 2 of a chain of 2/);
   });
 
+  it("gives a store no leaders until it has taken in its snapshots", () => {
+    const transfers = [{ receivingSnapCount: 1 }, { applyingSnapCount: 1 }, { sendingSnapCount: 1 }].map((stats) => {
+      const cluster = sampleCluster(1);
+      addSampleStore(cluster, 2, { stats });
+      withRegions(
+        cluster,
+        Array.from({ length: 4 }, () => [1, 2]),
+      );
+      return proposeBalance(balanceLeadersScheduler, sampleContext(cluster), 4).length;
+    });
+    assert.deepEqual(transfers, [0, 0, 2]);
+  });
+
   it("ends as even as any choice of leaders, even one transfer at a time @slow", () => {
     const voters = fc.shuffledSubarray([1, 2, 3, 4, 5, 6], { minLength: 1, maxLength: 3 });
     fc.assert(

@@ -1,12 +1,13 @@
 /**
  * Balances leader counts until no store can transfer a leader, directly or through a chain, to a store with two fewer.
  * It converges, because every transfer reduces the sum of the squared counts, or shortens the shortest chain that does.
+ * A store gets no leader while it takes in snapshots, because that work would delay the region's calls.
  */
 import { describeRegion, keyspaceOf, type RegionPeer, type RegionView } from "../../cluster/index.js";
 import { leaderRefusal, PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import { addTo, isSchedulable, leaderCount, scattering, transferStep } from "../balance-filters.js";
-import { acceptsLeaders } from "../placement.js";
+import { acceptsLeaders, incomingSnapshots } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 
 /** The smallest difference at which a move cannot cause a move back. */
@@ -70,6 +71,7 @@ function mayTransfer(
     scope.mayMove(region) &&
     isSchedulable(region, scope.kind, context) &&
     leaderRefusal(region, successor, context.view, context.nowMs) === undefined &&
+    incomingSnapshots(context.view.stores.get(successor.storeId)) === 0 &&
     loads.allows("lead", region, region.leaderStoreId, successor.storeId) &&
     !isScattering(region)
   );

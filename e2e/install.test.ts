@@ -13,6 +13,7 @@ import { freeAddresses } from "./harness/hand-cluster.js";
 import { launch } from "./harness/process.js";
 import { inClone } from "./harness/page.js";
 import { prebuiltRelease } from "./harness/release.js";
+import { checkS3Client } from "./harness/s3-client.js";
 
 const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
 const TARBALL = `rhea-${version}.tgz`;
@@ -49,6 +50,7 @@ describe("the package rhea serves a put when it is installed from", function () 
     for (const name of ["rhea", "rheactl", "kubectl-rhea", "rhea-store", "rhea-pd", "rhea-gateway"])
       assert.equal(command(name, "--version"), `${version}\n`, name);
     assert.match(readFileSync(`${folder}/node_modules/rhea/dist/THIRD_PARTY_NOTICES`, "utf8"), /^@grpc\/grpc-js /m);
+    await checkS3Client(`${bin}/rheactl`);
     writeFileSync(`${folder}/main.ts`, commonJsProgram("rhea", "rhea"));
     exec(folder, process.execPath, ...COMMONJS_COMPILER, "--skipDefaultLibCheck", "main.ts");
 

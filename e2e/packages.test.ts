@@ -10,6 +10,7 @@ import { checkDashboard } from "./harness/dashboard.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
 import { prebuiltRelease } from "./harness/release.js";
+import { checkS3Client } from "./harness/s3-client.js";
 
 const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
 const NO_REGISTRY = /code (?:ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ENETUNREACH|ETIMEDOUT|ENOTCACHED|FETCH_ERROR)/;
@@ -107,6 +108,7 @@ describe("npm run packages", function () {
     assert.match(rheactl("--pd", "127.0.0.1:1", "--timeout", "100", "get", "a"), /^error DEADLINE_EXCEEDED: /);
     assert.match(rheactl("offline", "log", "verify", "nowhere"), /^error (?!INTERNAL)\w+: .*nowhere/);
     assert.match(rheactl("offline", "procedures", "../embedded/move.mjs"), /^move +1 /m);
+    await checkS3Client(at("rheactl/node_modules/.bin/rheactl"), program);
   }
 
   it("writes tarballs that work alone on Node 20, 22 and 24, with their types (skipped if no registry answers) @long", async function () {

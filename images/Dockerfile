@@ -18,7 +18,7 @@ RUN npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
  && find . -type d \( -name src -o -name testing \) -not -path '*/node_modules/*' -prune -exec rm -rf {} + \
  && find . -type f \( -name '*.ts' -o -name '*.map' -o -name '*.md' -o -name '*.tsbuildinfo' -o -name '*.test.js' \) -delete \
  && find node_modules/classic-level/prebuilds -mindepth 1 -maxdepth 1 -not -name "linux-$(node -p process.arch)" -exec rm -rf {} + \
- && rm -rf node_modules/classic-level/deps
+ && rm -rf node_modules/classic-level/deps node_modules/@*/*/dist-es
 RUN mkdir -p /out/bin /out/data/rhea /out/data/rhea-log \
  && for program in store:rhea-store pd:rhea-pd gateway:rhea-gateway operator:rhea-operator cli:rheactl; do \
       main="/opt/rhea/${program%%:*}/dist/bin/${program#*:}.js"; test -f "$main" || exit 1; \

@@ -9,6 +9,7 @@ const KEPT = /\.(?:js|cjs|mjs|json|node)$|^(?:licen[cs]e|notice|copying|copyrigh
 const TOP_FOLDERS_LEFT_OUT = new Set([
   ...["test", "tests", "__tests__", "doc", "docs", "example", "examples", "benchmark", "benchmarks", "coverage"],
   ...["deps", "binding", ".github"],
+  "dist-es", // the AWS SDK's build for bundlers
 ]);
 /**
  * Builds of a package for other environments than Node, and files that Node never loads: by package, path prefixes.

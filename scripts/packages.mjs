@@ -124,8 +124,9 @@ function rheactlFiles() {
   return new Map([
     ["package.json", json({ name, version, description, license, type, engines, bin, exports: {}, dependencies })],
     [bin.rheactl, Buffer.from('#!/usr/bin/env node\nimport "../cli/dist/bin/rheactl.js";\n')],
-    // The bundle finds the dashboard's page by a relative path.
+    // The bundle finds the AWS SDK and the dashboard's page by relative paths.
     ["cli/dist/bin/rheactl.js", read("cli/dist/bin/rheactl.js")],
+    ["backup/dist/env-node/s3/sdk.js", read("backup/dist/env-node/s3/sdk.js")],
     [WEB_OUTPUTS.script, read(WEB_OUTPUTS.script)],
     [WEB_OUTPUTS.style, read(WEB_OUTPUTS.style)],
     ["THIRD_PARTY_NOTICES", read("dist/THIRD_PARTY_NOTICES")],

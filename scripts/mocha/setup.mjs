@@ -11,6 +11,7 @@ if (given !== undefined && !/^\d{1,15}$/.test(given)) {
 const seed = given === undefined ? randomInt(1_000_000_000) : Number(given);
 
 process.env.RHEA_TEST_SEED = String(seed); // for the reporter
+process.env.AWS_EC2_METADATA_DISABLED = "true"; // no test may reach a cloud's metadata service
 fc.configureGlobal({ seed: seed % 2 ** 31 });
 
 export const mochaHooks = {

@@ -1,26 +1,30 @@
-/** AWS credentials from environment variables: explicit keys, else a web identity, else a container endpoint. */
+/**
+ * Chooses among the SDK's credential providers: explicit keys, else a web identity, else a container endpoint. The
+ * SDK's default chain would go on to instance metadata, and give a pod without credentials the role of its node.
+ *
+ * Each refresh makes a new provider, because a provider caches refusals and does not trim a token file. The S3 client
+ * caches the credentials until five minutes before they expire.
+ */
+import { setTimeout } from "node:timers/promises";
 import { RheaError } from "@rhea/common";
 import { readTextFile } from "@rhea/common/env-node";
-import { proxyAgentFor, send, type HttpOptions, type HttpResponse } from "./http.js";
-import { parseFailure } from "./response-errors.js";
+import { clientConfig } from "./client-config.js";
+import { IDLE_TIMEOUT_MS, type HttpOptions } from "./http.js";
+import { loadSdk } from "./load-sdk.js";
+import { isTransientStatus, parseFailure } from "./response-errors.js";
+import { RetryableRefusal } from "./retries.js";
 import { parseHttpUrl, stsUrl, variable, type S3Settings, type Variables } from "./settings.js";
-import { child, childText, parseXml } from "./xml.js";
 
 interface Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string;
-}
-
-interface TemporaryCredentials {
-  readonly credentials: Credentials;
-  readonly expiresAtMs: number;
+  readonly expiration?: Date;
 }
 
 type Options = HttpOptions & Pick<S3Settings, "s3Proxy">;
-type CredentialsSource = () => Promise<TemporaryCredentials>;
+type CredentialsSource = () => Promise<Credentials>;
 
-const REFRESH_MARGIN_MS = 5 * 60_000;
 const CONTAINER_URI = "AWS_CONTAINER_CREDENTIALS_FULL_URI";
 /** Loopback, and the credential agents of ECS and EKS Pod Identity. */
 const PLAIN_HTTP_HOSTS = /^(localhost|127(\.\d+){3}|\[::1\]|169\.254\.170\.23?|\[fd00:ec2::23\])$/;
@@ -39,21 +43,36 @@ function variablePair(env: Variables, first: string, second: string): [string, s
   throw new RheaError("INVALID_CONFIG", `${set} is set, but ${unset} is not: set both`);
 }
 
-function requireSuccess(response: HttpResponse, source: string): void {
-  if (response.status === 200) return;
-  const { isTransient, summary } = parseFailure(response);
-  throw new RheaError(isTransient ? "UNAVAILABLE" : "PERMISSION_DENIED", `${source} gave no credentials (${summary})`);
+/** Quotes neither the response nor the parser's message, which could contain a secret. */
+function malformed(source: string): RheaError {
+  return new RheaError("INVALID_CONFIG", `the response of ${source} lacks the keys, the token or the expiration`);
 }
 
-function readCredentials(node: unknown, tokenField: string, source: string): TemporaryCredentials {
-  const credentials = {
-    accessKeyId: childText(node, "AccessKeyId").trim(),
-    secretAccessKey: childText(node, "SecretAccessKey").trim(),
-    sessionToken: childText(node, tokenField).trim(),
-  };
-  const expiresAtMs = Date.parse(childText(node, "Expiration").trim());
-  if (!Object.values(credentials).includes("") && !Number.isNaN(expiresAtMs)) return { credentials, expiresAtMs };
-  throw new RheaError("INVALID_CONFIG", `the response of ${source} lacks the keys, the token or the expiration`);
+function stsError(thrown: unknown, source: string): RheaError {
+  if (thrown instanceof RheaError) return thrown;
+  const failure = parseFailure(thrown);
+  if (failure === undefined || failure.status < 300) return malformed(source);
+  const message = `${source} gave no credentials (${failure.summary})`;
+  // STS also answers this when it could not fetch the identity provider's keys in time.
+  if (failure.code === "InvalidIdentityToken") return new RetryableRefusal("PERMISSION_DENIED", message);
+  return new RheaError(failure.isTransient ? "UNAVAILABLE" : "PERMISSION_DENIED", message);
+}
+
+/** The SDK reports the cause only in its message. */
+function containerError(thrown: unknown, source: string): RheaError {
+  const { message } = RheaError.from(thrown);
+  if (thrown instanceof SyntaxError || /required format|RFC-?3339/.test(message)) return malformed(source);
+  const status = /status: (\d+)/.exec(message)?.[1];
+  const isRefused = status !== undefined && !isTransientStatus(Number(status));
+  const code = isRefused ? "PERMISSION_DENIED" : message.includes("certificate") ? "INVALID_CONFIG" : "UNAVAILABLE";
+  return new RheaError(code, `${source} gave no credentials (${message})`);
+}
+
+/** The container provider takes no signal, and its timeout does not cover the response's body. */
+async function within<T>(timeoutMs: number, signal: AbortSignal | undefined, result: Promise<T>): Promise<T> {
+  const first = await Promise.race([result, setTimeout(timeoutMs, undefined, { signal, ref: false })]);
+  if (first === undefined) throw new RheaError("UNAVAILABLE", `stalled for ${timeoutMs} ms`);
+  return first;
 }
 
 function webIdentitySource(env: Variables, region: string, options: Options): CredentialsSource | undefined {
@@ -61,22 +80,19 @@ function webIdentitySource(env: Variables, region: string, options: Options): Cr
   if (identity === undefined) return undefined;
   const [role, tokenFile] = identity;
   const url = stsUrl(env, region);
-  const agent = proxyAgentFor(url, { ...options, env });
+  const config = clientConfig(url, { ...options, env });
   const source = `STS at ${url.origin} for role ${role}`;
   return async () => {
-    const body = new URLSearchParams({
-      Action: "AssumeRoleWithWebIdentity",
-      Version: "2011-06-15",
-      RoleArn: role,
-      RoleSessionName: variable(env, "AWS_ROLE_SESSION_NAME") ?? "rhea-backup",
+    const provider = (await loadSdk()).fromWebToken({
+      roleArn: role,
+      roleSessionName: variable(env, "AWS_ROLE_SESSION_NAME") ?? "rhea-backup",
       // Read each time, because the kubelet rotates the token.
-      WebIdentityToken: readTextFile(tokenFile).trim(),
-    }).toString();
-    const headers = { "content-type": "application/x-www-form-urlencoded" };
-    const response = await send({ method: "POST", url, headers, body, agent }, options);
-    requireSuccess(response, source);
-    const path = ["AssumeRoleWithWebIdentityResponse", "AssumeRoleWithWebIdentityResult", "Credentials"];
-    return readCredentials(child(parseXml(response.body), ...path), "SessionToken", source);
+      webIdentityToken: readTextFile(tokenFile).trim(),
+      clientConfig: config,
+    });
+    const credentials = await provider().catch((thrown: unknown) => Promise.reject(stsError(thrown, source)));
+    if (credentials.expiration === undefined) throw malformed(source);
+    return credentials;
   };
 }
 
@@ -94,32 +110,30 @@ function containerSource(env: Variables, options: HttpOptions): CredentialsSourc
   return async () => {
     const file = variable(env, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
     const token = file === undefined ? variable(env, "AWS_CONTAINER_AUTHORIZATION_TOKEN") : readTextFile(file).trim();
-    const headers =
-      token === undefined ? {} : { authorization: headerValue(token, "the container authorization token") };
-    const response = await send({ method: "GET", url, headers }, options);
-    requireSuccess(response, source);
-    let document: unknown;
-    try {
-      document = JSON.parse(response.body.toString());
-    } catch {
-      // The parser's message could quote a secret.
-      throw new RheaError("INVALID_CONFIG", `the response of ${source} is not JSON`);
-    }
-    return readCredentials(document, "Token", source);
+    const { signal, idleTimeoutMs: timeout = IDLE_TIMEOUT_MS } = options;
+    // Empty strings keep the SDK from falling back to the process's variables.
+    const provider = (await loadSdk()).fromHttp({
+      awsContainerCredentialsFullUri: url.href,
+      awsContainerCredentialsRelativeUri: "",
+      awsContainerAuthorizationToken: headerValue(token ?? "", "the container authorization token"),
+      awsContainerAuthorizationTokenFile: "",
+      maxRetries: 0,
+      timeout,
+    });
+    return within(timeout, signal, provider()).catch((thrown: unknown) =>
+      Promise.reject(containerError(thrown, source)),
+    );
   };
 }
 
-/** Concurrent callers share one refresh. If it fails, the old credentials are used until they expire. */
-function cached(source: CredentialsSource): () => Promise<Credentials> {
-  let current: TemporaryCredentials | undefined;
-  let refresh: Promise<TemporaryCredentials> | undefined;
+/** If a refresh fails, the previous credentials are used until they expire. */
+function withFallback(source: CredentialsSource): CredentialsSource {
+  let previous: Credentials | undefined;
   return async () => {
-    if (current && Date.now() < current.expiresAtMs - REFRESH_MARGIN_MS) return current.credentials;
     try {
-      current = await (refresh ??= source().finally(() => (refresh = undefined)));
-      return current.credentials;
+      return (previous = await source());
     } catch (error) {
-      if (current && Date.now() < current.expiresAtMs) return current.credentials;
+      if (previous?.expiration && Date.now() < previous.expiration.getTime()) return previous;
       throw error;
     }
   };
@@ -140,7 +154,7 @@ export function credentialsProvider(env: Variables, region: string, options: Opt
     return async () => credentials;
   }
   const source = webIdentitySource(env, region, options) ?? containerSource(env, options);
-  if (source) return cached(source);
+  if (source) return withFallback(source);
   throw new RheaError(
     "INVALID_CONFIG",
     `no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE, or ${CONTAINER_URI}; AWS profiles and instance metadata are not used`,

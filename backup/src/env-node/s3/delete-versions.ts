@@ -1,29 +1,39 @@
+import type { HeadObjectOutput, S3 } from "@aws-sdk/client-s3";
 import { RheaError } from "@rhea/common";
-import { parseFailure, s3Error } from "./response-errors.js";
-import { uriEncode, type Sender } from "./signed-sender.js";
-import { childText } from "./xml.js";
+import { finalFailure } from "./response-errors.js";
+
+export interface ObjectAddress {
+  readonly Bucket: string;
+  readonly Key: string;
+}
+
+function checkUnlocked({ ObjectLockLegalHoldStatus: hold, ObjectLockRetainUntilDate: until }: HeadObjectOutput): void {
+  if (hold === "ON") throw new RheaError("OPERATION_REFUSED", "the object is under a legal hold");
+  if (until !== undefined && until.getTime() > Date.now())
+    throw new RheaError("OPERATION_REFUSED", `the object is locked until ${until.toISOString()}`);
+}
 
 /**
  * Deletes an object's versions, newest first: in a versioned bucket, a plain DeleteObject only adds a delete marker.
- * Versions behind somebody else's delete marker stay. Returns false if the bucket does not allow deleting versions.
+ * Versions behind somebody else's delete marker stay. Unless the result is "deleted", the object is still there.
  * Throws OPERATION_REFUSED for a locked version, which thus stays visible until a later call can delete it.
  */
-export async function deleteVersions(request: Sender, path: string, region: string): Promise<boolean> {
-  const attempt = async (method: string, query = "") => {
-    const response = await request(method, path + query);
-    if (parseFailure(response).isTransient) throw s3Error(response, region, "s3:DeleteObjectVersion");
-    return response;
-  };
+export async function deleteVersions(s3: S3, object: ObjectAddress): Promise<"deleted" | "denied" | "unversioned"> {
   for (let previous = ""; ;) {
-    const { status, headers } = await attempt("HEAD");
-    if (status !== 200) return status === 404;
-    const lockedUntil = childText(headers, "x-amz-object-lock-retain-until-date");
-    if (Date.parse(lockedUntil) > Date.now())
-      throw new RheaError("OPERATION_REFUSED", `the object is locked until ${lockedUntil}`);
+    const head = await s3.headObject(object).catch(finalFailure);
+    if ("status" in head) return head.status === 404 ? "deleted" : "denied";
+    checkUnlocked(head);
     // An object from before versioning was enabled has the version "null".
-    const version = childText(headers, "x-amz-version-id") || "null";
-    if (version === previous || (await attempt("DELETE", `?versionId=${uriEncode(version)}`)).status >= 300)
-      return false;
+    const version = head.VersionId ?? "null";
+    if (version === previous) return "denied";
+    const result = await s3.deleteObject({ ...object, VersionId: version }).catch(finalFailure);
+    if ("status" in result) {
+      // HeadObject omits locks that the credentials may not read, but the refusal may name them.
+      if (/protected by object lock|WORM protected/i.test(result.summary))
+        throw new RheaError("OPERATION_REFUSED", `the object is locked (${result.summary})`);
+      // Cloudflare R2 has no versions, yet names one in its response to an upload.
+      return head.VersionId === undefined || result.status === 501 ? "unversioned" : "denied";
+    }
     previous = version;
   }
 }

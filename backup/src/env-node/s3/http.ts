@@ -1,12 +1,14 @@
 /**
- * HTTP requests and their retries. Not `fetch`, which cannot tell a stalled upload from a slow one. Redirects are not
- * followed.
+ * The SDK's request handler. The default handler has no proxy support, and writes a body in one piece, so that its
+ * socket timeout cannot tell a slow TLS upload from a stalled one. Redirects are not followed.
  */
-import { request as httpRequest, type IncomingHttpHeaders } from "node:http";
+import { request as httpRequest, type ClientRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
-import { setTimeout } from "node:timers/promises";
+import { Readable } from "node:stream";
+import type { HttpRequest } from "@smithy/core/protocols";
 import { RheaError } from "@rhea/common";
 import { systemErrorCode } from "../system-error.js";
+import { loadSdk } from "./load-sdk.js";
 import { chooseProxy } from "./proxy-settings.js";
 import { ProxyAgent, proxyRefusal } from "./proxy.js";
 import type { S3Settings } from "./settings.js";
@@ -16,36 +18,18 @@ export interface HttpOptions {
   readonly signal?: AbortSignal | undefined;
   /** An attempt fails when no byte has moved for this long. Defaults to 20,000. */
   readonly idleTimeoutMs?: number;
-  /** The longest wait before the first retry; it doubles with each further one. Defaults to 100. */
-  readonly backoffMs?: number;
 }
 
-interface HttpRequest {
-  readonly method: string;
-  readonly url: URL;
+export interface BufferedResponse {
+  readonly statusCode: number;
   readonly headers: Record<string, string>;
-  readonly body?: Uint8Array | string | undefined;
-  /** From {@link proxyAgentFor}. Without it, the connection is direct. */
-  readonly agent?: ProxyAgent | undefined;
+  readonly body: Readable;
+  /** The whole body, which stays readable after the SDK has consumed `body`. */
+  readonly bytes: Buffer;
 }
 
-export interface HttpResponse {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Buffer;
-}
-
-const IDLE_TIMEOUT_MS = 20_000;
-const MAX_ATTEMPTS = 8;
-/** No retry starts later than this after the first failure. */
-const RETRY_WINDOW_MS = 30_000;
-
-/** Undefined if `target` is reached without a proxy. Throws INVALID_CONFIG. */
-export function proxyAgentFor(target: URL, options: HttpOptions & S3Settings): ProxyAgent | undefined {
-  const { signal, idleTimeoutMs: timeout = IDLE_TIMEOUT_MS } = options;
-  const proxy = chooseProxy(target, options);
-  return proxy && new ProxyAgent(proxy, target, { signal, timeout });
-}
+export const IDLE_TIMEOUT_MS = 20_000;
+const UPLOAD_CHUNK_BYTES = 64 * 1024;
 
 function connectionError(url: URL, proxy: URL | undefined, cause: unknown): RheaError {
   if (cause instanceof RheaError) return cause;
@@ -65,53 +49,53 @@ function connectionError(url: URL, proxy: URL | undefined, cause: unknown): Rhea
   return new RheaError("UNAVAILABLE", `the connection to ${origin} failed: ${reason}`, { cause });
 }
 
-/** One attempt. Resolves once the whole response has arrived, whatever its status. */
-export function send(
-  { method, url, headers, body, agent }: HttpRequest,
-  { signal, idleTimeoutMs = IDLE_TIMEOUT_MS }: HttpOptions,
-): Promise<HttpResponse> {
+/** Over TLS, only a completed write resets the socket's idle timer. */
+function* uploadChunks(body: Uint8Array | string): Generator<Uint8Array> {
+  const bytes = typeof body === "string" ? Buffer.from(body) : body;
+  for (let at = 0; at < bytes.length; at += UPLOAD_CHUNK_BYTES) yield bytes.subarray(at, at + UPLOAD_CHUNK_BYTES);
+}
+
+/** Resolves once the whole response has arrived, whatever its status. */
+function exchange(request: ClientRequest, body: Uint8Array | string = ""): Promise<BufferedResponse> {
   return new Promise((resolve, reject) => {
-    const fail = (cause: unknown) => reject(connectionError(url, agent?.proxy, cause));
-    const open = url.protocol === "https:" ? httpsRequest : httpRequest;
-    const options = { method, headers, signal, timeout: idleTimeoutMs };
-    const request = agent?.request(url, options) ?? open(url, options);
+    request.on("error", reject);
     request.on("response", (response) => {
-      if (agent && response.statusCode === 407) fail(proxyRefusal(agent.proxy, url, 407));
       const chunks: Buffer[] = [];
-      response.on("error", fail);
+      response.on("error", reject);
       response.on("data", (chunk: Buffer) => chunks.push(chunk));
       response.on("end", () => {
-        resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(chunks) });
+        const bytes = Buffer.concat(chunks);
+        const headers = Object.fromEntries(Object.entries(response.headers).map(([key, text]) => [key, String(text)]));
+        resolve({ statusCode: response.statusCode ?? 0, headers, bytes, body: Readable.from(bytes) });
         // A server may refuse an upload without reading it.
         if (!request.writableFinished) request.destroy();
       });
     });
-    request.on("error", fail);
-    request.on("timeout", () => request.destroy(new Error(`stalled for ${idleTimeoutMs} ms`)));
-    request.end(body);
+    Readable.from(uploadChunks(body)).pipe(request);
   });
 }
 
-/** Repeats `attempt` after retryable errors, with exponential backoff and jitter. `action` completes "cannot ...". */
-export async function withRetries<T>(
-  action: string,
-  { signal, backoffMs = 100 }: HttpOptions,
-  attempt: () => Promise<T>,
-): Promise<T> {
-  let deadline: number | undefined;
-  for (let attempts = 1; ; attempts++) {
-    try {
-      signal?.throwIfAborted();
-      if (attempts > 1) await setTimeout(backoffMs * 2 ** (attempts - 2) * (1 - Math.random() / 2), null, { signal });
-      return await attempt();
-    } catch (cause) {
-      if (signal?.aborted) throw new RheaError("CANCELLED", `cannot ${action}: cancelled`, { cause });
-      const { code, message, retryable } = RheaError.from(cause);
-      deadline ??= performance.now() + RETRY_WINDOW_MS;
-      if (retryable && attempts < MAX_ATTEMPTS && performance.now() < deadline) continue;
-      throw new RheaError(code, `cannot ${action}${retryable ? ` after ${attempts} attempts` : ""}: ${message}`, {
-        cause,
+/** Sends every request to the origin of `target`. Throws INVALID_CONFIG for invalid proxy settings. */
+export function requestHandler(
+  target: URL,
+  options: HttpOptions & S3Settings,
+): { handle(request: HttpRequest): Promise<{ response: BufferedResponse }> } {
+  const { signal, idleTimeoutMs: timeout = IDLE_TIMEOUT_MS } = options;
+  const proxy = chooseProxy(target, options);
+  const agent = proxy && new ProxyAgent(proxy, target, { signal, timeout });
+  const open = target.protocol === "https:" ? httpsRequest : httpRequest;
+  return {
+    async handle({ method, path, query, headers, body }) {
+      const url = new URL(target.origin + path);
+      url.search = (await loadSdk()).buildQueryString(query);
+      const settings = { method, headers, signal, timeout };
+      const request = agent?.request(url, settings) ?? open(url, settings);
+      request.on("timeout", () => request.destroy(new Error(`stalled for ${timeout} ms`)));
+      const response = await exchange(request, body as Uint8Array | string | undefined).catch((cause: unknown) => {
+        throw connectionError(url, proxy, cause);
       });
-    }
-  }
+      if (proxy && response.statusCode === 407) throw proxyRefusal(proxy, url, 407);
+      return { response };
+    },
+  };
 }

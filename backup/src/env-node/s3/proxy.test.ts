@@ -50,11 +50,11 @@ describe("S3 through a proxy", () => {
 
   it("asks STS through the proxy, but not the container's credentials agent", async () => {
     writeFileSync(at("token"), "token");
-    const url = `http://127.0.0.1:${await listen(createServer(reply(403, "direct")))}`;
+    const url = `http://127.0.0.1:${await listen(createServer(reply(401)))}`;
     const role = { AWS_ROLE_ARN: "role", AWS_WEB_IDENTITY_TOKEN_FILE: at("token"), AWS_ENDPOINT_URL_STS: url };
     const proxy = () => createServer(reply(403, "proxied"));
     await assert.rejects(getThrough(proxy(), "http", { env: role }), /STS.*proxied/);
-    await assert.rejects(getThrough(proxy(), "http", { env: { AWS_CONTAINER_CREDENTIALS_FULL_URI: url } }), /direct/);
+    await assert.rejects(getThrough(proxy(), "http", { env: { AWS_CONTAINER_CREDENTIALS_FULL_URI: url } }), /: 401/);
   });
 
   it("authenticates, reuses its tunnel and checks the server's name (needs openssl) @slow", async function () {
@@ -85,9 +85,10 @@ describe("S3 through a proxy", () => {
         await open("https://other.test").get("a").catch(({ code }) => console.log(code));
       }`;
     const flags = ["--conditions=rhea-source", "--import=tsx", "--input-type=module", "-e", script];
-    const { stdout } = await promisify(execFile)(process.execPath, flags, {
-      env: { ...env, NODE_EXTRA_CA_CERTS: at("cert") },
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, flags, {
+      env: { ...env, AWS_EC2_METADATA_DISABLED: "true", NODE_EXTRA_CA_CERTS: at("cert") },
     });
+    assert.doesNotMatch(stderr, /AWS|aws-sdk|smithy/);
     assert.equal(stdout, "s3.test s3.test\nINVALID_CONFIG\n".repeat(2));
     assert.deepEqual(
       tunnels,

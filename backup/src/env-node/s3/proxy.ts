@@ -36,21 +36,21 @@ export function proxyRefusal(proxy: URL, target: URL, status: number): RheaError
 
 /** The connections to one server through one proxy. Tunnels are kept open between requests. */
 export class ProxyAgent extends Agent {
-  readonly proxy: URL;
+  readonly #proxy: URL;
   readonly #target: URL;
   readonly #limits: Pick<Options, "signal" | "timeout">;
 
   /** `limits` apply while a tunnel is being opened. */
   constructor(proxy: URL, target: URL, limits: Pick<Options, "signal" | "timeout">) {
     super({ keepAlive: true, timeout: limits.timeout });
-    this.proxy = proxy;
+    this.#proxy = proxy;
     this.#target = target;
     this.#limits = limits;
   }
 
   request(url: URL, options: Options): ClientRequest {
     if (url.protocol === "https:") return httpsRequest(url, { ...options, agent: this });
-    return requestToProxy(this.proxy, { ...options, path: url.href, headers: { ...options.headers, host: url.host } });
+    return requestToProxy(this.#proxy, { ...options, path: url.href, headers: { ...options.headers, host: url.host } });
   }
 
   override createConnection(_options: RequestOptions, done: (error: Error | null, socket: Duplex) => void): undefined {
@@ -59,7 +59,7 @@ export class ProxyAgent extends Agent {
     const host = `${target.hostname}:${portOf(target)}`;
     // Node's types demand a socket even with an error.
     const fail = done as (error: Error) => void;
-    const request = requestToProxy(this.proxy, { ...this.#limits, method: "CONNECT", path: host, headers: { host } });
+    const request = requestToProxy(this.#proxy, { ...this.#limits, method: "CONNECT", path: host, headers: { host } });
     request.on("error", fail);
     request.on("timeout", () => request.destroy(new Error(`stalled for ${timeout} ms`)));
     request.on("connect", ({ statusCode = 0 }, socket) => {
@@ -69,7 +69,7 @@ export class ProxyAgent extends Agent {
         return;
       }
       socket.destroy();
-      fail(proxyRefusal(this.proxy, target, statusCode));
+      fail(proxyRefusal(this.#proxy, target, statusCode));
     });
     request.end();
   }

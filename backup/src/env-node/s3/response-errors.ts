@@ -1,7 +1,6 @@
-/** Turns error responses into errors that name the cause. The error's code decides whether the request is retried. */
+/** Turns the SDK's errors into errors that name the cause. The error's code decides whether the request is retried. */
 import { RheaError, type ErrorCode } from "@rhea/common";
-import type { HttpResponse } from "./http.js";
-import { child, childText, parseXml } from "./xml.js";
+import type { BufferedResponse } from "./http.js";
 
 /** S3's limit on the age of a signature. */
 const MAX_SKEW_MS = 15 * 60_000;
@@ -23,7 +22,16 @@ const KNOWN = new Map<string, [ErrorCode, string]>([
   ["ExpiredToken", ["PERMISSION_DENIED", "the credentials have expired: renew them"]],
 ]);
 
+/** What the SDK adds to an error that a response caused. */
+interface ResponseError extends Error {
+  readonly $response?: BufferedResponse;
+  readonly Code?: string;
+  readonly Region?: string;
+}
+
 interface Failure {
+  readonly status: number;
+  readonly response: BufferedResponse;
   /** The service's error code, or empty. */
   readonly code: string;
   /** The bucket's region, or empty. */
@@ -34,32 +42,48 @@ interface Failure {
   readonly isTransient: boolean;
 }
 
-export function parseFailure({ status, headers, body }: HttpResponse): Failure {
-  const document = parseXml(body);
-  const error = child(document, "Error") ?? child(document, "ErrorResponse", "Error");
-  const code = childText(error, "Code");
-  const detail = code === "" ? body.toString("utf8", 0, 120) : `${code}: ${childText(error, "Message")}`;
+export function isTransientStatus(status: number): boolean {
+  return status === 408 || status === 429 || (status >= 500 && status !== 501);
+}
+
+/** Undefined if the call failed without a response. */
+export function parseFailure(thrown: unknown): Failure | undefined {
+  const { $response: response, Code: code = "", Region: region = "", message } = thrown as ResponseError;
+  if (response === undefined) return undefined;
+  const { statusCode: status, headers, bytes } = response;
+  const detail = code === "" ? bytes.toString("utf8", 0, 120) : `${code}: ${message}`;
   const isThrottled = status === 429 || THROTTLED.includes(code);
   return {
     code,
-    region: childText(headers, "x-amz-bucket-region") || childText(error, "Region"),
+    status,
+    response,
+    region: headers["x-amz-bucket-region"] ?? region,
     summary: `HTTP ${status} ${detail.replace(/[\s\p{Cc}]+/gu, " ").slice(0, 500)}`.trim(),
     isThrottled,
-    isTransient: isThrottled || status === 408 || (status >= 500 && status !== 501) || TRANSIENT.includes(code),
+    isTransient: isThrottled || isTransientStatus(status) || TRANSIENT.includes(code),
   };
 }
 
+/** For `catch`: returns a failure that a retry would not change, and throws anything else again. */
+export function finalFailure(thrown: unknown): Failure {
+  const failure = parseFailure(thrown);
+  if (failure === undefined || failure.isTransient || failure.status < 300) throw thrown;
+  return failure;
+}
+
 /** `region` is the one the request was signed for, and `permission` the IAM action that it needs. */
-export function s3Error(response: HttpResponse, region: string, permission: string): RheaError {
-  const { status, headers } = response;
-  const failure = parseFailure(response);
+export function s3Error(thrown: unknown, region: string, permission: string): RheaError {
+  const failure = parseFailure(thrown);
+  if (failure === undefined) return RheaError.from(thrown);
+  const { statusCode: status, headers, bytes } = failure.response;
+  if (bytes.includes("<ListBucketResult")) return new RheaError("UNAVAILABLE", "the listing is truncated or malformed");
   const error = (code: ErrorCode, cause: string) =>
     new RheaError(code, `${cause} (${failure.summary})`, { details: { summary: `S3: ${cause}` } });
   if (failure.isThrottled) return error("SERVER_BUSY", "the server is throttling requests");
   if (failure.isTransient) return error("UNAVAILABLE", "the server failed");
-  const isSkewed = Math.abs(Date.parse(headers.date ?? "") - Date.now()) > MAX_SKEW_MS;
+  const isSkewed = Math.abs(Date.parse(headers["date"] ?? "") - Date.now()) > MAX_SKEW_MS;
   if (failure.code === "RequestTimeTooSkewed" || (status === 403 && isSkewed)) {
-    const times = `it is ${new Date().toUTCString()} here and ${headers.date ?? "another time"} on the server`;
+    const times = `it is ${new Date().toUTCString()} here and ${headers["date"] ?? "another time"} on the server`;
     return error("INVALID_CONFIG", `clock skew: ${times}: synchronize the clocks`);
   }
   const known = KNOWN.get(failure.code);

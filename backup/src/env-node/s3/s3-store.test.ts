@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "@rhea/testkit";
 import { createObject } from "../../objects/create-object.js";
 import { describeObjectStore, listNames } from "../../testing/object-store-suite.js";
 import { openObjectStore } from "../open-object-store.js";
+import { lazyClient } from "./client.js";
 import type { S3Options } from "./s3-store.js";
-import { signedSender } from "./signed-sender.js";
 import { errorXml, forward, reply, serversPerTest } from "./testing/servers.js";
 
 describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
@@ -19,22 +18,18 @@ describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
     openObjectStore(location, { backoffMs: 1, ...options, env: { ...server!.env, ...options.env } });
   const proxy = (fault?: Parameters<typeof forward>[1]) => forward(server!.endpoint, fault);
   const afterFaults = async (...faults: RequestListener[]) => open({ s3Endpoint: await serve(...faults, proxy()) });
-  const asAdmin = async (bucket: string, method: string, path: string, xml = "", headers = {}) => {
-    const request = signedSender(bucket, { env: { ...server!.env, AWS_ACCESS_KEY_ID: "admin" } });
-    const digest = { "content-md5": createHash("md5").update(xml).digest("base64") };
-    const response = await request(method, path, { ...headers, ...digest }, Buffer.from(xml));
-    assert.ok(response.status < 300, response.body.toString());
-    return response;
+  const adminOf = (bucket: string) => lazyClient(bucket, { env: { ...server!.env, AWS_ACCESS_KEY_ID: "admin" } })();
+  const createBucket = async (Bucket: string, ObjectLockEnabledForBucket?: true) => {
+    const admin = await adminOf(Bucket);
+    await admin.createBucket({ Bucket, ObjectLockEnabledForBucket });
+    return admin;
   };
-  const enableVersioning = (bucket: string) =>
-    asAdmin(
-      bucket,
-      "PUT",
-      "?versioning",
-      "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
-    );
-  const versionsIn = async (bucket: string) =>
-    ((await asAdmin(bucket, "GET", "?versions")).body.toString().match(/<(Version|DeleteMarker)>/g) ?? []).sort();
+  const enableVersioning = async (Bucket: string) =>
+    (await adminOf(Bucket)).putBucketVersioning({ Bucket, VersioningConfiguration: { Status: "Enabled" } });
+  const versionsIn = async (Bucket: string) => {
+    const { DeleteMarkers = [], Versions = [] } = await (await adminOf(Bucket)).listObjectVersions({ Bucket });
+    return { markers: DeleteMarkers.length, versions: Versions.length };
+  };
 
   before(async function () {
     if (!hasSeaweedFs()) this.skip();
@@ -87,20 +82,20 @@ describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
   });
 
   it("deletes all versions of an object, but none behind another's delete marker", async () => {
-    await asAdmin("versioned", "PUT", "");
+    const admin = await createBucket("versioned");
     const store = open({}, "s3://versioned");
     await store.put("a", body);
     await enableVersioning("versioned");
     for (const name of ["a", "a", "b"]) await store.put(name, body);
-    await asAdmin("versioned", "DELETE", "/b");
-    assert.equal((await versionsIn("versioned")).length, 5);
+    await admin.deleteObject({ Bucket: "versioned", Key: "b" });
+    assert.deepEqual(await versionsIn("versioned"), { markers: 1, versions: 4 });
     for (const name of ["a", "a", "b"]) await store.delete(name);
-    assert.deepEqual(await versionsIn("versioned"), ["<DeleteMarker>", "<Version>"]);
+    assert.deepEqual(await versionsIn("versioned"), { markers: 1, versions: 1 });
     assert.equal(store.keepsDeletedVersions?.(), false);
   });
 
   it("hides an object whose versions it may not delete, and says so", async () => {
-    await asAdmin("guarded", "PUT", "");
+    const admin = await createBucket("guarded");
     await enableVersioning("guarded");
     const deny = {
       Effect: "Deny",
@@ -108,23 +103,43 @@ describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
       Action: "s3:DeleteObjectVersion",
       Resource: "arn:aws:s3:::guarded/*",
     };
-    await asAdmin("guarded", "PUT", "?policy", JSON.stringify({ Version: "2012-10-17", Statement: [deny] }));
+    await admin.putBucketPolicy({
+      Bucket: "guarded",
+      Policy: JSON.stringify({ Version: "2012-10-17", Statement: [deny] }),
+    });
     const store = open({}, "s3://guarded");
     await store.put("a", body);
     await store.delete("a");
-    assert.deepEqual(await versionsIn("guarded"), ["<DeleteMarker>", "<Version>"]);
+    assert.deepEqual(await versionsIn("guarded"), { markers: 1, versions: 1 });
     assert.equal(store.keepsDeletedVersions?.(), true);
   });
 
   it("writes under Object Lock, and leaves a locked object readable", async () => {
-    await asAdmin("locked", "PUT", "", "", { "x-amz-bucket-object-lock-enabled": "true" });
-    const rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>";
-    const lock = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`;
-    await asAdmin("locked", "PUT", "?object-lock", lock);
+    const admin = await createBucket("locked", true);
+    const Rule = { DefaultRetention: { Mode: "COMPLIANCE", Days: 1 } } as const;
+    await admin.putObjectLockConfiguration({
+      Bucket: "locked",
+      ObjectLockConfiguration: { ObjectLockEnabled: "Enabled", Rule },
+    });
     const store = open({}, "s3://locked");
     await store.put("a", body);
     await assert.rejects(store.delete("a"), { code: "OPERATION_REFUSED", message: /locked until/ });
     assert.deepEqual(await store.get("a"), body);
+  });
+
+  it("leaves an object readable until its legal hold is lifted", async () => {
+    const admin = await createBucket("held", true);
+    const hold = (Status: "ON" | "OFF") =>
+      admin.putObjectLegalHold({ Bucket: "held", Key: "a", LegalHold: { Status } });
+    const store = open({}, "s3://held");
+    await store.put("a", body);
+    await hold("ON");
+    for (const deleter of [store, open({}, "s3://held")])
+      await assert.rejects(deleter.delete("a"), { code: "OPERATION_REFUSED", message: /legal hold/ });
+    assert.deepEqual(await store.get("a"), body);
+    await hold("OFF");
+    await store.delete("a");
+    assert.deepEqual(await versionsIn("held"), { markers: 0, versions: 0 });
   });
 
   it("writes where a policy demands If-None-Match, and survives a repeated upload", async () => {
@@ -144,7 +159,8 @@ describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
     const store = open({ s3Sse: "AES256" }, `s3://${server!.bucket}/sse`);
     await store.put("a", body);
     await store.put("empty", Buffer.of());
-    assert.equal((await asAdmin(server!.bucket, "HEAD", "/sse/a")).headers["x-amz-server-side-encryption"], "AES256");
+    const head = await (await adminOf(server!.bucket)).headObject({ Bucket: server!.bucket, Key: "sse/a" });
+    assert.equal(head.ServerSideEncryption, "AES256");
     assert.deepEqual(await store.get("a"), body);
   });
 

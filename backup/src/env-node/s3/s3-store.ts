@@ -1,125 +1,122 @@
 /** Objects under a prefix of an S3 bucket. All four calls are idempotent, so each can be retried. */
 import { createHash } from "node:crypto";
 import { setMaxListeners } from "node:events";
+import type { ListObjectsV2Request, PutObjectOutput, S3 } from "@aws-sdk/client-s3";
 import { RheaError } from "@rhea/common";
 import { checkObjectName } from "../../objects/object-name.js";
 import type { ObjectStore } from "../../objects/object-store.js";
 import type { S3Location } from "../location.js";
-import { deleteVersions } from "./delete-versions.js";
-import { withRetries, type HttpOptions, type HttpResponse } from "./http.js";
-import { parseFailure, s3Error } from "./response-errors.js";
-import { encryptionHeaders, resolveRegion, type S3Settings } from "./settings.js";
-import { signedSender, uriEncode, type Sender } from "./signed-sender.js";
-import { child, childText, parseXml } from "./xml.js";
+import { lazyClient } from "./client.js";
+import { deleteVersions, type ObjectAddress } from "./delete-versions.js";
+import type { HttpOptions } from "./http.js";
+import { finalFailure, parseFailure, s3Error } from "./response-errors.js";
+import { withRetries, type RetryOptions } from "./retries.js";
+import { encryptionParameters, resolveRegion, type S3Settings } from "./settings.js";
 
-export type S3Options = S3Settings & HttpOptions;
+export type S3Options = S3Settings & HttpOptions & RetryOptions;
+
+const PERMISSIONS = {
+  write: "s3:PutObject, with any encryption that the bucket demands",
+  read: "s3:GetObject and s3:ListBucket",
+  list: "s3:ListBucket",
+  delete: "s3:DeleteObject",
+};
+type Verb = keyof typeof PERMISSIONS;
 
 interface ListPage {
   /** Keys are UTF-8: a string sliced from the response would keep all of it in memory. */
   readonly objects: { readonly key: Buffer; readonly bytes: number }[];
-  /** Empty on the last page. */
-  readonly nextToken: string;
+  /** Undefined on the last page. */
+  readonly nextToken: string | undefined;
 }
 
 /**
  * Returns a function that makes one upload attempt. A write-once bucket policy denies uploads without `If-None-Match`,
  * and some servers reject that header, so it is sent only after a denial, and from then on if it helped.
  */
-function uploader(request: Sender, options: S3Options): (path: string, body: Uint8Array) => Promise<HttpResponse> {
-  const encryption = encryptionHeaders(options);
+function uploader(options: S3Options): (s3: S3, object: ObjectAddress, body: Uint8Array) => Promise<PutObjectOutput> {
+  const encryption = encryptionParameters(options);
   let needsCondition = false;
-  return async (path, body) => {
-    // The server checks the upload against this signed digest, which buckets with Object Lock require.
-    const headers = { ...encryption, "content-md5": createHash("md5").update(body).digest("base64") };
-    const putIfAbsent = () => request("PUT", path, { ...headers, "if-none-match": "*" }, body);
+  return async (s3, object, body) => {
+    // Buckets with Object Lock require this digest.
+    const input = { ...object, ...encryption, Body: body, ContentMD5: createHash("md5").update(body).digest("base64") };
+    const putIfAbsent = () => s3.putObject({ ...input, IfNoneMatch: "*" });
     if (needsCondition) return putIfAbsent();
-    const plain = await request("PUT", path, headers, body);
-    if (plain.status !== 403 || parseFailure(plain).code !== "AccessDenied") return plain;
-    const conditional = await putIfAbsent();
-    if (conditional.status === 200) needsCondition = true;
-    return conditional.status === 200 || parseFailure(conditional).isTransient ? conditional : plain;
+    try {
+      return await s3.putObject(input);
+    } catch (denial) {
+      if (parseFailure(denial)?.code !== "AccessDenied") throw denial;
+      const conditional = await putIfAbsent().catch(finalFailure);
+      if ("status" in conditional) throw denial;
+      needsCondition = true;
+      return conditional;
+    }
   };
 }
 
 /** An incomplete listing is an error: retention would otherwise delete objects whose manifests it did not see. */
-function parseListPage(result: unknown, body: Buffer, token: string): ListPage {
-  if (!body.includes("</ListBucketResult>")) throw new RheaError("UNAVAILABLE", "the listing is truncated");
-  const isTruncated = childText(result, "IsTruncated").trim() === "true";
-  const nextToken = isTruncated ? childText(result, "NextContinuationToken") : "";
-  if (isTruncated && (nextToken === "" || nextToken === token)) {
-    throw new RheaError(
-      "VERSION_UNSUPPORTED",
-      "the server gave no new continuation token: it must support ListObjectsV2",
-    );
-  }
-  const objects = ((child(result, "Contents") ?? []) as unknown[]).map((entry) => ({
-    key: Buffer.from(childText(entry, "Key")),
-    bytes: Number(childText(entry, "Size")),
-  }));
-  return { objects, nextToken };
+async function listPage(s3: S3, request: ListObjectsV2Request): Promise<ListPage> {
+  const page = await s3.listObjectsV2(request);
+  const objects = (page.Contents ?? []).map(({ Key = "", Size = 0 }) => ({ key: Buffer.from(Key), bytes: Size }));
+  if (page.IsTruncated !== true) return { objects, nextToken: undefined };
+  const nextToken = page.NextContinuationToken ?? "";
+  if (nextToken !== "" && nextToken !== request.ContinuationToken) return { objects, nextToken };
+  throw new RheaError(
+    "VERSION_UNSUPPORTED",
+    "the server gave no new continuation token: it must support ListObjectsV2",
+  );
 }
 
 /** A 404 alone may also mean a missing bucket or a wrong endpoint. */
-function isMissingKey(response: HttpResponse): boolean {
-  return response.status === 404 && parseFailure(response).code === "NoSuchKey";
-}
-
-function hasVersion({ headers }: HttpResponse): boolean {
-  return (headers["x-amz-version-id"] ?? "null") !== "null";
+function ignoreMissingKey(thrown: unknown): undefined {
+  if (parseFailure(thrown)?.code !== "NoSuchKey") throw thrown;
 }
 
 export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3Options): ObjectStore {
   const location = `s3://${bucket}/${root}`.slice(0, -1);
-  const region = resolveRegion(options);
-  const request = signedSender(bucket, options);
-  const upload = uploader(request, options);
+  const client = lazyClient(bucket, options);
+  const upload = uploader(options);
   // Learned from responses, because asking for the bucket's versioning needs another permission.
-  let isVersioned = false;
+  let isVersioned: boolean | undefined;
   let keepsVersions = false;
+  const noteVersion = (version = "null") => void (isVersioned ||= version !== "null");
   // Each concurrent request listens to the signal.
   if (options.signal) setMaxListeners(Infinity, options.signal);
 
-  async function withPath<T>(verb: string, name: string, attempt: (path: string) => Promise<T>): Promise<T> {
-    checkObjectName(name);
-    const path = `/${root}${name}`.split("/").map(uriEncode).join("/");
-    return withRetries(`${verb} ${location}/${name}`, options, () => attempt(path));
-  }
+  const call = <T>(verb: Verb, target: string, attempt: (s3: S3) => Promise<T>): Promise<T> =>
+    withRetries(`${verb} ${target}`, options, async () =>
+      attempt(await client()).catch((thrown: unknown) => {
+        throw s3Error(thrown, resolveRegion(options), PERMISSIONS[verb]);
+      }),
+    );
 
-  async function listPage(prefix: string, token: string): Promise<ListPage> {
-    const continuation = token === "" ? "" : `&continuation-token=${uriEncode(token)}`;
-    const response = await request("GET", `?list-type=2&prefix=${uriEncode(root + prefix)}${continuation}`);
-    const result = response.status === 200 ? child(parseXml(response.body), "ListBucketResult") : undefined;
-    if (result === undefined) throw s3Error(response, region, "s3:ListBucket");
-    return parseListPage(result, response.body, token);
+  async function onObject<T>(verb: Verb, name: string, attempt: (s3: S3, at: ObjectAddress) => Promise<T>): Promise<T> {
+    checkObjectName(name);
+    return call(verb, `${location}/${name}`, (s3) => attempt(s3, { Bucket: bucket, Key: root + name }));
   }
 
   return {
     location,
     keepsDeletedVersions: () => keepsVersions,
     put: (name, body) =>
-      withPath("write", name, async (path) => {
-        const response = await upload(path, body);
-        isVersioned ||= hasVersion(response);
-        // A web console on the wrong port may answer 200 to everything, but with a page and no ETag.
-        const isStored = response.status === 200 && response.headers.etag !== undefined;
-        if (!isStored) throw s3Error(response, region, "s3:PutObject, with any encryption that the bucket demands");
-      }),
+      onObject("write", name, async (s3, object) => noteVersion((await upload(s3, object, body)).VersionId)),
     get: (name) =>
-      withPath("read", name, async (path) => {
-        const response = await request("GET", path);
-        isVersioned ||= hasVersion(response);
-        if (response.status === 200) return response.body;
-        if (isMissingKey(response)) return undefined;
-        throw s3Error(response, region, "s3:GetObject and s3:ListBucket");
+      onObject("read", name, async (s3, object) => {
+        const output = await s3.getObject(object).catch(ignoreMissingKey);
+        if (output?.Body === undefined) return undefined;
+        noteVersion(output.VersionId);
+        const { buffer, byteOffset, byteLength } = await output.Body.transformToByteArray();
+        return Buffer.from(buffer, byteOffset, byteLength);
       }),
     async *list(prefix) {
       const objects: ListPage["objects"] = [];
-      let token = "";
+      let token: string | undefined;
       do {
-        const page = await withRetries(`list ${location}`, options, () => listPage(prefix, token));
+        const request = { Bucket: bucket, Prefix: root + prefix, ContinuationToken: token };
+        const page = await call("list", location, (s3) => listPage(s3, request));
         objects.push(...page.objects);
         token = page.nextToken;
-      } while (token !== "");
+      } while (token !== undefined);
       // Not every server lists in key order. Names that end with a slash are the folders of web consoles.
       for (const { key, bytes } of objects.sort((a, b) => a.key.compare(b.key))) {
         const name = key.toString();
@@ -127,11 +124,12 @@ export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3O
       }
     },
     delete: (name) =>
-      withPath("delete", name, async (path) => {
-        keepsVersions = isVersioned && !(await deleteVersions(request, path, region));
-        if (isVersioned && !keepsVersions) return;
-        const response = await request("DELETE", path);
-        if (response.status >= 300 && !isMissingKey(response)) throw s3Error(response, region, "s3:DeleteObject");
+      onObject("delete", name, async (s3, object) => {
+        if (isVersioned === undefined)
+          await s3.headObject(object).then((head) => noteVersion(head.VersionId), finalFailure);
+        const versions = isVersioned === true ? await deleteVersions(s3, object) : "unversioned";
+        const output = versions === "deleted" ? undefined : await s3.deleteObject(object).catch(ignoreMissingKey);
+        keepsVersions = versions === "denied" || (isVersioned === true && output?.DeleteMarker === true);
       }),
   };
 }

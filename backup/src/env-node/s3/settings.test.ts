@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
-import { bucketUrl, encryptionHeaders } from "./settings.js";
+import { bucketUrl, encryptionParameters } from "./settings.js";
 
 describe("server-side encryption", () => {
   it("uses KMS if there is a key id", () => {
-    assert.deepEqual(encryptionHeaders({}), {});
-    assert.deepEqual(encryptionHeaders({ s3SseKmsKeyId: "alias/a" }), {
-      "x-amz-server-side-encryption": "aws:kms",
-      "x-amz-server-side-encryption-aws-kms-key-id": "alias/a",
+    assert.deepEqual(encryptionParameters({}), {});
+    assert.deepEqual(encryptionParameters({ s3SseKmsKeyId: "alias/a" }), {
+      ServerSideEncryption: "aws:kms",
+      SSEKMSKeyId: "alias/a",
     });
   });
 
   it("refuses invalid and conflicting settings", () => {
     for (const settings of [{ s3Sse: "kms" }, { s3Sse: "AES256", s3SseKmsKeyId: "a" }, { s3SseKmsKeyId: "a\n" }])
-      assert.throws(() => encryptionHeaders(settings), { code: "INVALID_CONFIG", message: /--s3-sse/ });
+      assert.throws(() => encryptionParameters(settings), { code: "INVALID_CONFIG", message: /--s3-sse/ });
   });
 });
 

@@ -1,5 +1,6 @@
 /** Endpoints, the region and server-side encryption, from flags and the standard AWS variables. */
 import { isIP } from "node:net";
+import type { PutObjectRequest, ServerSideEncryption } from "@aws-sdk/client-s3";
 import { RheaError, invisibleHint } from "@rhea/common";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -93,14 +94,14 @@ export function hostOf(url: URL): string {
   return url.hostname.replace(/^\[|\]$/g, "");
 }
 
-/** The headers with which an upload asks for server-side encryption. Downloads need none. */
-export function encryptionHeaders({ s3Sse, s3SseKmsKeyId: keyId }: S3Settings): Record<string, string> {
-  const header = "x-amz-server-side-encryption";
+/** The parameters with which an upload asks for server-side encryption. Downloads need none. */
+export function encryptionParameters({ s3Sse, s3SseKmsKeyId: keyId }: S3Settings): Partial<PutObjectRequest> {
   checkChoice("--s3-sse", s3Sse, ["AES256", "aws:kms", "aws:kms:dsse"]);
-  if (keyId === undefined) return s3Sse === undefined ? {} : { [header]: s3Sse };
+  const algorithm = s3Sse as ServerSideEncryption | undefined;
+  if (keyId === undefined) return algorithm === undefined ? {} : { ServerSideEncryption: algorithm };
   if (s3Sse === "AES256")
     throw new RheaError("INVALID_CONFIG", "--s3-sse AES256 uses no KMS key: omit it, or --s3-sse-kms-key-id");
-  if (/^[!-~]+$/.test(keyId)) return { [header]: s3Sse ?? "aws:kms", [`${header}-aws-kms-key-id`]: keyId };
+  if (/^[!-~]+$/.test(keyId)) return { ServerSideEncryption: algorithm ?? "aws:kms", SSEKMSKeyId: keyId };
   throw new RheaError(
     "INVALID_CONFIG",
     `--s3-sse-kms-key-id: ${JSON.stringify(keyId)} given, expected a key's id, alias or ARN${invisibleHint(keyId)}`,

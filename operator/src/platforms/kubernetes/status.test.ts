@@ -72,6 +72,14 @@ describe("status of a cluster", () => {
     assert.deepEqual(statusAt(30, plan, first), first);
   });
 
+  it("rounds the autoscaler's times up, and keeps them while the two clocks jitter", () => {
+    const at = (ms: number) => planOf(true, [], { wanted: 4, lowSinceMs: ms, highSinceMs: ms, lastScaleMs: ms });
+    const first = statusAt(1, at(5_000_300));
+    assert.equal(first.autoscale?.lowSince, "2026-05-01T12:00:01Z");
+    for (const jitterMs of [-0.6, 0.6]) assert.deepEqual(statusAt(30, at(5_001_000 + jitterMs), first), first);
+    assert.equal(statusAt(30, at(5_030_000), first).autoscale?.lastScaleAt, "2026-05-01T12:00:30Z");
+  });
+
   it("keeps the time of a condition until its status changes", () => {
     const first = statusAt(0, planOf(true));
     assert.equal(conditionOf(first, "Ready")?.lastTransitionTime, "2026-05-01T12:00:00Z");

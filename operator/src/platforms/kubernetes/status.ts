@@ -65,7 +65,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
       gateway: input.gateway,
       minVolumeSizes: minVolumeSizes(objects),
       certificates: certificates && certificatesStatus(certificates),
-      autoscale: autoscaleStatus(plan, times),
+      autoscale: autoscaleStatus(plan, live?.autoscale, times),
       spread: plan.spread && {
         ordinal: plan.spread.ordinal,
         attempts: plan.spread.count,
@@ -148,19 +148,25 @@ function blockedStatus(
 }
 
 /** Keeps the previous timestamp if the new one differs only by rounding or clock drift. */
-function stableTimestamp(before: string | undefined, monotonicMs: number, times: Times): string {
+function stableTimestamp(before: string | undefined, monotonicMs: number, times: Times, round = Math.round): string {
   const unixMs = times.wallMs + monotonicMs - times.nowMs;
   const isSame = before !== undefined && Math.abs(Date.parse(before) - unixMs) <= 2_000;
-  return isSame ? before : formatTime(unixMs);
+  return isSame ? before : formatTime(round(unixMs / 1000) * 1000);
 }
 
-function autoscaleStatus({ autoscale, status }: Plan, times: Times): RheaClusterStatus["autoscale"] {
+function autoscaleStatus(
+  { autoscale, status }: Plan,
+  live: RheaClusterStatus["autoscale"],
+  times: Times,
+): RheaClusterStatus["autoscale"] {
   if (autoscale === undefined && status.autoscale === undefined) return undefined;
-  const timeOf = (ms: number | undefined) => (ms === undefined ? undefined : times.timestamp(ms));
+  // Rounded up, so that no delay ends early.
+  const timeOf = (before: string | undefined, ms: number | undefined) =>
+    ms === undefined ? undefined : stableTimestamp(before, ms, times, Math.ceil);
   const timestamps = {
-    highSince: timeOf(autoscale?.highSinceMs),
-    lowSince: timeOf(autoscale?.lowSinceMs),
-    lastScaleAt: timeOf(autoscale?.lastScaleMs),
+    highSince: timeOf(live?.highSince, autoscale?.highSinceMs),
+    lowSince: timeOf(live?.lowSince, autoscale?.lowSinceMs),
+    lastScaleAt: timeOf(live?.lastScaleAt, autoscale?.lastScaleMs),
   };
   return { ...status.autoscale, ...defined(timestamps) };
 }

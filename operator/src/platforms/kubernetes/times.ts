@@ -7,8 +7,6 @@ export interface Times {
   readonly wallMs: number;
   /** Converts a timestamp to monotonic time. One in the future, from clock skew, becomes now. */
   since(timestamp: string | undefined): number | undefined;
-  /** Writes a monotonic time as Kubernetes does, in whole seconds. */
-  timestamp(monotonicMs: number): string;
 }
 
 export function readClocks(clock: Clock): Times {
@@ -21,7 +19,6 @@ export function readClocks(clock: Clock): Times {
       const unixMs = Date.parse(timestamp ?? "");
       return Number.isNaN(unixMs) ? undefined : nowMs - Math.max(0, wallMs - unixMs);
     },
-    timestamp: (monotonicMs) => formatTime(wallMs + monotonicMs - nowMs),
   };
 }
 

@@ -67,8 +67,9 @@ function reasonToIssue(
     return `it was issued by ${info.issuer}, not by ${active.info.subject}`;
   if (!isSameSet(info.dnsNames, wanted.dnsNames)) return `its names are ${info.dnsNames.join(", ")}`;
   const tolerated = (wanted.toleratedAddresses ?? []).map(canonicalAddress);
-  const addresses = info.ipAddresses.filter((address) => !tolerated.includes(address));
-  if (!isSameSet(addresses, (wanted.ipAddresses ?? []).map(canonicalAddress))) {
+  const required = (wanted.ipAddresses ?? []).map(canonicalAddress);
+  const addresses = info.ipAddresses.filter((address) => required.includes(address) || !tolerated.includes(address));
+  if (!isSameSet(addresses, required)) {
     return `its addresses are ${info.ipAddresses.join(", ")}`;
   }
   if (!isSameSet(info.uris, [wanted.uri])) return `it names ${info.uris.join(", ") || "no role"}, not ${wanted.uri}`;

@@ -1,4 +1,5 @@
 /** Decides which certificates a cluster needs, with their names, roles and usages. */
+import { isIP } from "node:net";
 import { callerUri } from "@rhea/common";
 import { routeDnsNames } from "../../api/index.js";
 import type { DesiredLeaf } from "../../certificates/index.js";
@@ -66,7 +67,18 @@ export function desiredLeaves(
     ...(desired.gateway ? [{ ...gatewayLeaf(identity, domain, desired.gateway.dnsNames), ...addresses }] : []),
     clientLeaf(identity, clientSecretName(identity), "admin", clientSecretName(identity)),
     ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name)),
-  ];
+  ].map(withAddressEntries);
+}
+
+/** Clients match an IP address only against a certificate's IP entries, so addresses in `dnsNames` move there. */
+function withAddressEntries(leaf: DesiredLeaf): DesiredLeaf {
+  const addresses = leaf.dnsNames.filter((name) => isIP(name) !== 0);
+  if (addresses.length === 0) return leaf;
+  return {
+    ...leaf,
+    dnsNames: leaf.dnsNames.filter((name) => !addresses.includes(name)),
+    ipAddresses: [...new Set([...(leaf.ipAddresses ?? []), ...addresses])],
+  };
 }
 
 function clientLeaf(

@@ -86,6 +86,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   #hasSynced = false;
   #resourceVersion = "";
   #consecutiveFailures = 0;
+  #wasForbidden = false;
   /** Aborts the current watch or backoff. */
   #interrupt = new AbortController();
   #wantsRelist = true;
@@ -248,7 +249,10 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
       const wasIdle = error.code === "DEADLINE_EXCEEDED";
       if (isGone(error) || wasIdle || this.#consecutiveFailures % FAILURES_BEFORE_RELIST === 0)
         this.#wantsRelist = true;
-      this.#options.logger.log("warn", "informer: list or watch failed", {
+      // A denial lasts until somebody acts, as after the deletion of a watched namespace.
+      const isRepeated = error.code === "KUBE_FORBIDDEN" && this.#wasForbidden && this.#consecutiveFailures > 1;
+      this.#wasForbidden = error.code === "KUBE_FORBIDDEN";
+      this.#options.logger.log(isRepeated ? "debug" : "warn", "informer: list or watch failed", {
         kind: this.resource.kind,
         code: error.code,
         error: error.message,

@@ -29,6 +29,7 @@ function start(namespaces: readonly string[], forbidden: readonly string[] = [])
   const connection = { process: { scheduler, isAlive: true }, faults: healthyConnection(), fieldManager: "operator" };
   const real = createSimulatedClient({ server, queue: time, random, ...connection });
   const listed: string[] = [];
+  const warnings: string[] = [];
   const refuse = (namespace = "") =>
     forbidden.includes(namespace) ? Promise.reject(refusal("get", 403, "Forbidden", "no role")) : undefined;
   const client: KubeClient = {
@@ -45,7 +46,12 @@ function start(namespaces: readonly string[], forbidden: readonly string[] = [])
     scheduler,
     namespaces,
     rng: random,
-    logger: silentLogger,
+    logger: {
+      ...silentLogger,
+      log(level, message) {
+        if (level === "warn") warnings.push(message);
+      },
+    },
     identity: "one",
     connectPd: () => assert.fail("no PD runs"),
     settings: { defaultImage: "rhea:1" },
@@ -57,6 +63,8 @@ function start(namespaces: readonly string[], forbidden: readonly string[] = [])
     server,
     time,
     listed,
+    warnings,
+    operator,
     keyspace,
     reports: (text: string) => time.until(text, () => JSON.stringify(keyspace()).includes(text), 5_000),
     async deleteKeyspace() {
@@ -88,6 +96,26 @@ describe("an operator with several namespaces", () => {
       await sim.close();
     });
   }
+
+  it("is ready without a deleted namespace, names it once, and serves it when it is back", async () => {
+    const forbidden = ["db"];
+    const { time, operator, warnings, reports, close } = start(["team", "db"], forbidden);
+    await time.advance(60_000);
+    assert.equal(operator.readinessProblem(), undefined);
+    assert.equal(warnings.length, 1);
+    assert.match(warnings.join(), /namespace db .*Remove it from watchNamespaces/);
+    forbidden.pop();
+    await time.advance(5_000);
+    await reports("spec.etcd.allowedNamespaces");
+    await close();
+  });
+
+  it("is not ready if it can read no namespace", async () => {
+    const { time, operator, close } = start(["db"], ["db"]);
+    await time.advance(5_000);
+    assert.match(operator.readinessProblem() ?? "", /none of the watched namespaces/);
+    await close();
+  });
 
   it("reports that it does not watch the cluster's namespace", async () => {
     const sim = start(["team"], ["db"]);

@@ -7,6 +7,7 @@ import { createClusterController, type ClusterController, type ClusterController
 import { withData } from "./data/controller.js";
 import type { DataConnectors } from "./deps.js";
 import { withKeyspaces, type WatchedNamespaces } from "./keyspaces/controller.js";
+import { whenAccessible, type NamespaceController } from "./namespace-access.js";
 import { createSharedCaches, type SharedCaches } from "./shared-caches.js";
 
 /** The operator's settings and injected dependencies. */
@@ -49,7 +50,7 @@ export function startOperator(options: OperatorOptions): Operator {
     controller: "rheakv.io/operator",
     instance: identity,
   });
-  let controllers: readonly ClusterController[] = [];
+  let controllers: readonly NamespaceController[] = [];
   let sharedCaches: SharedCaches | undefined;
 
   const begin = () => {
@@ -60,7 +61,7 @@ export function startOperator(options: OperatorOptions): Operator {
     const watched: WatchedNamespaces = new Map();
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) => {
       const own = { ...options, kube: client, events, namespace, shared, isLeader: (): boolean => election.isLeader() };
-      return createNamespaceController(own, watched);
+      return whenAccessible(own, createNamespaceController(own, watched));
     });
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {
@@ -93,10 +94,7 @@ export function startOperator(options: OperatorOptions): Operator {
   let closing: Promise<void> | undefined;
   return {
     isLeader: () => election.isLeader(),
-    readinessProblem() {
-      const waiting = controllers.some(({ hasSynced }) => !hasSynced);
-      return waiting ? "the caches have not synced yet" : undefined;
-    },
+    readinessProblem: () => readinessProblem(controllers),
     close() {
       closing ??= (async () => {
         await election.close();
@@ -105,6 +103,12 @@ export function startOperator(options: OperatorOptions): Operator {
       return closing;
     },
   };
+}
+
+function readinessProblem(controllers: readonly NamespaceController[]): string | undefined {
+  const served = controllers.filter(({ isForbidden }) => isForbidden !== true);
+  if (served.length === 0 && controllers.length > 0) return "none of the watched namespaces can be read";
+  return served.every(({ hasSynced }) => hasSynced) ? undefined : "the caches have not synced yet";
 }
 
 function createNamespaceController(

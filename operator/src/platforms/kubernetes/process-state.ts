@@ -118,7 +118,7 @@ function ended(
 }
 
 /** The limit is the pod's own, which may come from a LimitRange or an earlier spec. */
-function describeOomKill(pod: Pod, last: Terminated | undefined): string | undefined {
+export function describeOomKill(pod: Pod, last: Terminated | undefined): string | undefined {
   if (last?.reason !== "OOMKilled") return undefined;
   const limit = rheaContainer(pod)?.resources?.limits?.["memory"];
   return limit === undefined

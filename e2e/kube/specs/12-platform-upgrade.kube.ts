@@ -171,7 +171,9 @@ describe("a managed platform", () => {
   });
 
   it("names an OOM kill, and recovers when the limit is removed", async () => {
-    await apply({ resources: { limits: { memory: "24Mi" } } });
+    // The CRD refuses so low a limit in stores.resources.
+    const resources = { requests: { memory: "24Mi" }, limits: { memory: "24Mi" } };
+    await apply({ podTemplate: { spec: { containers: [{ name: "store", resources }] } } });
     await untilBlocked(/OOMKilled.*24Mi|24Mi.*OOMKilled/);
     await apply();
     await settles(3);

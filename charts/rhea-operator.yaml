@@ -533,15 +533,29 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory limit in bytes, such as 512Mi. Unlimited
-                              by default.
+                            description: Memory limit in bytes, such as 512Mi, and
+                              at least 64Mi. Unlimited by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a memory limit must be at least 64Mi: use
+                                a unit such as Mi or Gi (512Mi, not 512m, which is
+                                half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                       requests:
                         description: ResourceRequests lists the resources reserved
@@ -566,6 +580,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
@@ -575,6 +596,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                     type: object
                   retention:
@@ -746,11 +774,12 @@ spec:
                         x-kubernetes-map-type: atomic
                     type: object
                   dnsNames:
-                    description: More names for the stores' certificates, such as
-                      that of your own load balancer. Changes apply without a restart.
+                    description: More DNS names or IP addresses for the stores' certificates,
+                      such as that of your own load balancer. Changes apply without
+                      a restart.
                     items:
                       maxLength: 253
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*|([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?)$
                       type: string
                     maxItems: 16
                     type: array
@@ -838,6 +867,31 @@ spec:
                   service:
                     description: EtcdServiceSpec configures the Service NAME-etcd.
                     properties:
+                      externalTrafficPolicy:
+                        description: Local preserves the client's address, and uses
+                          only the pods on the node that receives the connection.
+                          If unset, Kubernetes uses Cluster.
+                        enum:
+                        - Cluster
+                        - Local
+                        type: string
+                      loadBalancerClass:
+                        description: Load balancer implementation to use. After a
+                          change, delete the Service, because Kubernetes cannot update
+                          this field.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      loadBalancerSourceRanges:
+                        description: Client networks that the load balancer admits,
+                          in CIDR notation. If unset, it admits all.
+                        items:
+                          maxLength: 49
+                          pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                          type: string
+                        maxItems: 100
+                        type: array
+                        x-kubernetes-list-type: atomic
                       metadata:
                         description: MetadataSpec adds labels and annotations to an
                           object that the operator creates. Changes apply to existing
@@ -871,6 +925,13 @@ spec:
                               rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
                                 && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
                         type: object
+                      nodePort:
+                        description: Node port for the Service's first port. If unset,
+                          Kubernetes chooses one.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
                       type:
                         description: Type of the Service. With NodePort or LoadBalancer,
                           the NetworkPolicy opens port 2379 to all addresses unless
@@ -881,6 +942,17 @@ spec:
                         - LoadBalancer
                         type: string
                     type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .type
+                      message: nodePort and externalTrafficPolicy require the type
+                        NodePort or LoadBalancer
+                      rule: '!(has(self.nodePort) || has(self.externalTrafficPolicy))
+                        || (has(self.type) && self.type != ''ClusterIP'')'
+                    - fieldPath: .type
+                      message: loadBalancerClass and loadBalancerSourceRanges require
+                        the type LoadBalancer
+                      rule: '!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))
+                        || (has(self.type) && self.type == ''LoadBalancer'')'
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .dnsNames
@@ -921,12 +993,12 @@ spec:
                     minLength: 1
                     type: string
                   dnsNames:
-                    description: More names for the certificate that the operator
-                      issues to the gateway, such as that of a load balancer. Changes
-                      apply without a restart.
+                    description: More DNS names or IP addresses for the certificate
+                      that the operator issues to the gateway, such as that of a load
+                      balancer. Changes apply without a restart.
                     items:
                       maxLength: 253
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*|([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?)$
                       type: string
                     maxItems: 16
                     type: array
@@ -1009,15 +1081,29 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory limit in bytes, such as 512Mi. Unlimited
-                              by default.
+                            description: Memory limit in bytes, such as 512Mi, and
+                              at least 64Mi. Unlimited by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a memory limit must be at least 64Mi: use
+                                a unit such as Mi or Gi (512Mi, not 512m, which is
+                                half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                       requests:
                         description: ResourceRequests lists the resources reserved
@@ -1042,6 +1128,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
@@ -1051,6 +1144,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                     type: object
                     x-kubernetes-validations:
@@ -1067,6 +1167,31 @@ spec:
                   service:
                     description: GatewayServiceSpec configures the Service NAME-gateway.
                     properties:
+                      externalTrafficPolicy:
+                        description: Local preserves the client's address, and uses
+                          only the pods on the node that receives the connection.
+                          If unset, Kubernetes uses Cluster.
+                        enum:
+                        - Cluster
+                        - Local
+                        type: string
+                      loadBalancerClass:
+                        description: Load balancer implementation to use. After a
+                          change, delete the Service, because Kubernetes cannot update
+                          this field.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      loadBalancerSourceRanges:
+                        description: Client networks that the load balancer admits,
+                          in CIDR notation. If unset, it admits all.
+                        items:
+                          maxLength: 49
+                          pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                          type: string
+                        maxItems: 100
+                        type: array
+                        x-kubernetes-list-type: atomic
                       metadata:
                         description: MetadataSpec adds labels and annotations to an
                           object that the operator creates. Changes apply to existing
@@ -1100,6 +1225,13 @@ spec:
                               rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
                                 && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
                         type: object
+                      nodePort:
+                        description: Node port for the Service's first port. If unset,
+                          Kubernetes chooses one.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
                       type:
                         description: Type of the Service. With NodePort or LoadBalancer,
                           the NetworkPolicy opens the gateway to all addresses. Defaults
@@ -1110,6 +1242,17 @@ spec:
                         - LoadBalancer
                         type: string
                     type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .type
+                      message: nodePort and externalTrafficPolicy require the type
+                        NodePort or LoadBalancer
+                      rule: '!(has(self.nodePort) || has(self.externalTrafficPolicy))
+                        || (has(self.type) && self.type != ''ClusterIP'')'
+                    - fieldPath: .type
+                      message: loadBalancerClass and loadBalancerSourceRanges require
+                        the type LoadBalancer
+                      rule: '!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))
+                        || (has(self.type) && self.type == ''LoadBalancer'')'
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .dnsNames
@@ -1294,15 +1437,29 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory limit in bytes, such as 512Mi. Unlimited
-                              by default.
+                            description: Memory limit in bytes, such as 512Mi, and
+                              at least 64Mi. Unlimited by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a memory limit must be at least 64Mi: use
+                                a unit such as Mi or Gi (512Mi, not 512m, which is
+                                half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                       requests:
                         description: ResourceRequests lists the resources reserved
@@ -1327,6 +1484,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
@@ -1336,6 +1500,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                     type: object
                     x-kubernetes-validations:
@@ -1741,15 +1912,29 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory limit in bytes, such as 512Mi. Unlimited
-                              by default.
+                            description: Memory limit in bytes, such as 512Mi, and
+                              at least 64Mi. Unlimited by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a memory limit must be at least 64Mi: use
+                                a unit such as Mi or Gi (512Mi, not 512m, which is
+                                half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                       requests:
                         description: ResourceRequests lists the resources reserved
@@ -1774,6 +1959,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
@@ -1783,6 +1975,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                     type: object
                   revisionMargin:
@@ -1934,9 +2133,9 @@ spec:
                 properties:
                   autoscale:
                     description: AutoscaleSpec lets the operator scale the stores
-                      based on the region count, and optionally on queueing delay
-                      and memory. Autoscaling pauses while anything is unhealthy.
-                      If unset, stores.replicas sets the number of stores.
+                      based on the region count and disk usage, and optionally on
+                      queueing delay and memory. Autoscaling pauses while anything
+                      is unhealthy. If unset, stores.replicas sets the number of stores.
                     properties:
                       cooldownSeconds:
                         description: Minimum time between scaling steps, in seconds.
@@ -1988,6 +2187,14 @@ spec:
                         maximum: 86400
                         minimum: 10
                         type: integer
+                      targetDiskPercent:
+                        description: Adds a store when the average store of the fullest
+                          zone uses more than this percentage of stores.storage.size.
+                          0 ignores disk usage. Defaults to 70.
+                        format: int32
+                        maximum: 90
+                        minimum: 0
+                        type: integer
                       targetMemoryPercent:
                         description: Adds a store when the average store uses more
                           than this percentage of its memory budget for keyspace indexes,
@@ -2005,7 +2212,7 @@ spec:
                         type: integer
                       targetRegionsPerStore:
                         description: Target average number of regions with a peer
-                          on each store. Defaults to 200.
+                          on each store of the fullest zone. Defaults to 200.
                         format: int32
                         maximum: 100000
                         minimum: 1
@@ -2169,15 +2376,29 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
                             - type: string
-                            description: Memory limit in bytes, such as 512Mi. Unlimited
-                              by default.
+                            description: Memory limit in bytes, such as 512Mi, and
+                              at least 64Mi. Unlimited by default.
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a memory limit must be at least 64Mi: use
+                                a unit such as Mi or Gi (512Mi, not 512m, which is
+                                half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                       requests:
                         description: ResourceRequests lists the resources reserved
@@ -2202,6 +2423,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                           memory:
                             anyOf:
                             - type: integer
@@ -2211,6 +2439,13 @@ spec:
                             maxLength: 20
                             pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
                             x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: 'a quantity of bytes must be at least 1Mi:
+                                use a unit such as Mi or Gi (512Mi, not 512m, which
+                                is half a byte)'
+                              optionalOldSelf: true
+                              rule: string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi'))
+                                >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]
                         type: object
                     type: object
                     x-kubernetes-validations:
@@ -2536,9 +2771,9 @@ spec:
             - fieldPath: .stores.replicas
               message: 'stores.replicas must be at least regions.replicas (default
                 3) plus regions.learners: each peer of a region needs its own store'
-              rule: 'self.stores.replicas >= (has(self.regions) && has(self.regions.replicas)
-                ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners)
-                ? self.regions.learners : 0)'
+              rule: 'has(self.stores.autoscale) || self.stores.replicas >= (has(self.regions)
+                && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions)
+                && has(self.regions.learners) ? self.regions.learners : 0)'
             - fieldPath: .stores.autoscale.minReplicas
               message: 'stores.autoscale.minReplicas must be at least regions.replicas
                 (default 3) plus regions.learners: each peer of a region needs its
@@ -3970,6 +4205,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: rhea-system-rhea-operator-token-review
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: operator
     app.kubernetes.io/instance: rhea
@@ -4054,6 +4292,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: rhea-system-rhea-operator-token-review
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: operator
     app.kubernetes.io/instance: rhea
@@ -4240,4 +4481,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 3e24657a9c8bf546886e38f144d3bef2dff06e22f0698187b64512b6d9f749be
+# checksum: b9b3d1f00f6628e8eeee7f29ba8420a14214ce97cd2a6a514e962d8937128ccc

@@ -104,7 +104,7 @@ spec:
               type: object
               required: [stores]
               x-kubernetes-validations:
-                - rule: "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)"
+                - rule: "has(self.stores.autoscale) || self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)"
                   message: "stores.replicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store"
                   fieldPath: .stores.replicas
                 - rule: "!has(self.stores.autoscale) || !has(self.stores.autoscale.minReplicas) || self.stores.autoscale.minReplicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)"
@@ -257,12 +257,19 @@ spec:
                               maxLength: 20
                             memory:
                               description: Memory request in bytes, such as 512Mi. See resources for the default.
+                              # A stored value stays valid. The API server's own ratcheting covers status updates only from 1.33.
+                              # 1.29 drops optionalOldSelf, so the rule takes oldSelf with or without the optional.
+                              x-kubernetes-validations: &byte-rules
+                                - rule: "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]"
+                                  optionalOldSelf: true
+                                  message: "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
                               x-kubernetes-int-or-string: true
                               anyOf: [{ type: integer }, { type: string }]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             ephemeral-storage:
                               description: Storage request for logs and temporary files, in bytes, such as 1Gi.
+                              x-kubernetes-validations: *byte-rules
                               x-kubernetes-int-or-string: true
                               anyOf: [{ type: integer }, { type: string }]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -278,13 +285,18 @@ spec:
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             memory:
-                              description: Memory limit in bytes, such as 512Mi. Unlimited by default.
+                              description: Memory limit in bytes, such as 512Mi, and at least 64Mi. Unlimited by default.
+                              x-kubernetes-validations:
+                                - rule: "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]"
+                                  optionalOldSelf: true
+                                  message: "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
                               x-kubernetes-int-or-string: true
                               anyOf: [{ type: integer }, { type: string }]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               maxLength: 20
                             ephemeral-storage:
                               description: Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.
+                              x-kubernetes-validations: *byte-rules
                               x-kubernetes-int-or-string: true
                               anyOf: [{ type: integer }, { type: string }]
                               pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -445,7 +457,7 @@ spec:
                       minimum: 1
                       maximum: 20
                     autoscale:
-                      description: AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.
+                      description: AutoscaleSpec lets the operator scale the stores based on the region count and disk usage, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.
                       type: object
                       required: [maxReplicas]
                       properties:
@@ -462,11 +474,17 @@ spec:
                           minimum: 1
                           maximum: 99
                         targetRegionsPerStore:
-                          description: Target average number of regions with a peer on each store. Defaults to 200.
+                          description: Target average number of regions with a peer on each store of the fullest zone. Defaults to 200.
                           type: integer
                           format: int32
                           minimum: 1
                           maximum: 100000
+                        targetDiskPercent:
+                          description: Adds a store when the average store of the fullest zone uses more than this percentage of stores.storage.size. 0 ignores disk usage. Defaults to 70.
+                          type: integer
+                          format: int32
+                          minimum: 0
+                          maximum: 90
                         targetQueueDelayMilliseconds:
                           description: Adds a store when calls wait longer than this on most stores, in milliseconds. If unset, queueing is ignored.
                           type: integer
@@ -832,21 +850,52 @@ spec:
                     service:
                       description: GatewayServiceSpec configures the Service NAME-gateway.
                       type: object
+                      x-kubernetes-validations: &service-rules
+                        - rule: "!(has(self.nodePort) || has(self.externalTrafficPolicy)) || (has(self.type) && self.type != 'ClusterIP')"
+                          message: "nodePort and externalTrafficPolicy require the type NodePort or LoadBalancer"
+                          fieldPath: .type
+                        - rule: "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)) || (has(self.type) && self.type == 'LoadBalancer')"
+                          message: "loadBalancerClass and loadBalancerSourceRanges require the type LoadBalancer"
+                          fieldPath: .type
                       properties:
                         type:
                           description: Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens the gateway to all addresses. Defaults to ClusterIP.
                           type: string
                           enum: [ClusterIP, NodePort, LoadBalancer]
+                        nodePort: &node-port
+                          description: Node port for the Service's first port. If unset, Kubernetes chooses one.
+                          type: integer
+                          format: int32
+                          minimum: 1
+                          maximum: 65535
+                        externalTrafficPolicy: &external-traffic-policy
+                          description: Local preserves the client's address, and uses only the pods on the node that receives the connection. If unset, Kubernetes uses Cluster.
+                          type: string
+                          enum: [Cluster, Local]
+                        loadBalancerClass: &load-balancer-class
+                          description: Load balancer implementation to use. After a change, delete the Service, because Kubernetes cannot update this field.
+                          type: string
+                          minLength: 1
+                          maxLength: 317
+                        loadBalancerSourceRanges: &load-balancer-source-ranges
+                          description: Client networks that the load balancer admits, in CIDR notation. If unset, it admits all.
+                          type: array
+                          x-kubernetes-list-type: atomic
+                          maxItems: 100
+                          items:
+                            type: string
+                            maxLength: 49
+                            pattern: "^[0-9a-fA-F.:]+/[0-9]{1,3}$"
                         metadata: *metadata
                     dnsNames:
-                      description: More names for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart.
+                      description: More DNS names or IP addresses for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart.
                       type: array
                       x-kubernetes-list-type: atomic
                       maxItems: 16
                       items:
                         type: string
                         maxLength: 253
-                        pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                        pattern: "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*|([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?)$"
                     certificateSecret:
                       description: Secret in the cluster's namespace with a server certificate of your own, as tls.crt and tls.key. Clients that ask for one of its names get it instead of the operator's. Renewals apply without a restart.
                       type: string
@@ -875,11 +924,16 @@ spec:
                     service:
                       description: EtcdServiceSpec configures the Service NAME-etcd.
                       type: object
+                      x-kubernetes-validations: *service-rules
                       properties:
                         type:
                           description: Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens port 2379 to all addresses unless a clientNamespaceSelector applies. Defaults to ClusterIP.
                           type: string
                           enum: [ClusterIP, NodePort, LoadBalancer]
+                        nodePort: *node-port
+                        externalTrafficPolicy: *external-traffic-policy
+                        loadBalancerClass: *load-balancer-class
+                        loadBalancerSourceRanges: *load-balancer-source-ranges
                         metadata: *metadata
                     keyspacePorts:
                       description: Ports of the stores and of the Service NAME-etcd that each serve one keyspace. A change restarts the stores one at a time.
@@ -938,14 +992,14 @@ spec:
                         - rule: "!self.matches('[.]svc([.]|$)')"
                           message: "etcd.keyspaceDomain must not be a domain of Services: its wildcard would let stores pass for them"
                     dnsNames:
-                      description: More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.
+                      description: More DNS names or IP addresses for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.
                       type: array
                       x-kubernetes-list-type: atomic
                       maxItems: 16
                       items:
                         type: string
                         maxLength: 253
-                        pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                        pattern: "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*|([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?)$"
                     clientNamespaceSelector:
                       description: NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies.
                       type: object

@@ -88,15 +88,10 @@ function writeInterface(node, path) {
 /**
  * @param {Schema} node
  * @param {string} path
- * @returns {{ path: string, rule: string, message: string, fieldPath?: string }[]}
+ * @returns {{ path: string, rule: string, message: string, fieldPath?: string, optionalOldSelf?: boolean }[]}
  */
 function rulesOf(node, path) {
-  const own = (node["x-kubernetes-validations"] ?? []).map((/** @type {Schema} */ { rule, message, fieldPath }) => ({
-    path,
-    rule,
-    message,
-    ...(fieldPath === undefined ? {} : { fieldPath }),
-  }));
+  const own = (node["x-kubernetes-validations"] ?? []).map((/** @type {Schema} */ rule) => ({ path, ...rule }));
   const below = Object.entries(node.properties ?? {}).flatMap(([key, child]) =>
     rulesOf(child, path === "" ? key : `${path}.${key}`),
   );
@@ -159,6 +154,8 @@ export interface CelRule {
   readonly message: string;
   /** The field that the message is about, below \`path\`. */
   readonly fieldPath?: string;
+  /** The rule also applies where there is no previous value. */
+  readonly optionalOldSelf?: boolean;
 }
 `;
 

@@ -117,6 +117,7 @@ crds:
   # Install and upgrade the CRDs with the chart.
   install: true
   # Keep the CRDs, and therefore all RheaClusters, on uninstall and when Argo CD or Flux prunes.
+  # Also keeps the ClusterRole and binding with which gateways review tokens.
   keep: true
   annotations: {}
 

@@ -188,6 +188,16 @@ describe("the chart (needs helm)", function () {
     });
   });
 
+  it("keeps the gateways' permission to review tokens with the CRDs, and no other permission", () => {
+    const kept = (values: object) =>
+      render({ crds: { install: false, ...values } })
+        .filter(({ metadata }) => metadata.annotations?.["helm.sh/resource-policy"] === "keep")
+        .map(({ kind, metadata }) => `${kind} ${metadata.name}`);
+    const name = "rhea-system-rhea-operator-token-review";
+    assert.deepEqual(kept({}), [`ClusterRole ${name}`, `ClusterRoleBinding ${name}`]);
+    assert.deepEqual(kept({ keep: false }), []);
+  });
+
   it("protects the CRDs from Argo CD, Flux and Helm, unless crds.keep is false", () => {
     const annotations = (objects: Manifest[]) =>
       ofKind(objects, "CustomResourceDefinition").map(({ metadata }) => metadata.annotations);

@@ -1,4 +1,4 @@
-# The operator scales the stores to about 200 regions each. `kubectl scale` is rejected while autoscale is set.
+# The operator adds stores above 200 regions each, or 70% of their volumes. `kubectl scale` is rejected while autoscale is set.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:

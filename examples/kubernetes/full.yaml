@@ -85,6 +85,7 @@ spec:
       minReplicas: 3
       maxReplicas: 9
       targetRegionsPerStore: 200
+      targetDiskPercent: 70
       targetQueueDelayMilliseconds: 20
       targetMemoryPercent: 60
       scaleOutDelaySeconds: 300
@@ -156,8 +157,12 @@ spec:
       metadata:
         labels: { team: platform }
         annotations: { example.com/owner: platform }
-      type: ClusterIP
-    dnsNames: [kv.internal.example.com]
+      type: LoadBalancer # defaults to ClusterIP
+      nodePort: 30443
+      externalTrafficPolicy: Local
+      loadBalancerClass: example.com/internal
+      loadBalancerSourceRanges: [192.0.2.0/24]
+    dnsNames: [kv.internal.example.com, 192.0.2.11]
     certificateSecret: kv-example-com
   etcd:
     enabled: true # defaults to false
@@ -166,7 +171,11 @@ spec:
       metadata:
         labels: { team: platform }
         annotations: { example.com/owner: platform }
-      type: ClusterIP
+      type: LoadBalancer # defaults to ClusterIP
+      nodePort: 32379
+      externalTrafficPolicy: Local
+      loadBalancerClass: example.com/internal
+      loadBalancerSourceRanges: [192.0.2.0/24]
     dnsNames: [etcd.example.com]
     keyspacePorts: [{ keyspace: orders, port: 2400 }]
     serverNames: [{ keyspace: orders, host: orders-etcd.example.com }]

@@ -57,6 +57,20 @@ annotations:
 {{- end }}
 {{- end -}}
 
+{{/* As rhea.metadata, for what running clusters need: with crds.keep, it survives an uninstall or a prune. */}}
+{{- define "rhea.keptMetadata" -}}
+{{- $metadata := include "rhea.metadata" . | fromYaml }}
+{{- if (first .).Values.crds.keep }}
+{{- $annotations := $metadata.annotations | default dict }}
+{{- $argo := "argocd.argoproj.io/sync-options" }}
+{{- $_ := set $annotations $argo (list "Prune=false,Delete=false" (get $annotations $argo) | compact | join ",") }}
+{{- $_ := set $annotations "kustomize.toolkit.fluxcd.io/prune" "disabled" }}
+{{- $_ := set $annotations "helm.sh/resource-policy" "keep" }}
+{{- $_ := set $metadata "annotations" $annotations }}
+{{- end }}
+{{- toYaml $metadata }}
+{{- end -}}
+
 {{/* The entries of a map that are not empty, each on a new line. Takes a list: the map and the indentation. */}}
 {{- define "rhea.optionalFields" -}}
 {{- range $key, $value := first . }}

@@ -29,7 +29,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ include "rhea.clusterWideName" . }}-token-review
-  {{- include "rhea.metadata" (list $) | nindent 2 }}
+  {{- include "rhea.keptMetadata" (list $) | nindent 2 }}
 rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -40,7 +40,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ include "rhea.clusterWideName" . }}-token-review
-  {{- include "rhea.metadata" (list $) | nindent 2 }}
+  {{- include "rhea.keptMetadata" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

@@ -82,6 +82,8 @@ describe("values of the chart", () => {
   const wrong: readonly (readonly [what: string, values: Tree])[] = [
     ["a tag that is none", { image: { tag: "a b" } }],
     ["a short digest", { image: { digest: "sha256:12" } }],
+    ["a memory limit in millibytes", { resources: { limits: { memory: "512m" } } }],
+    ["a memory limit without a unit", { resources: { limits: { memory: 512 } } }],
     ["three operators", { replicas: 3 }],
     ["a namespace twice", { watchNamespaces: ["a", "a"] }],
     ["an unknown log level", { logLevel: "trace" }],

@@ -59,6 +59,7 @@ describe("defaults", () => {
       minReplicas: 5,
       maxReplicas: 9,
       targetRegionsPerStore: 200,
+      targetDiskPercent: 70,
       scaleOutDelayMs: 300_000,
       scaleInDelayMs: 1_800_000,
       cooldownMs: 120_000,

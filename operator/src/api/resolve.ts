@@ -47,11 +47,13 @@ export interface DesiredPod {
   readonly serviceMetadata?: MetadataSpec;
 }
 
-/** Scaling by regions per store, queueing delay and memory. */
+/** Scaling by regions per store, disk usage, queueing delay and memory. */
 export interface DesiredAutoscale {
   readonly minReplicas: number;
   readonly maxReplicas: number;
   readonly targetRegionsPerStore: number;
+  /** Of `stores.storage.size`. 0: disk usage is ignored. */
+  readonly targetDiskPercent: number;
   /** Absent: queueing is ignored. */
   readonly targetQueueDelayMs?: number;
   /** Absent: memory is ignored. */
@@ -70,7 +72,7 @@ export interface DesiredAutoscale {
 
 /** How keyspaces are served. */
 export interface DesiredEtcd extends Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain"> {
-  /** Extra DNS names for the stores' certificates, in addition to those of the Service. */
+  /** Extra DNS names and IP addresses for the stores' certificates, in addition to those of the Service. */
   readonly dnsNames: readonly string[];
   /** Absent: all namespaces. */
   readonly clientNamespaceLabels: Readonly<Record<string, string>> | undefined;
@@ -82,8 +84,8 @@ export interface DesiredEtcd extends Pick<EtcdSpec, "keyspacePorts" | "serverNam
 export interface DesiredGateway extends Pick<GatewaySpec, "certificateSecret"> {
   readonly replicas: number;
   readonly pod: DesiredPod;
-  readonly serviceType: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Extra DNS names for the gateway's certificate, in addition to those of the Service. */
+  readonly service: NonNullable<GatewaySpec["service"]>;
+  /** Extra DNS names and IP addresses for the gateway's certificate, in addition to those of the Service. */
   readonly dnsNames: readonly string[];
 }
 
@@ -268,6 +270,7 @@ function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): DesiredAutoscale
     minReplicas: spec.minReplicas ?? regionPeers,
     maxReplicas: spec.maxReplicas,
     targetRegionsPerStore: spec.targetRegionsPerStore ?? 200,
+    targetDiskPercent: spec.targetDiskPercent ?? 70,
     ...defined({ targetQueueDelayMs, targetMemoryPercent }),
     scaleOutDelayMs: (spec.scaleOutDelaySeconds ?? 300) * 1000,
     scaleInDelayMs: (spec.scaleInDelaySeconds ?? 1800) * 1000,
@@ -292,8 +295,8 @@ function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): DesiredEtcd {
 }
 
 function gatewayOf({ replicas = 2, dnsNames = [], certificateSecret, ...pod }: GatewaySpec): DesiredGateway {
-  const serviceType = pod.service?.type ?? "ClusterIP";
-  return { replicas, pod: podOf(pod, GATEWAY_REQUESTS), serviceType, dnsNames, ...defined({ certificateSecret }) };
+  const service = { type: "ClusterIP", ...pod.service } as const;
+  return { replicas, pod: podOf(pod, GATEWAY_REQUESTS), service, dnsNames, ...defined({ certificateSecret }) };
 }
 
 function pauseOf({ until, reason = "" }: PauseSpec): NonNullable<DesiredCluster["pause"]> {

@@ -68,6 +68,15 @@ describe("CEL rules", () => {
     );
   });
 
+  it("let a stored quantity stay that they would refuse as a new one", () => {
+    const sized = (replicas: number, memory: string) => ({
+      metadata: { name: "demo" },
+      spec: { stores: { replicas, resources: { requests: { memory }, limits: { memory } } } },
+    });
+    assert.deepEqual(brokenRules(CEL_RULES, sized(4, "512m"), sized(3, "512m")), []);
+    assert.equal(brokenRules(CEL_RULES, sized(3, "600m"), sized(3, "512m")).length, 2);
+  });
+
   it("name fields that the CRD has", () => {
     for (const { path, fieldPath = "", message } of CEL_RULES) {
       const field = `${path}${fieldPath}`.split(".").at(-1) ?? "";

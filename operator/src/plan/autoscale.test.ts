@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { DesiredAutoscale, DesiredCluster } from "../api/resolve.js";
-import type { AutoscaleState, Observed, PdPressure } from "./observed.js";
+import type { AutoscaleState, Observed, PdPressure, PdStore } from "./observed.js";
 import { KILLED, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
 import { plan, type Plan } from "./plan.js";
 
@@ -8,6 +8,7 @@ const AUTOSCALE: DesiredAutoscale = {
   minReplicas: 3,
   maxReplicas: 6,
   targetRegionsPerStore: 10,
+  targetDiskPercent: 70,
   scaleOutDelayMs: 20_000,
   scaleInDelayMs: 60_000,
   cooldownMs: 30_000,
@@ -108,6 +109,57 @@ describe("autoscaling", () => {
   it("keeps within its limits", () => {
     assert.equal(plan(cluster(3, 1), scaled({ minReplicas: 5 }), NOW).autoscale?.wanted, 5);
     assert.equal(plan(cluster(6, 1), scaled({ maxReplicas: 4 }), NOW).autoscale?.wanted, 4);
+  });
+});
+
+describe("autoscaling by failure domain and disk usage", () => {
+  /** `domains` has a letter for each store. Any scale-in delay has passed. */
+  function placed(domains: string, regions: number, change: Partial<PdStore> = {}, label = "zone"): Observed {
+    const seen = cluster(domains.length, regions, { lowSinceMs: 0 });
+    const stores = domains.split("").map((domain, i) => pdStore(i, { labels: { [label]: domain }, ...change }));
+    return { ...seen, schedulableHosts: [], view: { ...seen.view!, stores } };
+  }
+  const decide = (seen: Observed, change = {}) => plan(seen, scaled({ maxReplicas: 12, ...change }), NOW);
+  const using = (gib: number) => ({ usedBytes: gib * 2 ** 30 });
+
+  for (const [domains, regions, stores] of [
+    ["aabbc", 15, 6],
+    ["aabbcc", 20, 6],
+    ["aabbcc", 11, 6],
+    ["aabbcc", 8, 5],
+    ["aabbc", 10, 5],
+    ["aabcd", 15, 5],
+    ["aabcd", 16, 6],
+    ["aaab", 12, 5],
+    ["aaaaa", 15, 5],
+  ] as const) {
+    it(`wants ${stores} stores for ${regions} regions in the zones or hosts ${domains}`, () => {
+      for (const label of ["zone", "host"])
+        assert.equal(decide(placed(domains, regions, {}, label)).autoscale?.wanted, stores);
+    });
+  }
+
+  it("says why the fullest zone stays above the target", () => {
+    assert.match(messageOf(decide(placed("aabbc", 15), { maxReplicas: 5 })), /zone with the fewest.*maxReplicas/);
+    const skewed = decide(placed("aaaabbbc", 15));
+    assert.equal(skewed.autoscale?.wanted, 8);
+    assert.match(messageOf(skewed), /new stores go elsewhere/);
+  });
+
+  it("adds a store before the default volumes fill, unless that is turned off or there are no volumes", () => {
+    const seen = placed("abc", 5, using(7.1));
+    const { schedulableHosts: _hosts, ...local } = seen;
+    assert.match(decide(seen).actions[0]!.reason, /4 stores desired.*targetDiskPercent is exceeded/);
+    for (const other of [decide(placed("abc", 5, using(7))), decide(seen, { targetDiskPercent: 0 }), decide(local)])
+      assert.equal(other.autoscale?.wanted, 3);
+  });
+
+  it("removes a store only if the others have space for its data", () => {
+    const reports = [using(4.1), using(4.3), { isLowOnSpace: true } as const];
+    assert.deepEqual(
+      reports.map((report) => decide(placed("abcd", 5, report)).autoscale?.wanted),
+      [3, 4, 4],
+    );
   });
 });
 

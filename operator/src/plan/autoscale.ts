@@ -1,6 +1,7 @@
 /** The autoscaler: the part of the plan that chooses the number of stores. */
-import type { DesiredAutoscale, DesiredCluster } from "../api/resolve.js";
+import type { DesiredAutoscale } from "../api/resolve.js";
 import { defined } from "../defined.js";
+import { evaluateCapacity } from "./capacity.js";
 import { isMember, type Context } from "./store-health.js";
 import { outdatedOf } from "./member-state.js";
 import type { AutoscaleState, MemberRecord, Observed } from "./observed.js";
@@ -13,16 +14,16 @@ export interface Scaling {
   readonly state?: AutoscaleState & { readonly wanted: number };
   readonly regionsPerStore?: number;
   readonly message?: string;
-  /** The signal, if queueing delay or memory has just raised the number. */
+  /** The signal that has just raised the number. */
   readonly cause?: string;
 }
 
 /**
  * Returns `stores.replicas`, or with `stores.autoscale` a number that follows the load, in steps from the current one.
  *
- * It scales out when regions per store exceed the target, or by one store when queueing delay or memory has exceeded
- * its target for `scaleOutDelaySeconds`. It scales in when fewer stores would have stayed within 80 % of the targets
- * for `scaleInDelaySeconds`. It does nothing while the cluster is unhealthy or changing.
+ * It scales out when regions or disk usage exceed their target in the fullest zone, or by one store when queueing delay
+ * or memory has exceeded its target for `scaleOutDelaySeconds`. It scales in when fewer stores would have stayed within
+ * 80 % of the targets for `scaleInDelaySeconds`. It does nothing while the cluster is unhealthy or changing.
  */
 export function decideScaling(context: Context): Scaling {
   const { desired, view, observed, now } = context;
@@ -45,10 +46,14 @@ export function decideScaling(context: Context): Scaling {
   const regionsPerStore = Math.round((peers / Math.max(1, before)) * 10) / 10;
   const reports = context.stores.filter(isMember).map(({ pd }) => pd?.pressure);
   const pressure = evaluatePressure(reports, autoscale);
-  const fewer = Math.max(fewerStores(peers, before, autoscale, desired), pressure.minStores);
+  const capacity = evaluateCapacity(context, view, autoscale, peers);
+  const floor = Math.max(before - autoscale.maxStep, autoscale.minReplicas, desired.regionReplicas);
+  // A missing store is no surplus, so it must not start the scale-in delay.
+  const isComplete = context.stores.filter((store) => isMember(store) && store.pd !== undefined).length >= before;
+  const fewer = isComplete ? Math.max(floor, capacity.minStores, pressure.minStores) : before;
   const isHigh = pressure.isHigh && reports.length === before && before < autoscale.maxReplicas;
   const state = stateOf(fewer < before ? (lowBefore ?? now) : undefined, isHigh ? (highBefore ?? now) : undefined);
-  const signal = pressure.message === undefined ? "" : `; ${pressure.message}`;
+  const signal = [capacity, pressure].map(({ message }) => (message === undefined ? "" : `; ${message}`)).join("");
   const load = `${peers} peers on ${before} stores, target ${autoscale.targetRegionsPerStore} per store${signal}`;
   const stay = (message: string): Scaling => ({ wanted: before, state, regionsPerStore, message });
   const change = (wanted: number, why: string): Scaling => {
@@ -60,10 +65,11 @@ export function decideScaling(context: Context): Scaling {
   const blocker = blockerOf(context, before);
   if (blocker !== undefined) return stay(`${load}; on hold: ${blocker}`);
   const isCoolingDown = lastScaleMs !== undefined && now - lastScaleMs < autoscale.cooldownMs;
-  const needed = Math.min(autoscale.maxReplicas, Math.ceil(peers / autoscale.targetRegionsPerStore));
+  const needed = Math.min(autoscale.maxReplicas, capacity.needed);
   if (needed > before) {
     if (isCoolingDown) return stay(`${load}: ${needed} are needed; waiting for the cooldown`);
-    return change(Math.min(needed, before + autoscale.maxStep), "the target is exceeded");
+    const wanted = Math.min(needed, before + autoscale.maxStep);
+    return { ...change(wanted, `at least ${capacity.needed} are needed`), ...defined({ cause: capacity.message }) };
   }
   if (state.highSinceMs !== undefined) {
     if (now - state.highSinceMs < autoscale.scaleOutDelayMs) return stay(`${load}; waiting for scaleOutDelaySeconds`);
@@ -73,7 +79,7 @@ export function decideScaling(context: Context): Scaling {
     return { ...change(before + 1, "it has lasted for scaleOutDelaySeconds"), ...defined({ cause: pressure.message }) };
   }
   if (state.lowSinceMs === undefined) {
-    const isAtLimit = pressure.isHigh || peers > before * autoscale.targetRegionsPerStore;
+    const isAtLimit = pressure.isHigh || capacity.needed > before;
     return stay(isAtLimit ? `${load}: more than the target, but maxReplicas is reached` : load);
   }
   if (now - state.lowSinceMs < autoscale.scaleInDelayMs) {
@@ -93,17 +99,6 @@ function wantedBefore({ observed, stores, desired }: Context, { minReplicas, max
 function isNew({ pds, stores, host }: Observed): boolean {
   const first: readonly MemberRecord[] = host === undefined ? pds : stores;
   return first.every(({ initialised }) => !initialised);
-}
-
-/** The least number of stores, at most `maxStep` fewer, that stays well below the target. */
-function fewerStores(
-  peers: number,
-  before: number,
-  { minReplicas, maxStep, targetRegionsPerStore }: DesiredAutoscale,
-  { regionReplicas }: DesiredCluster,
-): number {
-  const minStores = Math.ceil(peers / (LOW_RATIO * targetRegionsPerStore));
-  return Math.min(before, Math.max(minStores, before - maxStep, minReplicas, regionReplicas));
 }
 
 /** Why autoscaling is on hold, if it is. */

@@ -7,6 +7,7 @@ import { argumentsOf, type Job } from "../backup/index.js";
 import { defined } from "../defined.js";
 import type { Pod } from "../kube/index.js";
 import { PORTS, clientSecretName, metadataOf, selectorOf, type ClusterIdentity } from "./identity.js";
+import { checkLimits } from "./pod-template-rules.js";
 import { mergeTemplate, refuse, type Container, type PodSpec } from "./pod-template.js";
 import { RESTRICTED_CONTAINER, restrictedPodSpec } from "./pod.js";
 
@@ -71,6 +72,7 @@ export function buildBackupPod(input: BackupPodInput): Pod {
   for (const field of ["image", "command", "args", "terminationMessagePath"] as const)
     if (pod.spec.containers[0]?.[field] !== container[field])
       refuse(`podTemplate.spec.containers[backup].${field}`, "cannot be set");
+  checkLimits(spec, pod.spec, "podTemplate.spec");
   return pod;
 }
 

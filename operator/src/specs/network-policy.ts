@@ -104,7 +104,7 @@ export function buildGatewayNetworkPolicy(
   cluster: ClusterIdentity,
   { gateway, networkPolicy }: DesiredCluster,
 ): NetworkPolicy {
-  const from = gateway?.serviceType === "ClusterIP" ? [namespaces(networkPolicy.clientNamespaceLabels)] : [];
+  const from = gateway?.service.type === "ClusterIP" ? [namespaces(networkPolicy.clientNamespaceLabels)] : [];
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",

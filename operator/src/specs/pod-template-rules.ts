@@ -2,6 +2,7 @@
 import { envName } from "@rhea/common";
 import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { quantityValue } from "@rhea/resources";
 import { itemsOf, refuse, type Container, type PodSpec } from "./pod-template.js";
 
 const FIXED_POD_FIELDS = {
@@ -38,6 +39,7 @@ export function checkMergedPod(ours: PodSpec, merged: PodSpec, path: string): vo
     const volumeOf = ({ volumes }: PodSpec) => volumes?.find((volume) => volume.name === name);
     if (volumeOf(ours) !== volumeOf(merged)) refuse(`${path}.volumes[${name}]`, "is reserved: choose another name");
   }
+  checkLimits(ours, merged, path);
   const [own] = ours.containers as [Container];
   for (const list of ["containers", "initContainers"] as const) {
     for (const container of itemsOf(merged[list], `${path}.${list}`) as readonly Container[]) {
@@ -49,6 +51,24 @@ export function checkMergedPod(ours: PodSpec, merged: PodSpec, path: string): vo
       const { runAsUser, runAsNonRoot } = { ...merged.securityContext, ...container.securityContext };
       if (runAsUser === 0 && runAsNonRoot === true)
         refuse(at, "has runAsUser 0: set runAsNonRoot to false in its securityContext");
+    }
+  }
+}
+
+/**
+ * Refuses a template's limit such as 512m, which is half a byte. The CRD checks only the `resources` fields.
+ *
+ * @throws {RheaError} INVALID_CONFIG, naming the field below `path`
+ */
+export function checkLimits(ours: PodSpec, merged: PodSpec, path: string): void {
+  for (const list of ["containers", "initContainers"] as const) {
+    for (const { name, resources } of itemsOf(merged[list], `${path}.${list}`) as readonly Container[]) {
+      for (const resource of ["memory", "ephemeral-storage"]) {
+        const limit = resources?.limits?.[resource];
+        const bytes = quantityValue(String(limit));
+        if (bytes > 0 && bytes < 2 ** 20 && limit !== ours.containers[0]?.resources?.limits?.[resource])
+          refuse(`${path}.${list}[${name}].resources.limits.${resource}`, "is below 1Mi: use a unit such as Mi or Gi");
+      }
     }
   }
 }

@@ -1,4 +1,5 @@
 import type { DesiredEtcd, DesiredGateway, MetadataSpec } from "../api/index.js";
+import { defined } from "../defined.js";
 import type { Service } from "../kube/index.js";
 import { etcdPorts } from "./etcd-ports.js";
 import {
@@ -11,6 +12,7 @@ import {
   serviceName,
   type ClusterIdentity,
   type Component,
+  type Workload,
 } from "./identity.js";
 import { withUserMetadata } from "./user-metadata.js";
 
@@ -48,30 +50,37 @@ export function buildService(
  * get no traffic for it.
  */
 export function buildEtcdService(cluster: ClusterIdentity, etcd: DesiredEtcd | undefined): Service {
-  const { type = "ClusterIP", metadata } = etcd?.service ?? {};
-  return {
-    apiVersion: "v1",
-    kind: "Service",
-    metadata: withUserMetadata(metadataOf(cluster, etcdServiceName(cluster), "store"), metadata),
-    spec: {
-      type,
-      ipFamilyPolicy: "PreferDualStack",
-      selector: selectorOf(cluster, "store"),
-      ports: etcdPorts(etcd).map(({ name, port }) => ({ name, port, targetPort: name, protocol: "TCP" })),
-    },
-  };
+  return clientService(cluster, etcdServiceName(cluster), "store", etcdPorts(etcd), etcd?.service);
 }
 
-export function buildGatewayService(cluster: ClusterIdentity, gateway: DesiredGateway): Service {
+export function buildGatewayService(cluster: ClusterIdentity, { service }: DesiredGateway): Service {
+  return clientService(cluster, gatewayName(cluster), "gateway", [{ name: "https", port: 443 }], service);
+}
+
+function clientService(
+  cluster: ClusterIdentity,
+  objectName: string,
+  workload: Workload,
+  ports: readonly { readonly name: string; readonly port: number }[],
+  { type = "ClusterIP", metadata, ...fields }: DesiredGateway["service"] = {},
+): Service {
+  const { nodePort, externalTrafficPolicy, loadBalancerClass, loadBalancerSourceRanges: ranges } = fields;
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: withUserMetadata(metadataOf(cluster, gatewayName(cluster), "gateway"), gateway.pod.serviceMetadata),
+    metadata: withUserMetadata(metadataOf(cluster, objectName, workload), metadata, Object.keys(fields)),
     spec: {
-      type: gateway.serviceType,
+      type,
+      ...defined({ externalTrafficPolicy, loadBalancerClass, loadBalancerSourceRanges: ranges && [...ranges] }),
       ipFamilyPolicy: "PreferDualStack",
-      selector: selectorOf(cluster, "gateway"),
-      ports: [{ name: "https", port: 443, targetPort: "https", protocol: "TCP" }],
+      selector: selectorOf(cluster, workload),
+      ports: ports.map(({ name, port }, index) => ({
+        name,
+        port,
+        targetPort: name,
+        protocol: "TCP",
+        ...(index === 0 ? defined({ nodePort }) : {}),
+      })),
     },
   };
 }

@@ -9,9 +9,18 @@ export const USER_KEYS_ANNOTATION = "rheakv.io/user-keys";
 
 const MAPS = ["labels", "annotations"] as const;
 
-/** Adds the user's metadata. The operator's own keys win. */
-export function withUserMetadata(own: ObjectMeta, user: MetadataSpec = {}): ObjectMeta {
+/**
+ * Adds the user's metadata. The operator's own keys win.
+ *
+ * @param specFields the optional fields that the user has set, listed as `spec:FIELD` so that a removal is noticed
+ */
+export function withUserMetadata(
+  own: ObjectMeta,
+  user: MetadataSpec = {},
+  specFields: readonly string[] = [],
+): ObjectMeta {
   const keys = MAPS.flatMap((map) => Object.keys(user[map] ?? {}).map((key) => `${map}:${key}`));
+  keys.push(...specFields.map((field) => `spec:${field}`));
   if (keys.length === 0) return own;
   return {
     ...own,

@@ -72,6 +72,13 @@ const autoscale = (min: number | undefined, maxReplicas: number) => ({
   autoscale: { maxReplicas, ...(min === undefined ? {} : { minReplicas: min }) },
 });
 
+/** A spec with these resources in every place that takes any. */
+const withResources = (resources: object) => ({
+  ...Object.fromEntries(["pd", "stores", "gateway", "restoreFrom"].map((part) => [part, { resources }])),
+  backup: { destination: { directory: { path: "/backups", claimName: "backups" } }, resources },
+});
+const exposed = (settings: object) => ({ gateway: settings, etcd: settings });
+
 /** A spec with this metadata in every place that takes any. */
 function everywhere(metadata: object): object {
   const shared = { storage: { metadata }, service: { metadata }, podTemplate: { metadata } };
@@ -215,6 +222,18 @@ const SPECS: Rows = [
   ],
   ["another number of stores as autoscale begins", {}, { stores: { replicas: 5, ...autoscale(3, 9) } }, ACCEPTED],
   ["another number of stores as autoscale ends", { stores: autoscale(3, 9) }, { stores: { replicas: 5 } }, ACCEPTED],
+  [
+    "more voters under autoscale",
+    { stores: autoscale(3, 5) },
+    { stores: autoscale(5, 5), regions: { replicas: 5 } },
+    ACCEPTED,
+  ],
+  [
+    "too few stores as autoscale ends",
+    { stores: autoscale(undefined, 5), regions: { learners: 1 } },
+    { regions: { learners: 1 } },
+    "stores.replicas must be at least",
+  ],
   ["other limits of autoscale", { stores: autoscale(3, 9) }, { stores: autoscale(4, 12) }, ACCEPTED],
   ["another number of stores", { stores: { replicas: 3 } }, { stores: { replicas: 5 } }, ACCEPTED],
 
@@ -359,6 +378,13 @@ const SPECS: Rows = [
     { pd: { resources: { requests: { memory: 2 }, limits: { memory: 1 } } } },
     "resources.requests.memory must not exceed resources.limits.memory",
   ],
+  ["a memory limit in millibytes", {}, withResources({ limits: { memory: "512m" } }), "at least 64Mi"],
+  ["a memory limit without a unit", undefined, withResources({ limits: { memory: 512 } }), "at least 64Mi"],
+  ["a memory request in millibytes", undefined, withResources({ requests: { memory: "512m" } }), "at least 1Mi"],
+  ["a tiny storage request", undefined, withResources({ requests: { "ephemeral-storage": 1 } }), "at least 1Mi"],
+  ["a tiny storage limit", undefined, withResources({ limits: { "ephemeral-storage": "512m" } }), "at least 1Mi"],
+  ["the least memory", undefined, withResources({ requests: { memory: 0 }, limits: { memory: "64Mi" } }), ACCEPTED],
+  ["1.1Gi as Kubernetes writes it", undefined, withResources({ limits: { memory: "1181116006400m" } }), ACCEPTED],
   ["resources that are no quantity", undefined, { stores: { resources: { limits: { cpu: "much" } } } }, "schema"],
   [
     "places to run",
@@ -401,6 +427,11 @@ const SPECS: Rows = [
   ["etcd turned on, with a name", {}, { etcd: { enabled: true, dnsNames: ["app-stores.example.com"] } }, ACCEPTED],
   ["etcd without TLS", undefined, { etcd: { enabled: true }, tls: { enabled: false } }, "etcd.enabled requires TLS"],
   ["a gateway turned on, with a name", {}, { gateway: { dnsNames: ["kv.example.com"] } }, ACCEPTED],
+  ["IP addresses as names", undefined, exposed({ dnsNames: ["192.0.2.11", "2001:db8::1"] }), ACCEPTED],
+  ["an address with a port", undefined, exposed({ dnsNames: ["192.0.2.11:443"] }), "schema"],
+  ["a node port", undefined, exposed({ service: { type: "NodePort", nodePort: 30443 } }), ACCEPTED],
+  ["a node port without its type", undefined, exposed({ service: { nodePort: 30443 } }), "require the type NodePort"],
+  ["a class without its type", undefined, exposed({ service: { loadBalancerClass: "a" } }), "the type LoadBalancer"],
   ["a gateway without TLS", undefined, { gateway: {}, tls: { enabled: false } }, "gateway requires TLS"],
   ["a gateway under PD's name", undefined, { gateway: { dnsNames: ["rules-pd.ns.svc"] } }, "gateway.dnsNames must not"],
   [

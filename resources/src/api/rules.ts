@@ -20,7 +20,7 @@ let environment: Cel.Environment | undefined;
  */
 function createEnvironment(): Cel.Environment {
   const { Environment } = createRequire(import.meta.url)("@marcbachmann/cel-js") as typeof Cel;
-  return new Environment({ unlistedVariablesAreDyn: true })
+  return new Environment({ unlistedVariablesAreDyn: true, enableOptionalTypes: true })
     .registerType("Quantity", Quantity)
     .registerFunction("quantity(string): Quantity", (text: string) => new Quantity(text))
     .registerFunction("Quantity.compareTo(Quantity): int", (a: Quantity, b: Quantity) =>
@@ -32,16 +32,17 @@ function createEnvironment(): Cel.Environment {
  * Returns the rules that an object breaks, in order. A rule that cannot be evaluated counts as broken.
  *
  * @param object has passed the schema
- * @param previous the object as it was last accepted; a rule that reads `oldSelf` applies only where that has a value
+ * @param previous the object as it was last accepted; a rule that reads `oldSelf` applies only where that has a value,
+ *   unless it has `optionalOldSelf`. Such a rule gets the plain value or null
  */
 export function brokenRules(rules: readonly CelRule[], object: unknown, previous: unknown): readonly CelRule[] {
   const cel = (environment ??= createEnvironment());
   const [now, before] = [withIntegers(object), previous === undefined ? undefined : withIntegers(previous)];
-  return rules.filter(({ path, rule }) => {
+  return rules.filter(({ path, rule, optionalOldSelf = false }) => {
     const [self, oldSelf] = [valueAt(now, path), valueAt(before, path)];
-    if (self === undefined || (oldSelf === undefined && rule.includes("oldSelf"))) return false;
+    if (self === undefined || (oldSelf === undefined && !optionalOldSelf && rule.includes("oldSelf"))) return false;
     try {
-      return cel.evaluate(rule, { self, oldSelf }) !== true;
+      return cel.evaluate(rule, { self, oldSelf: oldSelf ?? null }) !== true;
     } catch {
       return true;
     }

@@ -19,6 +19,8 @@ export interface CelRule {
   readonly message: string;
   /** The field that the message is about, below `path`. */
   readonly fieldPath?: string;
+  /** The rule also applies where there is no previous value. */
+  readonly optionalOldSelf?: boolean;
 }
 
 /** SecretName refers to a Secret in the cluster's namespace. */
@@ -59,7 +61,7 @@ export interface ResourceRequests {
 export interface ResourceLimits {
   /** CPU limit in cores, such as 500m or 2. Unlimited by default. */
   readonly cpu?: number | string;
-  /** Memory limit in bytes, such as 512Mi. Unlimited by default. */
+  /** Memory limit in bytes, such as 512Mi, and at least 64Mi. Unlimited by default. */
   readonly memory?: number | string;
   /** Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default. */
   readonly "ephemeral-storage"?: number | string;
@@ -151,14 +153,16 @@ export interface LogStorageSpec {
   readonly metadata?: MetadataSpec;
 }
 
-/** AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
+/** AutoscaleSpec lets the operator scale the stores based on the region count and disk usage, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
 export interface AutoscaleSpec {
   /** Minimum number of stores. Defaults to regions.replicas plus regions.learners. */
   readonly minReplicas?: number;
   /** Maximum number of stores. */
   readonly maxReplicas: number;
-  /** Target average number of regions with a peer on each store. Defaults to 200. */
+  /** Target average number of regions with a peer on each store of the fullest zone. Defaults to 200. */
   readonly targetRegionsPerStore?: number;
+  /** Adds a store when the average store of the fullest zone uses more than this percentage of stores.storage.size. 0 ignores disk usage. Defaults to 70. */
+  readonly targetDiskPercent?: number;
   /** Adds a store when calls wait longer than this on most stores, in milliseconds. If unset, queueing is ignored. */
   readonly targetQueueDelayMilliseconds?: number;
   /** Adds a store when the average store uses more than this percentage of its memory budget for keyspace indexes, or of that for calls. If unset, memory is ignored. */
@@ -199,7 +203,7 @@ export interface StoresSpec {
   readonly service?: HeadlessServiceSpec;
   /** Maximum number of stores to add in parallel. Defaults to 1. */
   readonly maxParallelScaleOut?: number;
-  /** AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
+  /** AutoscaleSpec lets the operator scale the stores based on the region count and disk usage, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
   readonly autoscale?: AutoscaleSpec;
 }
 
@@ -345,6 +349,14 @@ export interface DataGrant {
 export interface GatewayServiceSpec {
   /** Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens the gateway to all addresses. Defaults to ClusterIP. */
   readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
+  /** Node port for the Service's first port. If unset, Kubernetes chooses one. */
+  readonly nodePort?: number;
+  /** Local preserves the client's address, and uses only the pods on the node that receives the connection. If unset, Kubernetes uses Cluster. */
+  readonly externalTrafficPolicy?: "Cluster" | "Local";
+  /** Load balancer implementation to use. After a change, delete the Service, because Kubernetes cannot update this field. */
+  readonly loadBalancerClass?: string;
+  /** Client networks that the load balancer admits, in CIDR notation. If unset, it admits all. */
+  readonly loadBalancerSourceRanges?: readonly string[];
   /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
   readonly metadata?: MetadataSpec;
 }
@@ -359,7 +371,7 @@ export interface GatewaySpec {
   readonly podTemplate?: PodTemplate;
   /** GatewayServiceSpec configures the Service NAME-gateway. */
   readonly service?: GatewayServiceSpec;
-  /** More names for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart. */
+  /** More DNS names or IP addresses for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart. */
   readonly dnsNames?: readonly string[];
   /** Secret in the cluster's namespace with a server certificate of your own, as tls.crt and tls.key. Clients that ask for one of its names get it instead of the operator's. Renewals apply without a restart. */
   readonly certificateSecret?: string;
@@ -369,6 +381,14 @@ export interface GatewaySpec {
 export interface EtcdServiceSpec {
   /** Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens port 2379 to all addresses unless a clientNamespaceSelector applies. Defaults to ClusterIP. */
   readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
+  /** Node port for the Service's first port. If unset, Kubernetes chooses one. */
+  readonly nodePort?: number;
+  /** Local preserves the client's address, and uses only the pods on the node that receives the connection. If unset, Kubernetes uses Cluster. */
+  readonly externalTrafficPolicy?: "Cluster" | "Local";
+  /** Load balancer implementation to use. After a change, delete the Service, because Kubernetes cannot update this field. */
+  readonly loadBalancerClass?: string;
+  /** Client networks that the load balancer admits, in CIDR notation. If unset, it admits all. */
+  readonly loadBalancerSourceRanges?: readonly string[];
   /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
   readonly metadata?: MetadataSpec;
 }
@@ -409,7 +429,7 @@ export interface EtcdSpec {
   readonly serverNames?: readonly KeyspaceServerName[];
   /** The TLS server name KEYSPACE.DOMAIN selects that keyspace on port 2379, so new keyspaces need no restart. The stores' certificates get a wildcard name, and you provide the wildcard DNS record. A change restarts the stores one at a time. */
   readonly keyspaceDomain?: string;
-  /** More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart. */
+  /** More DNS names or IP addresses for the stores' certificates, such as that of your own load balancer. Changes apply without a restart. */
   readonly dnsNames?: readonly string[];
   /** NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies. */
   readonly clientNamespaceSelector?: NamespaceSelector;
@@ -880,7 +900,7 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "spec",
-    "rule": "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
+    "rule": "has(self.stores.autoscale) || self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
     "message": "stores.replicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store",
     "fieldPath": ".stores.replicas"
   },
@@ -985,6 +1005,30 @@ export const CEL_RULES: readonly CelRule[] = [
     "fieldPath": ".requests.memory"
   },
   {
+    "path": "spec.pd.resources.requests.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.pd.resources.requests.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.pd.resources.limits.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.pd.resources.limits.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
     "path": "spec.pd.podTemplate.metadata.labels",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
     "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
@@ -1055,6 +1099,30 @@ export const CEL_RULES: readonly CelRule[] = [
     "fieldPath": ".requests.memory"
   },
   {
+    "path": "spec.stores.resources.requests.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.stores.resources.requests.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.stores.resources.limits.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.stores.resources.limits.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
     "path": "spec.stores.podTemplate.metadata.labels",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
     "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
@@ -1111,6 +1179,30 @@ export const CEL_RULES: readonly CelRule[] = [
     "fieldPath": ".requests.memory"
   },
   {
+    "path": "spec.gateway.resources.requests.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.gateway.resources.requests.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.gateway.resources.limits.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.gateway.resources.limits.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
     "path": "spec.gateway.podTemplate.metadata.labels",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
     "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
@@ -1119,6 +1211,18 @@ export const CEL_RULES: readonly CelRule[] = [
     "path": "spec.gateway.podTemplate.metadata.annotations",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
     "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.gateway.service",
+    "rule": "!(has(self.nodePort) || has(self.externalTrafficPolicy)) || (has(self.type) && self.type != 'ClusterIP')",
+    "message": "nodePort and externalTrafficPolicy require the type NodePort or LoadBalancer",
+    "fieldPath": ".type"
+  },
+  {
+    "path": "spec.gateway.service",
+    "rule": "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)) || (has(self.type) && self.type == 'LoadBalancer')",
+    "message": "loadBalancerClass and loadBalancerSourceRanges require the type LoadBalancer",
+    "fieldPath": ".type"
   },
   {
     "path": "spec.gateway.service.metadata.labels",
@@ -1135,6 +1239,18 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores)[.][^.]+[.]svc'))",
     "message": "etcd.dnsNames must not name stores or PD: every store gets these names, and could pass for another process",
     "fieldPath": ".dnsNames"
+  },
+  {
+    "path": "spec.etcd.service",
+    "rule": "!(has(self.nodePort) || has(self.externalTrafficPolicy)) || (has(self.type) && self.type != 'ClusterIP')",
+    "message": "nodePort and externalTrafficPolicy require the type NodePort or LoadBalancer",
+    "fieldPath": ".type"
+  },
+  {
+    "path": "spec.etcd.service",
+    "rule": "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)) || (has(self.type) && self.type == 'LoadBalancer')",
+    "message": "loadBalancerClass and loadBalancerSourceRanges require the type LoadBalancer",
+    "fieldPath": ".type"
   },
   {
     "path": "spec.etcd.service.metadata.labels",
@@ -1177,6 +1293,30 @@ export const CEL_RULES: readonly CelRule[] = [
     "message": "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
   },
   {
+    "path": "spec.backup.resources.requests.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.backup.resources.requests.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.backup.resources.limits.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.backup.resources.limits.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
     "path": "spec.backup.podTemplate.metadata.labels",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
     "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
@@ -1200,6 +1340,30 @@ export const CEL_RULES: readonly CelRule[] = [
     "path": "spec.restoreFrom.source.s3.serverSideEncryption",
     "rule": "!has(self.kmsKeyId) || self.algorithm != 'AES256'",
     "message": "kmsKeyId needs the algorithm aws:kms or aws:kms:dsse"
+  },
+  {
+    "path": "spec.restoreFrom.resources.requests.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.restoreFrom.resources.requests.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.restoreFrom.resources.limits.memory",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+  },
+  {
+    "path": "spec.restoreFrom.resources.limits.ephemeral-storage",
+    "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+    "optionalOldSelf": true,
+    "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
   },
   {
     "path": "spec.restoreFrom.podTemplate.metadata.labels",
@@ -1269,7 +1433,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
       ],
       "x-kubernetes-validations": [
         {
-          "rule": "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
+          "rule": "has(self.stores.autoscale) || self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
           "message": "stores.replicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store",
           "fieldPath": ".stores.replicas"
         },
@@ -1505,6 +1669,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "memory": {
                       "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1519,6 +1690,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1552,7 +1730,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "description": "Memory limit in bytes, such as 512Mi, and at least 64Mi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1567,6 +1752,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1926,6 +2118,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "memory": {
                       "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1940,6 +2139,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1973,7 +2179,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "description": "Memory limit in bytes, such as 512Mi, and at least 64Mi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -1988,6 +2201,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -2170,7 +2390,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "maximum": 20
             },
             "autoscale": {
-              "description": "AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.",
+              "description": "AutoscaleSpec lets the operator scale the stores based on the region count and disk usage, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.",
               "type": "object",
               "required": [
                 "maxReplicas"
@@ -2191,11 +2411,18 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   "maximum": 99
                 },
                 "targetRegionsPerStore": {
-                  "description": "Target average number of regions with a peer on each store. Defaults to 200.",
+                  "description": "Target average number of regions with a peer on each store of the fullest zone. Defaults to 200.",
                   "type": "integer",
                   "format": "int32",
                   "minimum": 1,
                   "maximum": 100000
+                },
+                "targetDiskPercent": {
+                  "description": "Adds a store when the average store of the fullest zone uses more than this percentage of stores.storage.size. 0 ignores disk usage. Defaults to 70.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 0,
+                  "maximum": 90
                 },
                 "targetQueueDelayMilliseconds": {
                   "description": "Adds a store when calls wait longer than this on most stores, in milliseconds. If unset, queueing is ignored.",
@@ -2721,6 +2948,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "memory": {
                       "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -2735,6 +2969,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -2768,7 +3009,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "description": "Memory limit in bytes, such as 512Mi, and at least 64Mi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -2783,6 +3031,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -2851,6 +3106,18 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "service": {
               "description": "GatewayServiceSpec configures the Service NAME-gateway.",
               "type": "object",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "!(has(self.nodePort) || has(self.externalTrafficPolicy)) || (has(self.type) && self.type != 'ClusterIP')",
+                  "message": "nodePort and externalTrafficPolicy require the type NodePort or LoadBalancer",
+                  "fieldPath": ".type"
+                },
+                {
+                  "rule": "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)) || (has(self.type) && self.type == 'LoadBalancer')",
+                  "message": "loadBalancerClass and loadBalancerSourceRanges require the type LoadBalancer",
+                  "fieldPath": ".type"
+                }
+              ],
               "properties": {
                 "type": {
                   "description": "Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens the gateway to all addresses. Defaults to ClusterIP.",
@@ -2860,6 +3127,38 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "NodePort",
                     "LoadBalancer"
                   ]
+                },
+                "nodePort": {
+                  "description": "Node port for the Service's first port. If unset, Kubernetes chooses one.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 1,
+                  "maximum": 65535
+                },
+                "externalTrafficPolicy": {
+                  "description": "Local preserves the client's address, and uses only the pods on the node that receives the connection. If unset, Kubernetes uses Cluster.",
+                  "type": "string",
+                  "enum": [
+                    "Cluster",
+                    "Local"
+                  ]
+                },
+                "loadBalancerClass": {
+                  "description": "Load balancer implementation to use. After a change, delete the Service, because Kubernetes cannot update this field.",
+                  "type": "string",
+                  "minLength": 1,
+                  "maxLength": 317
+                },
+                "loadBalancerSourceRanges": {
+                  "description": "Client networks that the load balancer admits, in CIDR notation. If unset, it admits all.",
+                  "type": "array",
+                  "x-kubernetes-list-type": "atomic",
+                  "maxItems": 100,
+                  "items": {
+                    "type": "string",
+                    "maxLength": 49,
+                    "pattern": "^[0-9a-fA-F.:]+/[0-9]{1,3}$"
+                  }
                 },
                 "metadata": {
                   "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
@@ -2900,14 +3199,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             },
             "dnsNames": {
-              "description": "More names for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart.",
+              "description": "More DNS names or IP addresses for the certificate that the operator issues to the gateway, such as that of a load balancer. Changes apply without a restart.",
               "type": "array",
               "x-kubernetes-list-type": "atomic",
               "maxItems": 16,
               "items": {
                 "type": "string",
                 "maxLength": 253,
-                "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                "pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*|([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?)$"
               }
             },
             "certificateSecret": {
@@ -2947,6 +3246,18 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "service": {
               "description": "EtcdServiceSpec configures the Service NAME-etcd.",
               "type": "object",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "!(has(self.nodePort) || has(self.externalTrafficPolicy)) || (has(self.type) && self.type != 'ClusterIP')",
+                  "message": "nodePort and externalTrafficPolicy require the type NodePort or LoadBalancer",
+                  "fieldPath": ".type"
+                },
+                {
+                  "rule": "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)) || (has(self.type) && self.type == 'LoadBalancer')",
+                  "message": "loadBalancerClass and loadBalancerSourceRanges require the type LoadBalancer",
+                  "fieldPath": ".type"
+                }
+              ],
               "properties": {
                 "type": {
                   "description": "Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens port 2379 to all addresses unless a clientNamespaceSelector applies. Defaults to ClusterIP.",
@@ -2956,6 +3267,38 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "NodePort",
                     "LoadBalancer"
                   ]
+                },
+                "nodePort": {
+                  "description": "Node port for the Service's first port. If unset, Kubernetes chooses one.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 1,
+                  "maximum": 65535
+                },
+                "externalTrafficPolicy": {
+                  "description": "Local preserves the client's address, and uses only the pods on the node that receives the connection. If unset, Kubernetes uses Cluster.",
+                  "type": "string",
+                  "enum": [
+                    "Cluster",
+                    "Local"
+                  ]
+                },
+                "loadBalancerClass": {
+                  "description": "Load balancer implementation to use. After a change, delete the Service, because Kubernetes cannot update this field.",
+                  "type": "string",
+                  "minLength": 1,
+                  "maxLength": 317
+                },
+                "loadBalancerSourceRanges": {
+                  "description": "Client networks that the load balancer admits, in CIDR notation. If unset, it admits all.",
+                  "type": "array",
+                  "x-kubernetes-list-type": "atomic",
+                  "maxItems": 100,
+                  "items": {
+                    "type": "string",
+                    "maxLength": 49,
+                    "pattern": "^[0-9a-fA-F.:]+/[0-9]{1,3}$"
+                  }
                 },
                 "metadata": {
                   "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
@@ -3080,14 +3423,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               ]
             },
             "dnsNames": {
-              "description": "More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.",
+              "description": "More DNS names or IP addresses for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.",
               "type": "array",
               "x-kubernetes-list-type": "atomic",
               "maxItems": 16,
               "items": {
                 "type": "string",
                 "maxLength": 253,
-                "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                "pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*|([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,6})?)$"
               }
             },
             "clientNamespaceSelector": {
@@ -3403,6 +3746,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "memory": {
                       "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -3417,6 +3767,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -3450,7 +3807,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "description": "Memory limit in bytes, such as 512Mi, and at least 64Mi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -3465,6 +3829,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -3729,6 +4100,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "memory": {
                       "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -3743,6 +4121,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -3776,7 +4161,14 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                       "maxLength": 20
                     },
                     "memory": {
-                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "description": "Memory limit in bytes, such as 512Mi, and at least 64Mi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('64Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a memory limit must be at least 64Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {
@@ -3791,6 +4183,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     },
                     "ephemeral-storage": {
                       "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "string(self) == '0' || quantity(string(self)).compareTo(quantity('1Mi')) >= 0 || dyn(oldSelf) in [dyn(self), dyn(optional.of(self))]",
+                          "optionalOldSelf": true,
+                          "message": "a quantity of bytes must be at least 1Mi: use a unit such as Mi or Gi (512Mi, not 512m, which is half a byte)"
+                        }
+                      ],
                       "x-kubernetes-int-or-string": true,
                       "anyOf": [
                         {

@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import type { RheaClusterStatus } from "@rhea/operator";
+import { RESOURCES } from "@rhea/operator/kube";
+import { createUntil } from "../world/progress.js";
+import { Invariants } from "./invariants.js";
+import { CLUSTER } from "./names.js";
+import { OperatorDeployment } from "./operator-deployment.js";
+import { differences } from "./settled.js";
+import { ClusterSimulation } from "./simulation.js";
+import { randomSpec } from "./user.js";
+
+const SCALE_IN_DELAY_MS = 90_000;
+
+/** Three stores in three zones, without faults or clients. */
+async function readyCluster() {
+  const sim = new ClusterSimulation(1);
+  sim.misplacedRatio = 0;
+  for (const i of [0, 1, 2]) sim.machines.add(`node-${i}`, `zone-${i}`);
+  sim.spec = { ...randomSpec(sim, 0, 0), pd: { replicas: 1 }, stores: { replicas: 3 } };
+  const deployment = new OperatorDeployment(sim, new Invariants(sim));
+  const pass = createUntil(sim.queue, sim.violations);
+  const object = () => sim.server.find(RESOURCES.rheaClusters, CLUSTER);
+  const status = () => (object()?.status ?? {}) as RheaClusterStatus;
+  const until = async (holds: () => boolean) => {
+    await pass(480_000, String(holds), () => (holds() ? "" : JSON.stringify(status())));
+    assert.ifError(sim.violations[0]);
+  };
+  const wait = (ms: number, endMs = sim.queue.nowMs + ms) => until(() => sim.queue.nowMs >= endMs);
+  const settle = (stores: number) => until(() => status().replicas === stores && differences(sim).length === 0);
+  const setTarget = (targetRegionsPerStore: number) => {
+    const delays = { cooldownSeconds: 5, scaleInDelaySeconds: SCALE_IN_DELAY_MS / 1000 };
+    sim.spec = {
+      ...sim.spec,
+      stores: { replicas: 3, autoscale: { maxReplicas: 9, targetRegionsPerStore, ...delays } },
+    };
+  };
+  await settle(3);
+  return { sim, deployment, object, status, until, wait, settle, setTarget };
+}
+
+describe("the autoscaler in three zones @slow", function () {
+  this.timeout(120_000);
+
+  it("relieves every zone, then writes no status, and scales in on time across an operator restart", async () => {
+    const { sim, deployment, object, status, until, wait, settle, setTarget } = await readyCluster();
+    const [regionId = 0] = sim.groundTruth.refresh().regions.keys();
+    await Promise.all([
+      sim.admin.addOperation({ kind: "split", regionId, splitKey: ["b", "c", "d"] }),
+      until(() => status().regions?.total === 4),
+    ]);
+    setTarget(3); // on average, four stores would do
+    await settle(6);
+    await until(() => status().stores!.every(({ regions = 0 }) => regions <= 3));
+    await wait(90_000);
+    const settled = object()?.metadata?.resourceVersion;
+    await wait(60_000);
+    assert.equal(object()?.metadata?.resourceVersion, settled);
+
+    const lowAtMs = sim.queue.nowMs;
+    setTarget(100);
+    await wait(20_000);
+    for (const operator of deployment.running) operator.kill();
+    await until(() => status().autoscale?.wantedStores === 5);
+    const lateMs = sim.queue.nowMs - lowAtMs - SCALE_IN_DELAY_MS;
+    assert.ok(lateMs >= 0 && lateMs < 15_000, `${lateMs} ms late`);
+  });
+
+  it("adds the stores that more voters need", async () => {
+    const { sim, settle, setTarget } = await readyCluster();
+    setTarget(100);
+    sim.spec = { ...sim.spec, regions: { ...sim.spec.regions, replicas: 5 } };
+    await settle(5);
+    assert.deepEqual(differences(sim), []);
+  });
+});

@@ -2,6 +2,7 @@
 import { asFlags, gatewaySettings, type DesiredCluster, type DesiredGateway } from "../api/index.js";
 import { defined } from "../defined.js";
 import type { Deployment, ServiceAccount } from "../kube/index.js";
+import { heapFlags } from "./heap.js";
 import {
   PORTS,
   RESTARTED_AT_ANNOTATION,
@@ -50,6 +51,7 @@ export function buildGatewayDeployment(input: GatewayInput): Deployment {
   for (const field of ["serviceAccountName", "automountServiceAccountToken"] as const)
     if (template.spec[field] !== ours.spec[field])
       refuse(`${TEMPLATE_PATH}.spec.${field}`, "cannot be set: the gateway reviews tokens with its own ServiceAccount");
+  const containers = template.spec.containers.map((each) => (each.name === "gateway" ? withHeapLimit(each) : each));
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
@@ -59,9 +61,19 @@ export function buildGatewayDeployment(input: GatewayInput): Deployment {
       selector: { matchLabels: selectorOf(cluster, "gateway") },
       strategy: { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } },
       revisionHistoryLimit: 2,
-      template,
+      template: { ...template, spec: { ...template.spec, containers } },
     },
   };
+}
+
+/** The template's NODE_OPTIONS come last, where they override the operator's. */
+function withHeapLimit(container: Container): Container {
+  const { env = [], resources } = container;
+  const flags = heapFlags(resources);
+  if (flags.length === 0) return container;
+  const given = env.find(({ name }) => name === "NODE_OPTIONS");
+  const value = [...flags, given?.value ?? ""].join(" ").trim();
+  return { ...container, env: [...env.filter((each) => each !== given), { name: "NODE_OPTIONS", value }] };
 }
 
 function defaultPod(input: GatewayInput): BuiltPod {

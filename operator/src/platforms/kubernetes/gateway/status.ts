@@ -4,8 +4,11 @@ import { rheaContainerStatus, type Deployment, type Pod } from "../../../kube/in
 import type { Blocked, Plan } from "../../../plan/index.js";
 import { isReady } from "../../conditions.js";
 import { findInitProblem, findProblem } from "../pending.js";
+import { describeOomKill } from "../process-state.js";
 
 const MAX_LOG_CHARACTERS = 300;
+/** Node's message, or a frame of the stack trace that follows it. */
+const HEAP_EXHAUSTED = /heap out of memory|OOMErrorHandler|FatalProcessOutOfMemory/;
 
 export interface GatewayOutcome {
   readonly blocked: readonly Blocked[];
@@ -33,12 +36,21 @@ export function rolloutProblem(deployment: Deployment | undefined, pods: readonl
 function podProblem(pod: Pod): readonly string[] {
   const container = rheaContainerStatus(pod);
   if (container?.ready === true) return [];
-  const exit = container?.lastState?.terminated;
-  const why =
-    exit?.message?.trim().slice(-MAX_LOG_CHARACTERS) ??
-    exit?.reason ??
-    (findInitProblem(pod) ?? findProblem(pod, [], []))?.why;
+  const why = describeExit(pod) ?? (findInitProblem(pod) ?? findProblem(pod, [], []))?.why;
   return why === undefined ? [] : [`pod ${pod.metadata?.name ?? ""}: ${why}`];
+}
+
+function describeExit(pod: Pod): string | undefined {
+  const container = rheaContainerStatus(pod);
+  const exit = container?.state?.terminated ?? container?.lastState?.terminated;
+  if (exit === undefined) return undefined;
+  const oomKill = describeOomKill(pod, exit);
+  if (oomKill !== undefined) return `it ran ${oomKill}`;
+  // The message is the end of the output. Its JSON lines, of which the first may be cut, can name users and keys.
+  const lines = (exit.message ?? "").split("\n").filter((line) => !/^\{|\}\s*$/.test(line));
+  const output = lines.join("\n").trim();
+  if (HEAP_EXHAUSTED.test(output)) return "it ran out of memory (JavaScript heap; raise resources.limits.memory)";
+  return `it exited with code ${exit.exitCode}${output === "" ? "" : `: ${output.slice(-MAX_LOG_CHARACTERS)}`}`;
 }
 
 /** Withholds Ready from an otherwise healthy cluster, so that whoever waits for it can use the HTTP API. */

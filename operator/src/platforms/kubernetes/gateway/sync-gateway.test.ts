@@ -116,12 +116,70 @@ describe("spec.gateway", () => {
     addPod({
       containerStatuses: [containerWith({ name: "gateway", lastState: { terminated: { reason: "OOMKilled" } } })],
     });
-    assert.match((await sync()).unready?.message ?? "", /1 are up to date: pod gateway-1: OOMKilled/);
+    assert.match((await sync()).unready?.message ?? "", /1 are up to date: pod gateway-1: it ran out of memory/);
     api.edit(RESOURCES.deployments, NAME, { status: { replicas: 2, updatedReplicas: 2 } });
     assert.equal((await sync()).unready, undefined);
   });
 
+  for (const [reason, output, expected] of [
+    ["OOMKilled", "ready", /out of memory \(OOMKilled/],
+    ["Error", "FATAL ERROR: JavaScript heap out of memory", /out of memory \(JavaScript heap/],
+    ["Error", "no such file", /exited with code 1: no such file$/],
+  ] as const)
+    it(`explains an exit after "${output}" without quoting the audit log`, async () => {
+      const { api, sync, addPod } = setUp();
+      await sync();
+      api.edit(RESOURCES.deployments, NAME, { status: { replicas: 2 } });
+      const message = `ys":["secret"]}\n{"log":"audit","keys":["secret"]}\n${output}\n`;
+      const state = { terminated: { exitCode: 1, reason, message } };
+      addPod({ containerStatuses: [containerWith({ name: "gateway", state })] });
+      const shown = (await sync()).unready?.message ?? "";
+      assert.match(shown, expected);
+      assert.doesNotMatch(shown, /secret/);
+    });
+
+  it("sizes the heap by the memory limit, also by a template's, whose options come last", async () => {
+    const { api, sync } = setUp();
+    const optionsWith = async (gateway: object) => {
+      await sync({ gateway });
+      const env = api.get(RESOURCES.deployments, NAME)?.spec?.template.spec?.containers[0]?.env;
+      return env?.filter(({ name }) => name === "NODE_OPTIONS").map(({ value }) => value);
+    };
+    assert.deepEqual(await optionsWith({}), []);
+    assert.deepEqual(await optionsWith({ resources: { limits: { memory: "512Mi" } } }), ["--max-old-space-size=256"]);
+    const env = [{ name: "NODE_OPTIONS", value: "--trace-warnings" }];
+    const podTemplate = { spec: { containers: [{ name: "gateway", env, resources: { limits: { memory: "1Gi" } } }] } };
+    assert.deepEqual(await optionsWith({ podTemplate }), ["--max-old-space-size=512 --trace-warnings"]);
+  });
+
+  it("sets the Service's fields, and applies it again when one is removed", async () => {
+    const { api, sync } = setUp();
+    const fields = {
+      type: "LoadBalancer",
+      externalTrafficPolicy: "Local",
+      loadBalancerClass: "example.com/internal",
+      loadBalancerSourceRanges: ["192.0.2.0/24"],
+    };
+    await sync({ gateway: { service: { ...fields, nodePort: 30443 } } });
+    const spec = api.get(RESOURCES.services, NAME)?.spec;
+    assert.equal(spec?.ports?.[0]?.nodePort, 30443);
+    assert.deepEqual(spec, { ...spec, ...fields });
+    await sync();
+    assert.equal(api.writes.length, 0);
+    await sync({ gateway: { service: { loadBalancerSourceRanges: null } } });
+    assert.deepEqual(api.writes, [`apply services ${NAME}`]);
+  });
+
   for (const [what, spec, reason] of [
+    [
+      "a template's memory limit in millibytes",
+      {
+        gateway: {
+          podTemplate: { spec: { containers: [{ name: "gateway", resources: { limits: { memory: "512m" } } }] } },
+        },
+      },
+      /limits.memory is below 1Mi/,
+    ],
     [
       "another ServiceAccount for the pods",
       { gateway: { podTemplate: { spec: { serviceAccountName: "x" } } } },

@@ -25,6 +25,7 @@ export {
   toLatin1,
 } from "./bytes.js";
 export { crc32, crc32OfLatin1 } from "./crc32.js";
+export { jsonLine } from "./json-line.js";
 export { SAME_ROLE, callerOf, callerUri, refusalOf, requireOwnName, whyRefused } from "./caller.js";
 export type { Caller } from "./caller.js";
 export { withClosers } from "./closers.js";

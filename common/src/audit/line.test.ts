@@ -51,4 +51,12 @@ describe("an audit line", () => {
     );
     assert.deepEqual(addresses, ["10.0.0.1:5", "10.0.0.1:5", "[::1]:5", "[::1]:5"]);
   });
+
+  it("escapes Unicode line separators and terminal controls, within its size limit", () => {
+    const text = "\u2028\u2029\u0085\u009b\u007f";
+    const event = { keys: [Buffer.from(text)], user: text, details: { text } };
+    assert.match(lineOf(event), /^[ -~]+$/);
+    assert.deepEqual(parsed(event).keys, [text]);
+    assert.ok(lineOf({ keys: Array.from({ length: 16 }, () => Buffer.alloc(4_096, 127)) }).length < 200 << 10);
+  });
 });

@@ -1,6 +1,7 @@
 /** Formats an audit event as one line of JSON, whose size is bounded whatever a client sends. */
 import { isUtf8 } from "node:buffer";
 import { asBuffer, compareBytes, toLatin1 } from "../bytes.js";
+import { jsonLine } from "../json-line.js";
 import type { AuditEvent, AuditRange } from "./event.js";
 
 /** The longest native key. Only etcd's can be longer. */
@@ -13,7 +14,7 @@ const DETAILS_BYTES = 64 << 10;
 const TRUNCATED = "%...";
 
 const escape = (char: string): string => `%${char.charCodeAt(0).toString(16).toUpperCase()}`;
-const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
+const jsonBytes = (value: unknown): number => Buffer.byteLength(jsonLine(value));
 
 /** Percent-decoding the result gives the key's bytes. */
 function keyText(key: Uint8Array): string {
@@ -72,7 +73,7 @@ export function auditLine(event: AuditEvent, server: string, timeMs: number): st
   const budget = { bytes: LIST_BYTES };
   const ranges = within(budget, allRanges, rangeText);
   const keys = within(budget, allKeys, keyText);
-  return JSON.stringify({
+  return jsonLine({
     log: "audit",
     time: new Date(timeMs).toISOString(),
     server,

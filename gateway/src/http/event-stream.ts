@@ -1,6 +1,7 @@
 /** A response of server-sent events, which waits for a slow reader instead of buffering for it. */
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
+import { jsonLine } from "@rhea/common";
 import type { Problem } from "./problem.js";
 import { EVENT_STREAM, type Exchange } from "./route.js";
 
@@ -11,13 +12,6 @@ const HEADERS = {
   "x-accel-buffering": "no", // for nginx
   connection: "close",
 };
-
-/** Some clients also end a line at these characters, which JSON leaves as they are. */
-const oneLine = (data: object): string =>
-  JSON.stringify(data).replace(
-    /[\u0085\u2028\u2029]/g,
-    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
 
 export class EventStream {
   readonly #exchange: Exchange;
@@ -37,7 +31,7 @@ export class EventStream {
   async send(event: string, data: object, id: string): Promise<void> {
     const [exchange, response] = [this.#exchange, this.#response];
     if (response.writableEnded) return;
-    const bytes = Buffer.from(`event: ${event}\ndata: ${oneLine(data)}\nid: ${id}\n\n`);
+    const bytes = Buffer.from(`event: ${event}\ndata: ${jsonLine(data)}\nid: ${id}\n\n`);
     exchange.charge(bytes.length);
     if (!response.write(bytes)) {
       response.setTimeout(exchange.config.clientTimeoutMs);
@@ -53,6 +47,6 @@ export class EventStream {
     this.#exchange.reply.request.problem = problem;
     this.#response
       .setTimeout(this.#exchange.config.clientTimeoutMs)
-      .end(`event: problem\ndata: ${oneLine(problem)}\n\n`);
+      .end(`event: problem\ndata: ${jsonLine(problem)}\n\n`);
   }
 }

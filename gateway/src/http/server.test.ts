@@ -52,6 +52,7 @@ const BAD: readonly [
   [413, /6291456/, "PUT /v1/kv/k", Buffer.alloc(LARGEST.length + 1), { "transfer-encoding": "chunked" }],
   [413, /JSON values/, TXN, "[".repeat(60_000)],
   [415, /gzip/, "PUT /v1/kv/k", "x", { "content-encoding": "gzip" }],
+  [415, /Transfer-Encoding gzip/, "PUT /v1/kv/k", "x", { "transfer-encoding": "gzip, chunked" }],
   [431, /65536/, `GET /v1/kv/${"k".repeat(66_000)}`],
 ];
 
@@ -131,5 +132,12 @@ describe("the gateway's server @slow", function () {
     writer.write("b");
     assert.match(await text(writer), /^HTTP\/1.1 204 /);
     await closed;
+  });
+
+  it("takes a target in absolute form", async () => {
+    const api = await start();
+    await api.send(`PUT ${api.running.url}/v1/kv/http://a/../b`, "v");
+    const { entries } = (await api.send(`GET ${api.running.url.toUpperCase()}/v1/kv?prefix=http://`)).json;
+    assert.equal(entries[0]?.["key"], "http://a/../b");
   });
 });

@@ -2,6 +2,8 @@
 import { fromLatin1 } from "@rhea/common";
 import { invalid } from "./problem.js";
 
+/** Proxies may put these before the path (RFC 9112, section 3.2.2). */
+const SCHEME_AND_HOST = /^https?:\/\/[^/?#]*(?=\/)/i;
 const KEY_PATH = /^(\/v1\/(?:kv|sequences|locks)\/)([^?]*)/;
 
 /** Returns one character per byte. `what` names the text in the error. */
@@ -14,14 +16,15 @@ function percentDecode(text: string, what: string): string {
 }
 
 /** The path as a route declares it, so that the router decodes neither the key nor the query. */
-export function routePathOf(url: string): string {
+export function routePathOf(target: string): string {
+  const url = target.replace(SCHEME_AND_HOST, "");
   const prefix = KEY_PATH.exec(url)?.[1];
   return prefix === undefined ? url.replace(/\?.*/s, "").replace(/[%#]/g, encodeURIComponent) : `${prefix}{key}`;
 }
 
 /** The key in a URL's path; empty if it has none. */
 export function keyInPath(url: string, isBase64Url = false): Buffer {
-  const text = percentDecode(KEY_PATH.exec(url)?.[2] ?? "", "the key");
+  const text = percentDecode(KEY_PATH.exec(url.replace(SCHEME_AND_HOST, ""))?.[2] ?? "", "the key");
   if (!isBase64Url) return fromLatin1(text);
   if (/^(?:[\w-]{4})*(?:[\w-]{2}(?:==)?|[\w-]{3}=?)?$/.test(text)) return Buffer.from(text, "base64url");
   throw invalid("the key is not base64url, which has letters, digits, - and _");

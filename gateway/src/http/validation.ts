@@ -91,6 +91,10 @@ export function headerChecker({
     const encoding = headers["content-encoding"] ?? "identity";
     if (encoding !== "identity")
       throw new Problem("UNSUPPORTED_ENCODING", `Content-Encoding ${encoding} is not supported: send the plain bytes`);
+    // Node decodes only the chunks, so any other coding would become part of the value.
+    const coding = headers["transfer-encoding"] ?? "chunked";
+    if (coding.toLowerCase() !== "chunked")
+      throw new Problem("UNSUPPORTED_ENCODING", `Transfer-Encoding ${coding} is not supported: use only chunked`);
   };
 }
 

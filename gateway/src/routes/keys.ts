@@ -53,7 +53,8 @@ export const KEY_ROUTES = [
       if (ttlMs !== undefined) reply.header("rhea-ttl-ms", ttlMs);
       if (!matches(noneMatch, version)) return value;
       reply.code(304);
-      return undefined;
+      // For HEAD, Fastify sends the result's length, which must be that of a 200.
+      return reply.request.method === "HEAD" ? value : undefined;
     },
   }),
   defineRoute({

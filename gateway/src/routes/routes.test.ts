@@ -26,6 +26,8 @@ describe("the HTTP API @slow", function () {
     }
     const head = await api.send("HEAD /v1/kv/a.html");
     assert.deepEqual([head.headers["content-length"], head.bytes.length], ["12", 0]);
+    const unchanged = await api.send("HEAD /v1/kv/a.html", undefined, { "if-none-match": head.etag });
+    assert.deepEqual([unchanged.status, unchanged.headers["content-length"]], [304, "12"]);
     await api.send("PUT /v1/kv/a.html");
     assert.equal((await api.send("GET /v1/kv/a.html")).headers["content-length"], "0");
     assert.equal((await api.send("DELETE /v1/kv/a.html")).status, 204);

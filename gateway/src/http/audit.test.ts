@@ -64,4 +64,14 @@ describe("the gateway's audit log @slow", function () {
     await gateway.untilMetric(/^rhea_gateway_audit_lines_total 1$/m);
     assert.deepEqual(await lines(), ["delete k ok"]);
   });
+
+  it("has no health check, which needs no login", async () => {
+    await gateway.send("PUT /v1/kv/k");
+    const statusOf = async (line: string) => (await gateway.send(line, undefined, { host: "other.invalid" })).status;
+    for (const line of ["GET /healthz", "HEAD /healthz", "GET /readyz", "HEAD /readyz"])
+      assert.equal(await statusOf(line), 200, line);
+    assert.equal(await statusOf("POST /healthz"), 403);
+    await gateway.untilMetric(/requests_total{operation="health",status="200"} 4/);
+    assert.deepEqual(await lines(), ["put k ok", "other denied"]);
+  });
 });

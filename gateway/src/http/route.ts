@@ -77,8 +77,10 @@ export const isStream = ({ responses }: Route): boolean => responses[200]?.body?
 
 declare module "fastify" {
   interface FastifyContextConfig {
-    /** Absent for `/openapi.json` and unknown paths. */
+    /** Absent for `/openapi.json`, health checks and unknown paths. */
     readonly route?: Route;
+    /** The request needs no login. */
+    readonly isHealthCheck?: boolean;
   }
   /** What hooks can learn of a request. Each is undefined until the request has come that far. */
   interface FastifyRequest {

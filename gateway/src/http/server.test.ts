@@ -140,4 +140,16 @@ describe("the gateway's server @slow", function () {
     const { entries } = (await api.send(`GET ${api.running.url.toUpperCase()}/v1/kv?prefix=http://`)).json;
     assert.equal(entries[0]?.["key"], "http://a/../b");
   });
+
+  it("tells a load balancer that it drains, while it still serves", async () => {
+    const api = await start("--drain-delay-ms", "1000");
+    await api.send("PUT /v1/kv/k");
+    const closed = api.running.close();
+    const responses = await Promise.all(["/readyz", "/healthz", "/v1/kv/k"].map((path) => api.send(`GET ${path}`)));
+    assert.deepEqual(
+      responses.map(({ status }) => status),
+      [503, 200, 200],
+    );
+    await closed;
+  });
 });

@@ -63,6 +63,7 @@ export function createHttpServer(routes: readonly Route[], exchanges: Exchanges,
   app.decorateRequest("login").decorateRequest("call").decorateRequest("problem");
   app.addContentTypeParser("*", (_request, _payload, done) => done(null));
   app.addHook("onRequest", async (request) => {
+    if (request.routeOptions.config.isHealthCheck === true) return;
     const { raw, socket } = request;
     request.login = await authenticator.authenticate(raw);
     if (!loggedIn.has(socket)) connections.markAuthenticated(socket, request.login.user);

@@ -51,8 +51,8 @@ export function createMetrics(
   return {
     registry,
     onResponse(request, reply, done) {
-      const { route } = request.routeOptions.config;
-      const operation = route?.operation ?? "other";
+      const { route, isHealthCheck = false } = request.routeOptions.config;
+      const operation = route?.operation ?? (isHealthCheck ? "health" : "other");
       requests.inc({ operation, status: reply.statusCode });
       if (route === undefined || !isStream(route)) durations.observe({ operation }, reply.elapsedTime / 1_000);
       done();

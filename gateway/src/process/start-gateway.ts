@@ -7,11 +7,12 @@ import { startStatusServer } from "@rhea/rpc";
 import { createAuthenticator } from "../auth/create-authenticator.js";
 import { auditProblems, auditedRoutes } from "../http/audit.js";
 import { Exchanges } from "../http/exchange.js";
+import { addHealthChecks } from "../http/health.js";
 import { createHttpServer } from "../http/server.js";
 import { ROUTES } from "../routes/index.js";
 import type { GatewayConfig } from "./config.js";
 import { createMetrics } from "./metrics.js";
-import { statusPages } from "./status-pages.js";
+import { readiness, statusPages } from "./status-pages.js";
 
 export interface Gateway {
   readonly url: string;
@@ -31,6 +32,7 @@ export async function startGateway(config: GatewayConfig, logger: Logger): Promi
     const audit = openAuditLog(config, { server: config.name, logger });
     closers.add(() => audit?.flush());
     const app = createHttpServer(audit === undefined ? ROUTES : auditedRoutes(ROUTES, audit), exchanges, logger);
+    addHealthChecks(app, async () => (await readiness(exchanges)).status === 200);
     if (audit !== undefined) app.addHook("onSend", auditProblems(audit));
     const metrics = createMetrics(exchanges, audit?.counts);
     app.addHook("onResponse", metrics.onResponse);

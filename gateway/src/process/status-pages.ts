@@ -9,7 +9,11 @@ const OK = { status: 200, body: "ok\n" };
 /** Shorter than a kubelet's default timeout. */
 const READY_MS = 800;
 
-async function readiness({ phase, authenticator }: Exchanges): Promise<StatusPage> {
+/**
+ * Ready from the cluster's first answer until the gateway drains. A later outage would take all gateways out of service
+ * at once, although most outages, such as PD's, leave keys available.
+ */
+export async function readiness({ phase, authenticator }: Exchanges): Promise<StatusPage> {
   const notReady = (why: string): StatusPage => ({ status: 503, body: `${why}\n` });
   if (phase !== "serving") return notReady(phase);
   return Promise.race([

@@ -2,8 +2,9 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { jsonLine } from "@rhea/common";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Problem } from "./problem.js";
-import { EVENT_STREAM, type Exchange } from "./route.js";
+import { EVENT_STREAM, isStream, type Exchange } from "./route.js";
 
 const HEADERS = {
   "content-type": `${EVENT_STREAM}; charset=utf-8`,
@@ -12,6 +13,26 @@ const HEADERS = {
   "x-accel-buffering": "no", // for nginx
   connection: "close",
 };
+
+const TEMPORARY_STATUSES = [429, 503, 507];
+const RETRY_MS = 1_000;
+
+/** An EventSource reconnects when a stream ends, but closes for good on any status other than 200 (HTML, 9.2). */
+export function shouldReconnect({ routeOptions, headers }: FastifyRequest, { status }: Problem): boolean {
+  const { route } = routeOptions.config;
+  const acceptsEvents = headers.accept?.toLowerCase().includes(EVENT_STREAM) === true;
+  return route !== undefined && isStream(route) && acceptsEvents && TEMPORARY_STATUSES.includes(status);
+}
+
+/**
+ * Sets the status and headers of a stream whose only event is the problem, and returns its body. It repeats the
+ * caller's id, because by the standard a stream's first event clears the position if it has none.
+ */
+export function problemStream(reply: FastifyReply, problem: Problem): string {
+  const id = String(reply.request.headers["last-event-id"] ?? "");
+  reply.code(200).headers(HEADERS);
+  return `retry: ${RETRY_MS}\nevent: problem\ndata: ${jsonLine(problem)}\n${id && `id: ${id}\n`}\n`;
+}
 
 export class EventStream {
   readonly #exchange: Exchange;

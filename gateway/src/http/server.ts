@@ -4,6 +4,7 @@ import { ConnectionLimit } from "@rhea/rpc";
 import { fastify, type FastifyInstance, type RouteHandlerMethod } from "fastify";
 import { discardBody, hasBody, readBody } from "./body.js";
 import { createLimitedServer, refuseMalformed } from "./connections.js";
+import { problemStream, shouldReconnect } from "./event-stream.js";
 import { OpenExchange, SMALL_BYTES, type Exchanges } from "./exchange.js";
 import { openApiDocument } from "./openapi.js";
 import { PROBLEM_TYPE, Problem } from "./problem.js";
@@ -84,6 +85,7 @@ export function createHttpServer(routes: readonly Route[], exchanges: Exchanges,
       logger.log("error", "a request failed", { operation: route?.operation, why: RheaError.from(error).message });
     await discardBody(request.raw);
     if (hasBody(request.raw) && !request.raw.complete) reply.header("connection", "close");
+    if (shouldReconnect(request, problem)) return problemStream(reply, problem);
     reply.code(problem.status).headers(problem.headers).type(PROBLEM_TYPE);
     return Buffer.from(`${JSON.stringify(problem)}\n`);
   });

@@ -125,7 +125,11 @@ export const WATCH = defineRoute({
   query: QUERY,
   headers: { "Last-Event-ID": text("The id of the last complete event. It takes precedence over from.") },
   responses: {
-    200: { description: "The watch has begun.", body: EVENT },
+    200: {
+      description:
+        "The watch has begun, unless the first event is a problem: with `Accept: text/event-stream`, a 429, 503 or 507 comes that way.",
+      body: EVENT,
+    },
     410: { description: "The changes after this position are gone. List the keys again." },
   },
   keys: ({ query }) => [queryBytes(query.key) ?? rangeOf(query)],

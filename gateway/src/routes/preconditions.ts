@@ -7,7 +7,7 @@ import { Problem, invalid } from "../http/problem.js";
 import type { Call } from "../http/route.js";
 
 /** A version may also come without quotes, as it stands in JSON. */
-const TAG = String.raw`(W/)?"([^"]*)"|([A-Za-z0-9_-]+)`;
+const TAG = String.raw`(?:W/)?"[^"]*"|[A-Za-z0-9_-]+`;
 const TAGS = new RegExp(String.raw`^(?:\*|(?:${TAG})(?:[ \t]*,[ \t]*(?:${TAG}))*)$`);
 
 const header = (description: string) => Type.Optional(Type.String({ pattern: TAGS.source, description }));
@@ -21,6 +21,13 @@ type Tags = "*" | readonly string[] | undefined;
 type Write<T> = (condition?: VersionCondition) => Promise<T>;
 
 /**
+ * The version in an ETag. A proxy that compresses a response marks its tag as weak, or appends the coding. RFC 9110
+ * would fail If-Match with such a tag, and an update would retry for ever, although the tag still names one version.
+ */
+export const versionOf = (tag: string): string =>
+  tag.replace(/^(?:W\/)?"(.*)"$/, "$1").replace(/^(v\w+-\w+)-(?:gzip|br|zstd)$/, "$1");
+
+/**
  * An empty header is refused: it comes from an unset variable, and must not make a write unconditional.
  * A quoted * counts as *, because as a tag that no key has, it would let If-None-Match overwrite any key.
  */
@@ -28,9 +35,7 @@ function parseTags(value: string | undefined, name: keyof typeof PRECONDITION_HE
   if (value === undefined || value === "*") return value;
   if (value === '"*"') return "*";
   if (!TAGS.test(value)) throw invalid(`${name} must be * or a list of ETags, such as "v1-2a"`);
-  return [...value.matchAll(new RegExp(TAG, "g"))]
-    .filter(([, weak]) => weak === undefined || name === "If-None-Match")
-    .map(([, , quoted, bare]) => quoted ?? bare ?? "");
+  return [...value.matchAll(new RegExp(TAG, "g"))].map(([tag]) => versionOf(tag));
 }
 
 export function preconditionsOf(headers: IncomingHttpHeaders): { readonly match: Tags; readonly noneMatch: Tags } {

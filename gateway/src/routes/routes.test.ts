@@ -61,7 +61,8 @@ describe("the HTTP API @slow", function () {
   it("evaluates If-Match and If-None-Match", async () => {
     const api = await start();
     const cases = `PUT if-match NOW 204|PUT if-match OLD 412|PUT if-match BARE 204|PUT if-match OLD,NOW 204
-      PUT if-match W/NOW 412|PUT if-match "x" 412|PUT if-match * 204|PUT if-match  400|PUT if-match "x 400
+      PUT if-match W/NOW 204|PUT if-match W/OLD 412|DELETE if-match W/NOW 204|PUT if-match "BARE-gzip" 204
+      PUT if-match "x" 412|PUT if-match * 204|PUT if-match  400|PUT if-match "x 400
       PUT if-none-match * 412|PUT if-none-match NOW 412|PUT if-none-match OLD 204|DELETE if-match OLD 412
       DELETE if-match NOW 204|GET if-none-match W/NOW 304|HEAD if-none-match * 304|GET if-none-match OLD 200
       GET if-match OLD 412|GET if-match NOW 200|PUT if-none-match "*" 412|PUT if-match "*" 204`;
@@ -191,5 +192,13 @@ describe("the HTTP API @slow", function () {
       [await fenced(), (await renew()).status, (await api.send(`DELETE ${path}?handle=${handle}`)).status],
       [412, 409, 409],
     );
+  });
+
+  it("takes an ETag that a proxy has weakened as a transaction's version", async () => {
+    const api = await start();
+    const { etag } = await api.send("PUT /v1/kv/k");
+    const update = async () =>
+      (await api.transact({ checks: [{ key: "k", version: `W/${etag}` }], ...puts("", "k") })).status;
+    assert.deepEqual([await update(), await update()], [200, 412]);
   });
 });

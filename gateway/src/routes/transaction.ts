@@ -4,6 +4,7 @@ import { Type, type Static, type TProperties } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
 import { KEY_FIELDS, TTL, bytesFields, bytesFromJson, bytesToJson, requireExactBytes, text } from "./fields.js";
+import { versionOf } from "./preconditions.js";
 
 const exactlyOne = (fields: object) => ({ oneOf: Object.keys(fields).map((name) => ({ required: [name] })) });
 
@@ -60,7 +61,7 @@ function addCheck(transaction: Transaction, check: Request["checks"][number]): v
   const [key, { version, absent, fencingToken }] = [keyOf(check), check];
   if (fencingToken !== undefined) transaction.checkLock({ key, fencingToken });
   // An ETag will do too.
-  else if (version !== undefined) transaction.check(key, { version: version.replace(/^"(.*)"$/, "$1") });
+  else if (version !== undefined) transaction.check(key, { version: versionOf(version) });
   else transaction.check(key, absent ? undefined : bytesFromJson("value", check));
 }
 

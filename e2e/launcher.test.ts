@@ -66,7 +66,7 @@ describe("rhea", function () {
     assert.ok((await read("api/keys")).includes(`rheactl --data-dir '${dataDir}' put`));
   });
 
-  it("serves HTTP despite a taken port, after --once and after each crash, until --stop", async () => {
+  it("serves HTTP despite a taken port, after --once and after each crash, also without PD, until --stop", async () => {
     const base = await freeBase();
     const squatters = [15, 15 - 1_000].map((offset) => createServer().listen(base + offset, "127.0.0.1"));
     const { out } = await rhea(file, "--once", `--port-base=${base}`).finally(() => {
@@ -77,11 +77,17 @@ describe("rhea", function () {
     assert.match(spawnSync("sh", ["-c", line], { env: { PATH: process.env["PATH"] } }).stdout.toString(), /1$/);
     const pid = async () => (await inspectLocalCluster(dataDir))?.status.gateway?.pid ?? assert.fail("no gateway");
     assert.match((await foreground(base)).said(), /demo-gateway is already running/);
-    for (let crash = 0; crash < 2; crash++) {
-      process.kill(await pid(), "SIGKILL");
+    const crash = async (gateway: number) => {
+      process.kill(gateway, "SIGKILL");
       const response = await until("it is back", () => fetch(`${url}/v1/kv/a`).catch(() => undefined), WAIT_MS);
-      assert.equal(await response.text(), "1");
-    }
+      assert.deepEqual([await response.text(), (await fetch(`${url}/readyz`)).status], ["1", 200]);
+    };
+    await crash(await pid());
+    const processes = (await inspectLocalCluster(dataDir))?.status.processes;
+    const pd = processes?.find(({ role }) => role === "pd")?.pid ?? assert.fail("no PD");
+    const restarted = await pid();
+    process.kill(pd, "SIGSTOP");
+    await crash(restarted).finally(() => process.kill(pd, "SIGCONT"));
     const last = await pid();
     await rhea("--stop");
     assert.equal(isAlive(last), false);

@@ -19,6 +19,7 @@ import { launch, servesEtcd, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import { BUILT_PROGRAMS, type PlatformOptions } from "./platform-options.js";
 import { etcdPort, gatewayPort, pdPort, storePort } from "./port-base.js";
+import { localAddress } from "./ports.js";
 import {
   describeDifference,
   localGatewaySettings,
@@ -194,7 +195,10 @@ export class Platform {
     const gateway = await withPorts(this.#options, this.#state, before, gatewayPort(this.#state.portBase));
     await this.update({ gateway });
     const settings = localGatewaySettings(layout, this.#state, gateway, desired);
-    const process = await launch(layout, this.supervisor, gateway.name, this.#gatewayProgram, asYaml(settings));
+    // They let the gateway start while PD is down. It learns of later stores itself, so scaling needs no restart.
+    const stores = this.#state.stores.filter(({ port }) => port !== 0).map(({ port }) => localAddress(port));
+    const config = asYaml({ ...settings, stores });
+    const process = await launch(layout, this.supervisor, gateway.name, this.#gatewayProgram, config);
     await this.update({ gateway: { ...gateway, process, settings: asTexts(settings) } });
   }
 

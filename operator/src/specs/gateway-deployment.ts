@@ -118,6 +118,8 @@ function containerOf({ cluster, desired, gateway, image }: GatewayInput): Contai
     args: asFlags({
       clusterId: cluster.clusterId,
       pd: serviceAddress(cluster, "pd"),
+      // While PD is down, a client derives the stores' Service from PD's name, which a guest's stores do not share.
+      stores: cluster.pdCluster === undefined ? undefined : serviceAddress(cluster, "store"),
       address: `0.0.0.0:${PORTS.gateway}`,
       statusAddress: `0.0.0.0:${STATUS_PORT}`,
       ...gatewaySettings(desired),

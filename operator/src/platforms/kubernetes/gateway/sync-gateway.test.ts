@@ -76,6 +76,12 @@ describe("spec.gateway", () => {
     }
   });
 
+  it("tells a guest's gateway where its stores are, so that it can start while PD is down", async () => {
+    const { api, sync } = setUp();
+    await sync({ pd: { cluster: "host" } });
+    assert.match(JSON.stringify(api.get(RESOURCES.deployments, NAME)), /host-pd.*--stores=demo-stores\.ns\.svc:7410/);
+  });
+
   it("mounts only users' certificates, and delivers a change without a rollout", async () => {
     const { api, sync, addPod } = setUp();
     await sync();

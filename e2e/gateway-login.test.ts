@@ -8,6 +8,8 @@ import { json, text } from "node:stream/consumers";
 import type { TlsFiles } from "@rhea/common";
 import { listenOn, nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
+import { areInstalled } from "./harness/helm.js";
+import { startNginx } from "./harness/nginx.js";
 import { PROGRAMS, launch, run, until, type Running } from "./harness/process.js";
 import { CLUSTER_ID, PD, TlsCluster } from "./harness/tls-cluster.js";
 
@@ -76,6 +78,7 @@ describe("a gateway under TLS", function () {
     for (const { name } of list) await root.put(`${name}/1`, name);
     await cluster.untilKnown("bob");
     mkdirSync(at());
+    cluster.dnsNames.push("demo-gateway.rhea.svc");
     own = await cluster.certificate("gateway", "gateway");
     [ca, ada] = [read(own.caFile), pairOf(await cluster.certificate("client", "ada"))];
     for (const name of ["ada", "bob", "root"])
@@ -136,6 +139,20 @@ describe("a gateway under TLS", function () {
       assert.equal((await ask(path, { ...bearer("bob"), method })).code, "PERMISSION_DENIED", path);
     await gateway.says(/"operation":"unlock","keys":\["ada\/job"\],"outcome":"denied"/);
     assert.ok(!gateway.said().includes(handle));
+  });
+
+  it("takes tokens and health checks through the nginx example (needs nginx)", async function () {
+    if (!areInstalled("nginx")) this.skip();
+    const { host } = new URL(url);
+    const nginx = await startNginx(at(), [host, host], "https");
+    const { port } = new URL(nginx.url);
+    try {
+      assert.equal(await get({ ...bearer("ada"), port }), "200 ada");
+      assert.match(await get({ ...ada, port }), /^401 .*no credentials/);
+      await until("it is ready", async () => (await text(await send("/readyz", { port }))) === "ok\n");
+    } finally {
+      await nginx.close();
+    }
   });
 
   it("says why it refuses a login", async () => {

@@ -27,6 +27,7 @@ const BAD: readonly [
   [400, /cursor/, "GET /v1/kv?cursor=null"],
   [400, /either key/, "GET /v1/watch"],
   [400, /position/, "GET /v1/watch?key=k", "", { "last-event-id": "7" }],
+  [403, /Host/, "GET /v1/watch?key=k", "", { accept: "text/event-stream", host: "localhost.example" }],
   [400, /leaseMs/, "POST /v1/locks/k"],
   [400, /handle/, "DELETE /v1/locks/k?handle=7"],
   [400, /takes no body/, "POST /v1/sequences/k", "step=2"],

@@ -1,0 +1,114 @@
+/** The nginx example, in front of one gateway that is down and one that serves an embedded store. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { silentLogger } from "@rhea/common";
+import { listenOn } from "@rhea/common/env-node";
+import { embed } from "@rhea/embedded";
+import { freeAddresses } from "../harness/hand-cluster.js";
+import { areInstalled } from "../harness/helm.js";
+import { startNginx, type Nginx } from "../harness/nginx.js";
+import { PROGRAMS, killAll, launch, until, type Running } from "../harness/process.js";
+
+const WATCHER = `
+  const source = new EventSource(process.argv[1]);
+  for (const type of ["open", "progress", "changes", "problem", "error"])
+    source.addEventListener(type, ({ data = "" }) => console.log(type + data));
+  setInterval(() => {}, 60_000);`;
+
+describe("the gateway behind nginx (needs nginx)", function () {
+  this.timeout(180_000);
+  let [folder, storeAddress, up, down] = ["", "", "", ""];
+  let store: Awaited<ReturnType<typeof embed>>;
+  let gateway: Running;
+  let nginx: Nginx;
+
+  const send = async (path: string, init?: RequestInit) => {
+    const response = await fetch(nginx.url + path, init);
+    return { status: response.status, etag: response.headers.get("etag") ?? "", text: await response.text() };
+  };
+  const startStore = async () => {
+    const serverAddress = { ip: "127.0.0.1", port: Number(storeAddress.split(":")[1]) };
+    const storeEngineOptions = { rocksDBOptions: { dbPath: join(folder, "store") }, serverAddress };
+    store = await embed({ insecure: true, logger: silentLogger, storeEngineOptions });
+  };
+  const startGateway = async () => {
+    gateway = launch(PROGRAMS.gateway, ["--stores", storeAddress, "--address", up, "--timeout-ms", "3000"]);
+    await gateway.says(/ready: /, 60_000);
+  };
+
+  before(async function () {
+    if (!areInstalled("nginx")) this.skip();
+    folder = mkdtempSync(join(tmpdir(), "rhea-nginx-"));
+    [storeAddress = "", up = "", down = ""] = await freeAddresses(3);
+    await Promise.all([startStore(), startGateway()]);
+    await until("the gateway is ready", async () => (await fetch(`http://${up}/readyz`)).ok);
+  });
+  // A new nginx sends its first request to the gateway that is down.
+  beforeEach(async () => {
+    nginx = await startNginx(mkdtempSync(join(folder, "nginx-")), [down, up]);
+  });
+  afterEach(() => nginx.close());
+  after(async () => {
+    if (folder === "") return;
+    await killAll();
+    await store.close();
+    rmSync(folder, { recursive: true });
+  });
+
+  it("passes a long key and a large value unchanged to the gateway that is up", async () => {
+    const [key, body] = [`a//${"é".repeat(2_000)}`, "v".repeat(1_100_000)];
+    assert.equal((await send(`/v1/kv/${key}`, { method: "PUT", body, headers: { origin: nginx.url } })).status, 204);
+    assert.ok(String(await store.get(key)) === body);
+  });
+
+  it("updates once with the weak ETag of a compressed response", async () => {
+    await store.put("k", "v".repeat(100));
+    const { etag } = await send("/v1/kv/k");
+    assert.match(etag, /^W\//);
+    const update = async () => (await send("/v1/kv/k", { method: "PUT", headers: { "if-match": etag } })).status;
+    assert.deepEqual([await update(), await update()], [204, 412]);
+  });
+
+  for (const [method, status] of [
+    ["GET", 200],
+    ["PUT", 502],
+    ["DELETE", 502],
+  ] as const)
+    it(`answers ${status} if a gateway dies after it has received a ${method}`, async () => {
+      await store.put("k", "before");
+      const dying = createServer((socket) => socket.once("data", () => socket.destroy()));
+      await listenOn(dying, down, "the dying gateway");
+      const response = await send("/v1/kv/k", { method }).finally(() => dying.close());
+      assert.deepEqual([response.status, String(await store.get("k"))], [status, "before"]);
+    });
+
+  it("gives an EventSource each change once, through outages of the store and of all gateways", async () => {
+    const path = "/v1/watch?key=watched";
+    const watcher = launch("--experimental-eventsource", ["-e", WATCHER, nginx.url + path]);
+    await watcher.says(/progress/, 60_000);
+    await store.put("watched", "1");
+    await watcher.says(/"value":"1"/);
+
+    await gateway.stop("SIGKILL");
+    await store.put("watched", "2");
+    await watcher.says(/open\nerror/);
+    assert.equal((await send(path)).status, 502);
+
+    await store.close();
+    await startGateway();
+    await watcher.says(/open\nproblem.*"status":503/, 60_000);
+    const responses = await Promise.all([path, "/readyz", "/healthz"].map((one) => send(one)));
+    assert.deepEqual(
+      responses.map(({ status }) => status),
+      [503, 503, 200],
+    );
+
+    await startStore();
+    await store.put("watched", "3");
+    await watcher.says(/"value":"3"/, 60_000);
+    assert.deepEqual((await watcher.stop("SIGKILL")).out.match(/(?<="value":")\d/g), ["1", "2", "3"]);
+  });
+});

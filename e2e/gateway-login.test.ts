@@ -155,6 +155,15 @@ describe("a gateway under TLS", function () {
     }
   });
 
+  it("deletes a prefix only within the user's grants, and audits its range", async () => {
+    const remove = async (prefix: string) =>
+      (await send("/v1/delete-prefix", { ...ada, method: "POST" }, JSON.stringify({ prefix }))).resume().statusCode;
+    assert.deepEqual([await remove("ada/old/"), await remove("ada"), await remove("bob/")], [204, 403, 403]);
+    assert.equal(await get(ada), "200 ada");
+    await gateway.says(/"deletePrefix","ranges":\[{"start":"ada\/old\/","end":"ada\/old0"}\],"outcome":"ok"/);
+    await gateway.says(/"deletePrefix".*"start":"bob\/".*"outcome":"denied"/);
+  });
+
   it("says why it refuses a login", async () => {
     const cases: [RequestOptions, RegExp][] = [
       [{}, /^401 .*no credentials.*rheakv.io\/ns\/demo/],

@@ -11,6 +11,8 @@ type BytesName<Name extends string> = Name | `${Name}Base64`;
 export const text = (description: string) => Type.Optional(Type.String({ description }));
 export const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
 
+export const exactlyOne = (fields: object) => ({ oneOf: Object.keys(fields).map((name) => ({ required: [name] })) });
+
 export const TTL = Type.Optional(
   Type.Integer({
     minimum: 1,

@@ -1,5 +1,6 @@
 /** The calls of the HTTP API. Each translates to the public client, and keeps nothing for a later request. */
 import type { Route } from "../http/route.js";
+import { DELETE_PREFIX } from "./delete-prefix.js";
 import { KEY_ROUTES } from "./keys.js";
 import { LIST } from "./list.js";
 import { LOCK_ROUTES } from "./locks.js";
@@ -7,4 +8,12 @@ import { SEQUENCE_ROUTES } from "./sequences.js";
 import { TRANSACTION } from "./transaction.js";
 import { WATCH } from "./watch.js";
 
-export const ROUTES: readonly Route[] = [...KEY_ROUTES, LIST, TRANSACTION, WATCH, ...SEQUENCE_ROUTES, ...LOCK_ROUTES];
+export const ROUTES: readonly Route[] = [
+  ...KEY_ROUTES,
+  LIST,
+  DELETE_PREFIX,
+  TRANSACTION,
+  WATCH,
+  ...SEQUENCE_ROUTES,
+  ...LOCK_ROUTES,
+];

@@ -201,4 +201,25 @@ describe("the HTTP API @slow", function () {
       (await api.transact({ checks: [{ key: "k", version: `W/${etag}` }], ...puts("", "k") })).status;
     assert.deepEqual([await update(), await update()], [200, 412]);
   });
+
+  it("deletes a prefix, but not by a request that lacks one or says more", async () => {
+    const api = await start();
+    await api.transact(puts("", "a", "a/", "a/1", "a0", "z1"));
+    const remove = async (body: object) => (await api.send("POST /v1/delete-prefix", JSON.stringify(body))).status;
+    for (const body of [
+      {},
+      { prefix: "" },
+      { prefixBase64: "" },
+      { prefixBase64: "YQ==!" },
+      { prefix: "a", end: "a/" },
+      { prefix: "a/", prefixBase64: "YQ==" },
+    ])
+      assert.equal(await remove(body), 400, JSON.stringify(body));
+    assert.equal((await api.send("DELETE /v1/kv?prefix=a")).status, 405);
+    assert.deepEqual([await remove({ prefix: "a/" }), await remove({ prefixBase64: "eg==" })], [204, 204]);
+    assert.deepEqual(
+      (await api.send("GET /v1/kv")).json.entries.map(({ key }) => key),
+      ["a", "a0"],
+    );
+  });
 });

@@ -3,10 +3,17 @@ import type { Transaction } from "@rhea/client";
 import { Type, type Static, type TProperties } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
-import { KEY_FIELDS, TTL, bytesFields, bytesFromJson, bytesToJson, requireExactBytes, text } from "./fields.js";
+import {
+  KEY_FIELDS,
+  TTL,
+  bytesFields,
+  bytesFromJson,
+  bytesToJson,
+  exactlyOne,
+  requireExactBytes,
+  text,
+} from "./fields.js";
 import { versionOf } from "./preconditions.js";
-
-const exactlyOne = (fields: object) => ({ oneOf: Object.keys(fields).map((name) => ({ required: [name] })) });
 
 /** Each operation has a key, and exactly one field of each of `choices`. */
 function operations<Fields extends TProperties>(

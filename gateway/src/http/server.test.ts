@@ -25,6 +25,7 @@ const BAD: readonly [
   [400, /4097/, `PUT /v1/kv/${"k".repeat(4_097)}`],
   [400, /not below end/, "GET /v1/kv?start=b&end=a"],
   [400, /cursor/, "GET /v1/kv?cursor=null"],
+  [400, /previous needs forWatch/, "GET /v1/kv?previous=true"],
   [400, /either key/, "GET /v1/watch"],
   [400, /position/, "GET /v1/watch?key=k", "", { "last-event-id": "7" }],
   [403, /Host/, "GET /v1/watch?key=k", "", { accept: "text/event-stream", host: "localhost.example" }],
@@ -73,7 +74,7 @@ describe("the gateway's server @slow", function () {
     }
     assert.match(await text(api.raw(head("GET /v1/kv/a b"))), /^HTTP\/1.1 400 .*percent-encode/s);
     assert.deepEqual((await api.send("GET /v1/kv")).json, { entries: [] });
-    await api.untilMetric(/requests_total{operation="put",status="413"} 2\n.*seconds_count{operation="list"} 4/s);
+    await api.untilMetric(/requests_total{operation="put",status="413"} 2\n.*seconds_count{operation="list"} 5/s);
   });
 
   it("answers 410 to a watch whose changes were not kept", async () => {

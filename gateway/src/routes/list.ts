@@ -1,6 +1,7 @@
 /** Lists a range in pages. The stores hold the snapshot, so any gateway can serve the next page. */
 import { Type } from "@sinclair/typebox";
 import { resumable } from "../http/connections.js";
+import { invalid } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
 import { KEY_FIELDS, RANGE_QUERY, TTL_LEFT, bytesFields, bytesToJson, flag, rangeOf, text } from "./fields.js";
 
@@ -46,13 +47,19 @@ export const LIST = defineRoute({
       "Default true: all pages show one instant, and a cursor lasts 60 s. False: each page shows the current state.",
     ),
     forWatch: flag("Adds a position to the response."),
+    previous: flag("With forWatch: a watch from the position can ask for previous values."),
   },
   responses: {
     200: { description: "One page.", body: PAGE },
     410: { description: "The cursor has expired. Start with the first page." },
   },
   keys: ({ query }) => [rangeOf(query)],
-  async handle({ kv, query: { keysOnly = false, ...query } }) {
+  async handle({ kv, query: { keysOnly = false, previous = false, ...query } }) {
+    if (previous && query.cursor === undefined) {
+      if (query.forWatch !== true) throw invalid("parameter previous needs forWatch=true");
+      // Regions record previous values once a watch has asked for them, and go on after it closes.
+      (await kv.watch({ range: rangeOf({ prefix: "", ...query }), previous })).close();
+    }
     const { entries, cursor, position } = await kv.scanPage({
       ...query,
       ...rangeOf(query),

@@ -15,7 +15,9 @@ const QUERY = {
   key: text("Only this key."),
   ...RANGE_QUERY,
   from: text("A list's position or an event's id. Default: now."),
-  previous: flag("Adds the values that were replaced. With from, the earlier watch must have asked for them too."),
+  previous: flag(
+    "Adds the values that were replaced. With from, the list or earlier watch must have asked for them too.",
+  ),
   atomic: flag(
     "Default true: an event has whole transactions. False: it has one change, and is ordered only with those of its key.",
   ),

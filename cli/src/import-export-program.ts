@@ -14,7 +14,8 @@ const IMPORT_HELP = `${FORMAT_HELP}
 The last line of a key wins. A sequence ends at its highest line and never moves
 back. An invalid line is reported and skipped, and the exit code is then not 0.
 An unknown field gets a warning, or fails its line if it looks like a TTL.
-The input is UTF-8, or UTF-16 with a byte order mark.`;
+The input is UTF-8, or UTF-16 with a byte order mark.
+The output of consul kv export and of etcdctl get -w json is also accepted.`;
 
 const EXPORT_HELP = `${FORMAT_HELP}
 An export does not include etcd keyspaces (use etcdctl snapshot save), locks or
@@ -27,7 +28,8 @@ export function addImportExportCommands(program: Command, run: Runner): void {
     .description("load keys, TTLs and sequences from JSON lines in a file or on standard input")
     .option("--if-absent", "write only keys that have no value, so the first line of a key wins")
     .option("--concurrency <n>", "concurrent writes of up to 1,024 keys each, default 256")
-    .option("--base64", "the fields key, value and sequence are given in base64")
+    .option("--base64", "the fields key, value and sequence are given in base64; implies --no-detect")
+    .option("--no-detect", "do not recognize and decode Consul's and etcd's exports")
     .addHelpText("after", IMPORT_HELP)
     .action(run(lazy(async () => (await import("./import-export/import.js")).importLines)));
   program

@@ -7,6 +7,7 @@ import { bulkTimeoutMs, optionalNumber, printText, type CommandContext } from ".
 import type { BytesOptions } from "../commands/data.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
+import { ForeignExports, type NumberedLine } from "./foreign-exports.js";
 import { readLines, type Line } from "./lines.js";
 import { parseRecord, quoteName } from "./record.js";
 import { WriteQueue, isOutage } from "./write-queue.js";
@@ -19,6 +20,8 @@ interface ImportOptions extends BytesOptions {
   readonly concurrency?: string;
   /** Leaves keys alone that have a value. */
   readonly ifAbsent?: boolean;
+  /** Whether to recognize Consul's and etcd's exports; default true. */
+  readonly detect?: boolean;
 }
 
 interface Input {
@@ -91,7 +94,10 @@ export async function importLines(
       },
     });
     const chunks = readLines(withProgress(context, report, opened ?? { stream: cli.stdin }), path ?? "standard input");
-    await queueLines(chunks, queue, report, options.base64 === true).finally(() => queue.drain());
+    const isBase64 = options.base64 === true;
+    const warn = (line: number, message: string) => report.progress.warn(`line ${line}: ${message}`, { line });
+    const foreign = isBase64 || options.detect === false ? undefined : new ForeignExports(warn);
+    await queueLines(numberLines(chunks, foreign), queue, report, isBase64).finally(() => queue.drain());
   } finally {
     report.progress.clear();
     opened?.stream.destroy();
@@ -118,16 +124,26 @@ async function* withProgress(context: CommandContext, report: ImportReport, { st
   }
 }
 
-async function queueLines(
+async function* numberLines(
   chunks: AsyncIterable<readonly Line[]>,
+  foreign: ForeignExports | undefined,
+): AsyncGenerator<NumberedLine[]> {
+  let count = 0;
+  for await (const lines of chunks) {
+    const numbered = lines.map((line): NumberedLine => [++count, line]);
+    yield foreign === undefined ? numbered : numbered.flatMap((one) => foreign.push(...one));
+  }
+  if (foreign !== undefined) yield foreign.flush();
+}
+
+async function queueLines(
+  chunks: AsyncIterable<readonly NumberedLine[]>,
   queue: WriteQueue,
   report: ImportReport,
   isBase64: boolean,
 ): Promise<void> {
-  let lineNumber = 0;
   for await (const lines of chunks) {
-    for (const line of lines) {
-      lineNumber++;
+    for (const [lineNumber, line] of lines) {
       if (report.hasTimedOut) {
         const message = `stopped before line ${lineNumber}, because the cluster does not accept writes: run the import again`;
         report.progress.warn(message, { line: lineNumber });

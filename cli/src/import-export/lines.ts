@@ -7,7 +7,7 @@ import { RheaError, fromLatin1, toLatin1, toUtf8Stream } from "@rhea/common";
 import { bytesText } from "../output.js";
 
 /** Enough for a value of 6 MiB in which every byte is a six-character escape. */
-const MAX_LINE_BYTES = 40 << 20;
+export const MAX_LINE_BYTES = 40 << 20;
 
 /** A line's text, or why it cannot be read. */
 export type Line = string | RheaError;
@@ -52,7 +52,7 @@ function decodeLine(latin1: string, maxBytes: number): Line {
   if (latin1.length > maxBytes)
     return new RheaError(
       "INVALID_ARGUMENT",
-      `it is longer than ${bytesText(maxBytes)}: put one JSON object on each line`,
+      `it is longer than ${bytesText(maxBytes)}: put one JSON object on each line (jq -c '.kvs[]' splits etcd's export)`,
     );
   const bytes = fromLatin1(latin1);
   // Concatenated files have a byte order mark at the start of each part.

@@ -8,7 +8,7 @@ export type ImportRecord =
   | { readonly kind: "key"; readonly key: Buffer; readonly value: Buffer; readonly ttlMs: number | undefined }
   | { readonly kind: "sequence"; readonly key: Buffer; readonly next: number };
 
-type Fields = Readonly<Record<string, unknown>>;
+export type Fields = Readonly<Record<string, unknown>>;
 
 /** Constants, because looking up a property by a concatenated name is slow. */
 const BASE64_NAMES = { key: "keyBase64", value: "valueBase64", sequence: "sequenceBase64" } as const;

@@ -69,6 +69,11 @@ export class Responses {
     return this.#repair && this.#open?.head;
   }
 
+  /** Whether the client has only a part of a response, so that no other may be written. */
+  get isPartlySent(): boolean {
+    return this.#open !== undefined;
+  }
+
   /**
    * Forwards a chunk, which never spans two messages. Returns false on backpressure. Throws `compactedDuringRead` if a
    * torn response is compacted, and what `onComplete` throws.

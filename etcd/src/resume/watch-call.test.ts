@@ -439,3 +439,59 @@ describe("a watch whose replica is lost", function () {
     assert.deepEqual([lentAt(2), lentAt(4)], [0, 0]);
   });
 });
+
+describe("a watch whose own store stops", () => {
+  let rig: Rig;
+  const progressOf = ({ responses }: TestCall<"Watch">) =>
+    responses.filter(({ created, events }) => created !== true && events === undefined);
+  async function putAll(keys: readonly string[]): Promise<void> {
+    for (const key of keys) await rig.at(1).must("Put", { key });
+    await rig.time.advance(1_500);
+  }
+  async function stop(storeId: number, call: TestCall<"Watch">): Promise<void> {
+    void rig.store(storeId).drain();
+    call.readOn();
+    assert.equal((await call.answer()).error, "14 etcdserver: server stopped");
+  }
+
+  beforeEach(async () => {
+    rig = await Rig.start();
+  });
+
+  for (const storeId of [2, 4]) {
+    it(`gets progress at store ${storeId} only for watchers whose last event is older`, async () => {
+      const call = await rig.at(storeId).watch({ key: "busy" });
+      call.send({ createRequest: { key: "quiet", startRevision: 1 } });
+      await putAll(["quiet", "busy", "busy"]);
+      await stop(storeId, call);
+      assert.deepEqual(progressOf(call), [{ header: { revision: 4 }, watchId: 1n }]);
+    });
+  }
+
+  it("gets the last bookmark's revision if its replica is unreachable", async () => {
+    const call = await rig.at(4).watch({ key: "quiet" });
+    await putAll(["a", "b"]);
+    for (const store of ["s1", "s2", "s3"]) rig.net.kill(store);
+    await putAll(["quiet"]);
+    await stop(4, call);
+    assert.deepEqual([progressOf(call), eventsOf(call)], [[{ header: { revision: 3 } }], []]);
+  });
+
+  it("gets no revision whose events were still queued", async () => {
+    const call = await rig.at(2).watch({ key: "k" }, { readMs: Infinity });
+    await putAll(["a", "b"]);
+    await putAll(["k", "a"]);
+    await stop(2, call);
+    assert.deepEqual([progressOf(call), eventsOf(call)], [[{ header: { revision: 3 } }], []]);
+  });
+
+  it("gets nothing in the middle of a response", async () => {
+    const call = await rig.at(2).watch({ key: "k", rangeEnd: "l" }, { readMs: 1_000 });
+    await putAll(["a"]);
+    await rig.at(1).fill(keysUpTo(100), "v".repeat(3_000));
+    await rig.time.until("a piece", () => call.receivedBytes > 1_000);
+    const { receivedBytes } = call;
+    await stop(2, call);
+    assert.deepEqual([eventsOf(call).length, call.receivedBytes], [0, receivedBytes]);
+  });
+});

@@ -2,10 +2,10 @@
  * Fails a Watch call over between replicas, unnoticed by the client. A client that resumed by itself would start at its
  * last event, which for a rarely written key is long compacted.
  */
-import type { TimerHandle } from "@rhea/common";
+import { withGrpcPrefix, type TimerHandle } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
-import { WatchRequest } from "@rhea/proto/etcd";
+import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
 import { resumable, type Call, type CallListener, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
 import type { Route } from "../routing/internal-calls.js";
@@ -95,8 +95,16 @@ export class WatchCall implements CallListener {
 
   end(status: Status): void {
     if (this.#state === "over") return;
+    if (REPLICA_ERRORS.has(status.message)) this.#sendFinalProgress();
     this.onCancel();
     this.#call.end(resumable(this.#call.path, status));
+  }
+
+  /** The client is about to resume by itself, and an idle watcher's last event may be compacted. */
+  #sendFinalProgress(): void {
+    if (this.#responses.isPartlySent) return;
+    for (const response of this.#registry.finalProgress())
+      this.#call.write(withGrpcPrefix(toBytes(WatchResponse, response)));
   }
 
   #fail(error: unknown): void {

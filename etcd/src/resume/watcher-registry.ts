@@ -4,7 +4,13 @@
  */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { Queue, type MemoryBudget, type TenantBudgets } from "@rhea/common/admission";
-import { FilterType, type WatchCreateRequest, type WatchRequest, type WatchRequestInit } from "@rhea/proto/etcd";
+import {
+  FilterType,
+  type WatchCreateRequest,
+  type WatchRequest,
+  type WatchRequestInit,
+  type WatchResponseInit,
+} from "@rhea/proto/etcd";
 import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
 import { NO_WATCHER } from "../watch/stream.js";
@@ -21,6 +27,8 @@ interface Creation extends Omit<WatchCreateRequest, "key" | "rangeEnd" | "keepin
   readonly rangeEnd: string;
   /** The client has all its events below this revision. Undefined until the client is told that it exists. */
   next: number | undefined;
+  /** Bookmarks, which the client never sees, have advanced `next` beyond the revision that it would resume from. */
+  isAheadOfClient: boolean;
   isCancelled: boolean;
 }
 
@@ -49,13 +57,17 @@ function creationOf(request: WatchCreateRequest): Creation {
     fragment: request.fragment,
     watchId: request.watchId,
     next: undefined,
+    isAheadOfClient: false,
     isCancelled: false,
   };
 }
 
-function advance(watcher: Creation | undefined, revision: number): void {
+function advance(watcher: Creation | undefined, revision: number, isBookmark = false): void {
   // Ignore 0: a watcher that starts at a negative revision must still be cancelled.
-  if (revision > 0 && watcher?.next !== undefined && watcher.next <= revision) watcher.next = revision + 1;
+  if (revision <= 0 || watcher?.next === undefined || watcher.next > revision + 1) return;
+  if (!isBookmark) watcher.isAheadOfClient = false;
+  else if (watcher.next <= revision) watcher.isAheadOfClient = true;
+  watcher.next = revision + 1;
 }
 
 /** An entry moves from `#unsent` over `#sent` to `#watchers`, and back to the start when its replica is lost. */
@@ -75,6 +87,7 @@ export class WatcherRegistry {
   #nextId = 0n;
   #reportedRevision = 0;
   #keyspaceId: number | undefined;
+  #lastHeader: Head["header"] = null;
 
   constructor(budgets: TenantBudgets) {
     this.#budgets = budgets;
@@ -124,12 +137,13 @@ export class WatcherRegistry {
     const { header, watchId, created, canceled, isBookmark } = response;
     const { clusterId = 0, revision = 0 } = header ?? {};
     if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
+    this.#lastHeader = header;
     this.#reportedRevision = Math.max(this.#reportedRevision, revision);
     // A client may have chosen NO_WATCHER as the ID of a real watcher.
     const isProgress = watchId === NO_WATCHER && !this.#watchers.has(watchId);
     if (created) this.#onCreated(response, revision);
     else if (canceled) this.#remove(watchId);
-    else if (isBookmark || isProgress) for (const watcher of this.#watchers.values()) advance(watcher, revision);
+    else if (isBookmark || isProgress) for (const one of this.#watchers.values()) advance(one, revision, isBookmark);
     else advance(this.#watchers.get(watchId), revision);
     if (isProgress && !created && !canceled) this.#pendingProgress--;
   }
@@ -149,6 +163,19 @@ export class WatcherRegistry {
     this.#pendingProgress = 0;
     this.#watchers.clear();
     for (const entries of [this.#sent.takeAll(), again, watchers]) this.#unsent.putBack(entries);
+  }
+
+  /**
+   * Progress notifications for the watchers that are further than their client knows. Only `close` may follow.
+   * The others get none: older Go clients resume at a notification's revision, and would get its events twice.
+   */
+  *finalProgress(): Iterable<WatchResponseInit> {
+    for (const entry of [...this.#watchers.values(), ...this.#sent.takeAll(), ...this.#unsent.takeAll()]) {
+      if (entry.kind !== "create" || entry.next === undefined || !entry.isAheadOfClient) continue;
+      // Clients apply a notification for NO_WATCHER to all their watchers.
+      if (entry.watchId !== NO_WATCHER)
+        yield { header: { ...this.#lastHeader, revision: entry.next - 1 }, watchId: entry.watchId };
+    }
   }
 
   close(): void {

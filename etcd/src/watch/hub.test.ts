@@ -154,7 +154,7 @@ describe("watchers", function () {
     ["their store, which has no replica, stops", 4, 14, (rig: Rig) => void rig.store(4).drain()],
     ["their replica goes", 2, undefined, (rig: Rig) => rig.store(2).drop("a")],
   ] as const) {
-    it(`hear how far they have come, if they take progress, when ${when}`, async () => {
+    it(`hear how far they have come, if they take progress or must reconnect, when ${when}`, async () => {
       const rig = await Rig.start();
       const call = await rig.at(storeId).watch({ key: "quiet" });
       call.send({ createRequest: { key: "quiet", watchId: 7n, progressNotify: true } });
@@ -163,9 +163,10 @@ describe("watchers", function () {
       await rig.rest();
       end(rig);
       await rig.time.advance(50);
+      const unrequested = code === undefined ? [] : [{ header: { revision: 4 } }];
       assert.deepEqual(
         [call.responses.slice(3), call.status?.code],
-        [[{ header: { revision: 4 }, watchId: 7n }], code],
+        [[{ header: { revision: 4 }, watchId: 7n }, ...unrequested], code],
       );
     });
   }

@@ -39,6 +39,7 @@ async function transcript(endpoint: string, preamble: string): Promise<unknown[]
     const mask = (field: string, value: unknown): unknown => {
       if (IGNORED[path]?.includes(field) === true) return undefined;
       if (field === "error" && typeof value === "string") return undefined; // As etcd 3.5 has it.
+      if (["grpc_code", "http_code", "http_status"].includes(field)) return undefined; // As etcd 3.4 has them.
       if (field === "token") tokens.set((body as { name: string }).name, String(value));
       if (field === "members") return (value as unknown[])[0];
       if (field === "TTL" && path.endsWith("timetolive")) return Math.sign(Number(value));
@@ -140,7 +141,10 @@ describe("the JSON gateway", function () {
     watch.write('{"cancel_request": {}}');
     assert.match(await nextLine(), /"canceled":true/);
     watch.end("nonsense");
-    assert.match(await nextLine(), /^{"error":{"code":3,/);
+    assert.match(
+      await nextLine(),
+      /^{"error":{"code":3,.*"grpc_code":3,"http_code":400,"http_status":"Bad Request"}}$/,
+    );
     assert.equal((await lines.next()).done, true);
   });
 

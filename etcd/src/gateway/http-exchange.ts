@@ -22,6 +22,27 @@ const HTTP_STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 40
 
 export const httpStatusOf = ({ code }: Status): number => HTTP_STATUSES[code] ?? 500;
 
+const STATUS_TEXTS: Readonly<Record<number, string>> = {
+  400: "Bad Request",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not Found",
+  409: "Conflict",
+  429: "Too Many Requests",
+  499: "Client Closed Request",
+  500: "Internal Server Error",
+  501: "Not Implemented",
+  503: "Service Unavailable",
+  504: "Gateway Timeout",
+};
+
+/** The last line of a failed stream. It also has etcd 3.4's fields, without which APISIX's etcd library throws. */
+export function streamErrorLine(status: Status): string {
+  const [{ code, message }, httpCode] = [status, httpStatusOf(status)];
+  const error = { code, message, grpc_code: code, http_code: httpCode, http_status: STATUS_TEXTS[httpCode] };
+  return `${JSON.stringify({ error })}\n`;
+}
+
 /** Sends a complete response. */
 export function sendBody(exchange: HttpExchange, httpStatus: number, contentType: string, text: string): void {
   const body = Buffer.from(text);

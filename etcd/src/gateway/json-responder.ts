@@ -1,7 +1,7 @@
 import { MessageAssembler } from "@rhea/common";
 import type { Status } from "../call.js";
 import { CODE, ERRORS } from "../status.js";
-import { JSON_TYPE, httpStatusOf, sendError, type HttpExchange } from "./http-exchange.js";
+import { JSON_TYPE, httpStatusOf, sendError, streamErrorLine, type HttpExchange } from "./http-exchange.js";
 import type { JsonRoute } from "./routes.js";
 import { toJson } from "./to-json.js";
 
@@ -64,8 +64,7 @@ export class JsonResponder {
 
   end({ code, message }: Status): void {
     const error = { code, message };
-    if (code !== CODE.ok && this.#isStream)
-      this.#write(httpStatusOf(error), Buffer.from(`${JSON.stringify({ error })}\n`));
+    if (code !== CODE.ok && this.#isStream) this.#write(httpStatusOf(error), Buffer.from(streamErrorLine(error)));
     else if (code !== CODE.ok && !this.#hasResponded) sendError(this.#exchange, error);
     else if (!this.#hasResponded) this.#exchange.respond(200, JSON_TYPE, 0);
     this.#exchange.end();

@@ -547,6 +547,7 @@ export interface KeyspaceRecord {
   sweepsAgain: boolean;
   replaced: ReplacedKeyspace | null;
   originId: number | null;
+  isAlarmManual: boolean;
 }
 export interface KeyspaceRecordInit {
   readonly state?: KeyspaceState | undefined;
@@ -562,6 +563,7 @@ export interface KeyspaceRecordInit {
   readonly sweepsAgain?: boolean | undefined;
   readonly replaced?: ReplacedKeyspaceInit | null | undefined;
   readonly originId?: number | null | undefined;
+  readonly isAlarmManual?: boolean | undefined;
 }
 export declare const KeyspaceRecord: MessageCodec<KeyspaceRecord, KeyspaceRecordInit>;
 export interface KeyspaceLease {

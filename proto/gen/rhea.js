@@ -1002,6 +1002,7 @@ function readKeyspaceRecord(r) {
   let $sweepsAgain = false;
   let $replaced = null;
   let $originId = null;
+  let $isAlarmManual = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1018,12 +1019,13 @@ function readKeyspaceRecord(r) {
       case 88: $sweepsAgain = r.bool(); break;
       case 98: { const end = r.enter(); $replaced = readReplacedKeyspace(r); r.leave(end); break; }
       case 104: $originId = r.uint64(); break;
+      case 112: $isAlarmManual = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId };
+  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual };
 }
-function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId }, w = new Writer()) {
+function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual }, w = new Writer()) {
   if ($state != null && $state !== 0) w.uint32(8).int32($state);
   if ($id != null && $id !== 0) w.uint32(16).uint64($id);
   if ($settings != null) writeKeyspaceSettings($settings, w.uint32(26).fork()).ldelim();
@@ -1037,6 +1039,7 @@ function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owne
   if ($sweepsAgain != null && $sweepsAgain !== false) w.uint32(88).bool($sweepsAgain);
   if ($replaced != null) writeReplacedKeyspace($replaced, w.uint32(98).fork()).ldelim();
   if ($originId != null) w.uint32(104).uint64($originId);
+  if ($isAlarmManual != null && $isAlarmManual !== false) w.uint32(112).bool($isAlarmManual);
   return w;
 }
 export const KeyspaceRecord = { encode: writeKeyspaceRecord, decode: (bytes) => readKeyspaceRecord(readerOf(bytes)) };

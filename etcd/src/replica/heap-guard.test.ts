@@ -46,6 +46,17 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     assert.deepEqual(actions, { refused_write: 1, shed_calls: 0, stopped_replica: 0 });
   });
 
+  it("has an alarm of its own, which more memory clears and disarming does not", async () => {
+    const alarms = async (name: string, action: 0 | 2 = 0) =>
+      (await rig.at(2, name).must("Alarm", { action, alarm: 1 })).alarms;
+    assert.deepEqual(
+      [await alarms("a", 2), await alarms("a"), await alarms("b")],
+      [undefined, [{ alarm: 1 }], undefined],
+    );
+    Object.assign(rig.store(1).host, { heapLimitBytes: 1 << 30 });
+    assert.equal(await alarms("a"), undefined);
+  });
+
   it("lets no other reserve more than the room that is left", async () => {
     assert.equal((await rig.at(1, "b").ask("UserGrantRole", { role: "r".repeat(10_000) })).error, NO_SPACE);
   });

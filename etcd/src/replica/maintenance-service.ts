@@ -8,6 +8,7 @@ import {
   KEYSPACE_AUTH_LEVEL,
   KeyspaceAction,
   KeyspaceInfo,
+  MANUAL_ALARM_LEVEL,
   ManageKeyspaceRequest,
   WEIGHTS_LEVEL,
   toBytes,
@@ -32,6 +33,7 @@ import type { Image } from "../image.js";
 import { isScryptHash } from "../password-hash.js";
 import { Reply } from "../replies/reply.js";
 import { hashUpTo } from "../state/compaction.js";
+import { heapBytesOfKey } from "../state/keyspace-state.js";
 import { checkManagement, describe } from "../state/manage.js";
 import { requireRevision } from "../state/range.js";
 import { ROW, versionOfRow } from "../state/rows.js";
@@ -43,6 +45,8 @@ import type { Replica } from "./replica.js";
 import { RECORD_COST } from "./write-cost.js";
 
 const MOVES_PER_HOUR = 10;
+/** The heap counts as full once a key of this length no longer fits. */
+const LONG_KEY_BYTES = 1_024;
 
 /**
  * The etcd version that is reported. Clients choose features by it: from 3.5.13 on, Kubernetes requests watch progress
@@ -79,14 +83,26 @@ export function probe(kind: "member" | "serializable" | "linearizable"): Service
   return function* (context) {
     if (kind === "member") yield* context.replica.prepareMemberCall(context.outbox.call);
     else yield* context.begin(kind === "serializable");
+    const { replica } = context;
+    // Only the leader knows whether a follower's shortage stops puts.
+    if (kind === "linearizable" && !replica.group.isLeader && lacksCapacity(replica)) throw ERRORS.misdirected;
     return statusNow(context);
   };
+}
+
+function lacksCapacity(replica: Replica): boolean {
+  return replica.group.isShortOfSpace || !replica.heap.mayGrow(replica, heapBytesOfKey(LONG_KEY_BYTES));
+}
+
+/** Whether puts fail with `noSpace`. A full disk or heap is not stored as an alarm, so it needs no disarming. */
+function hasAlarm(replica: Replica): boolean {
+  return replica.state.record.isOutOfSpace || (replica.group.isLeader && lacksCapacity(replica));
 }
 
 function statusNow(context: CallContext): Reply {
   const { state, group, isLearner } = context.replica;
   const { leaderStoreId: leader, appliedIndex } = group;
-  const alarms = state.record.isOutOfSpace ? [`memberID:${leader} alarm:NOSPACE `] : [];
+  const alarms = hasAlarm(context.replica) ? [`memberID:${leader} alarm:NOSPACE `] : [];
   return context.reply(StatusResponse, {
     version: VERSION,
     storageVersion: VERSION,
@@ -110,8 +126,12 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   // Listing needs no user: /health shows the same alarms.
   if (action !== AlarmAction.GET) authorizer.requireRoot();
   const matchesType = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
-  const isListed = matchesType && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
-  if (matchesType && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_COST });
+  // Disarming lists only an alarm that it clears.
+  const isRaised = action === AlarmAction.GET ? hasAlarm(context.replica) : state.record.isOutOfSpace;
+  const isListed = matchesType && (isRaised || action === AlarmAction.ACTIVATE);
+  const isManual = action === AlarmAction.ACTIVATE && group.featureLevel >= MANUAL_ALARM_LEVEL;
+  if (matchesType && action !== AlarmAction.GET)
+    yield* context.write(isManual ? "raiseManualAlarm" : "setAlarm", request, { cost: RECORD_COST });
   // The alarm belongs to the whole keyspace, so it is listed under the leader. A change echoes the request's member, as
   // in etcd.
   const reportedId = action === AlarmAction.GET ? group.leaderStoreId : memberId;

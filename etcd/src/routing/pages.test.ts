@@ -40,6 +40,19 @@ for (const [where, storeId] of [
       for (const end of ends) assert.ok(metrics.includes(`_${end}\n`), end);
     });
 
+    it("report an alarm exactly while full disks stop puts", async () => {
+      const caller = rig.at(storeId);
+      for (const full of [[2], [1, 2, 3], []]) {
+        for (const id of [1, 2, 3]) rig.peer(id).isShortOfSpace = full.includes(id);
+        const { error } = await caller.ask("Put", { key: "k" });
+        assert.deepEqual(
+          [error !== undefined, await get("/health"), (await caller.must("Alarm", {})).alarms],
+          full.length === 3 ? [true, ill("ALARM NOSPACE"), [{ alarm: 1 }]] : [false, WELL, undefined],
+        );
+        assert.equal(await get("/readyz"), "200 ok\n");
+      }
+    });
+
     it("are live but not ready without a leader", async () => {
       rig.log.elect(0);
       assert.equal(await get("/health"), ill("RAFT NO LEADER"));

@@ -30,7 +30,12 @@ const writing = (read: (request: Uint8Array) => Operation) =>
 
 function setAlarm({ state, caller, request }: ApplyContext): void {
   new Authorizer(state, caller).requireRoot();
-  state.update({ isOutOfSpace: decode(AlarmRequest, request).action === AlarmAction.ACTIVATE });
+  state.update({ isOutOfSpace: decode(AlarmRequest, request).action === AlarmAction.ACTIVATE, isAlarmManual: false });
+}
+
+function raiseManualAlarm({ state, caller }: ApplyContext): void {
+  new Authorizer(state, caller).requireRoot();
+  state.update({ isOutOfSpace: true, isAlarmManual: true });
 }
 
 const COMMANDS = {
@@ -41,6 +46,7 @@ const COMMANDS = {
   sweep: [5, sweep],
   setAlarm: [6, setAlarm],
   manage: [7, manage],
+  raiseManualAlarm: [8, raiseManualAlarm],
   grantLease: [10, grantLease],
   renewLease: [11, renewLease],
   revokeLease: [12, revokeLease],

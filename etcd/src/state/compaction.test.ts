@@ -89,6 +89,25 @@ describe("the quota", () => {
     await rig.at(1).must("Put", { key: "k", value });
   });
 
+  for (const [level, error] of [
+    [10, NO_SPACE],
+    [9, undefined],
+  ] as const) {
+    it(`${error === undefined ? "clears" : "keeps"} a client's alarm at feature level ${level}`, async () => {
+      const rig = await Rig.start();
+      const caller = rig.at(2);
+      rig.peer(1).featureLevel = level;
+      await caller.must("Put", { key: "k" });
+      await caller.must("Alarm", { action: 1, alarm: 1 });
+      await caller.must("Compact", { revision: 2, physical: true });
+      await rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, settings: { quotaBytes: 2 << 20 } });
+      assert.equal((await caller.ask("Put", { key: "k" })).error, error);
+      await caller.must("Alarm", { action: 2, alarm: 1 });
+      await caller.must("Put", { key: "k" });
+      assert.equal(rig.peer(1).replica.state.keepsAlarm, false);
+    });
+  }
+
   it("refuses a transaction whole, and without an alarm while there is room for smaller ones", async () => {
     const caller = (await Rig.start({ quotaBytes: 1 << 20 })).at(1);
     const success = keysUpTo(22).map((key) => ({ requestPut: { key, value } }));

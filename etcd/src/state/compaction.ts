@@ -46,7 +46,7 @@ export function* sweep({ state }: ApplyContext): Work<void> {
       yield* sweepLeasesAndAuth(state);
   } else if (sweepFrom !== null) {
     const next = yield* sweepVersions(state, toLatin1(sweepFrom), (one) => obsoleteCount(one, compactedRevision));
-    const isOutOfSpace = state.record.isOutOfSpace && state.isNearQuota;
+    const isOutOfSpace = state.record.isOutOfSpace && state.keepsAlarm;
     if (next !== undefined) state.update({ sweepFrom: fromLatin1(next), isOutOfSpace });
     else state.update({ sweepFrom: state.record.sweepsAgain ? EMPTY_BYTES : null, sweepsAgain: false, isOutOfSpace });
   }

@@ -31,7 +31,7 @@ export interface Change {
 }
 
 /** The NOSPACE alarm is raised above this fraction of the quota, and clears below it. */
-const ALARM_RATIO = 0.9;
+export const ALARM_RATIO = 0.9;
 /** The size of the cache of just-written rows, each of which may go to thousands of watchers. */
 const RECENT_ROWS_BYTES = 256 << 10;
 /** Estimated heap bytes per item. `key` excludes the key's own bytes. */
@@ -130,6 +130,11 @@ export class KeyspaceState {
 
   get isNearQuota(): boolean {
     return this.bytes >= ALARM_RATIO * this.quotaBytes;
+  }
+
+  /** Whether a raised alarm still has its cause. Operators raise one to stop writes, whatever the size. */
+  get keepsAlarm(): boolean {
+    return this.#record.isAlarmManual || this.isNearQuota;
   }
 
   /** Whether a client CA with this digest is the keyspace's. */

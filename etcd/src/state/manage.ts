@@ -118,7 +118,7 @@ export function* manage({ state, request: bytes, timestamp, secret }: ApplyConte
   if (!exists) throw new EtcdError(CODE.notFound, `keyspace ${request.name} with id ${request.id} does not exist`);
   if (request.action === KeyspaceAction.KEYSPACE_CONFIGURE) {
     state.update({ settings: merged(record.settings, request.settings), owner: request.owner ?? record.owner });
-    if (record.isOutOfSpace && !state.isNearQuota) state.update({ isOutOfSpace: false });
+    if (record.isOutOfSpace && !state.keepsAlarm) state.update({ isOutOfSpace: false });
   } else if (record.replaced?.hasRows === true)
     throw refused(request, "the rows of the keyspace that it replaces are still being deleted: retry soon");
   else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, timestamp);

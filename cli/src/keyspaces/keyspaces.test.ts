@@ -176,6 +176,16 @@ describe("rheactl keyspace", () => {
     );
   });
 
+  it("names all that does not fit before it creates the keyspace @slow", async () => {
+    const { run } = cluster(["https://a:1"]);
+    const { err } = await run(
+      `restore a ${await snapshot()} --quota 4Mi --max-request-bytes 1Mi`,
+      {},
+      { create: away },
+    );
+    assert.match(err, /no client CA[^]*"k2997".*--max-request-bytes 2Mi[^]*OPERATION_REFUSED.*--quota 10Mi/);
+  });
+
   it("does not delete what may have been opened @slow", async () => {
     const { held, keyspaces, run } = cluster();
     const open: KeyspaceAdmin["open"] = (...args) => keyspaces.open(...args).then(away);

@@ -1,7 +1,7 @@
 /** What `keyspace restore` and `keyspace import` share: flags, progress and the result. */
 import { RheaError } from "@rhea/common";
-import { loadKeyspace, type LoadSource } from "@rhea/etcd/files";
-import { KEYSPACE_LOAD_LIMITS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
+import { checkFit, loadKeyspace, type LoadSource } from "@rhea/etcd/files";
+import { KEYSPACE_LOAD_LIMITS, KeyspaceInfo, KeyspaceState, toBytes } from "@rhea/proto";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { authToLoad, readPasswords, type AuthOptions } from "./load-auth.js";
@@ -29,6 +29,18 @@ export async function runLoad(
     .then(async (source) => {
       const { auth, warning } = await authToLoad(name, source.auth, passwords, options);
       if (warning !== undefined) progress.warn(warning);
+      progress.clear();
+      const planned = toBytes(KeyspaceInfo, { name, settings, isAuthEnabled: auth?.isEnabled });
+      await warnIfInaccessible(context, KeyspaceInfo.decode(planned));
+      const showChecked = progressBar(context, progress, "checking keys");
+      await checkFit(
+        { ...source, auth },
+        {
+          settings,
+          onWarning: (message) => progress.warn(message),
+          onProgress: (keys) => showChecked(keys, source.keyCount),
+        },
+      );
       const update = progressBar(context, progress, "loading keys");
       const onProgress = ({ keys }: { readonly keys: number }) => update(keys, source.keyCount);
       return interruptible(context.cli, ({ signal }) =>
@@ -36,7 +48,6 @@ export async function runLoad(
       );
     })
     .finally(() => progress.clear());
-  await warnIfInaccessible(context, info);
   const leftOut = counts.leftOut === 0 ? "" : `; ${counts.leftOut} keys were left out, as their leases are gone`;
   const accounts =
     counts.users + counts.roles === 0

@@ -16,6 +16,7 @@ export {
   type LoadSource,
   type LoadTarget,
 } from "./load-keyspace.js";
+export { checkFit } from "./check-fit.js";
 export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
 export { ROW } from "../state/rows.js";
 export { fitsBcrypt, newBcryptHash } from "../password-hash.js";

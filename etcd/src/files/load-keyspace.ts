@@ -64,7 +64,7 @@ export interface LoadResult {
 /** The size limit of one load request. */
 const CALL_BYTES = 2 << 20;
 /** Independent of the keyspace's own limit, which may have been lowered after the key was written. */
-const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);
+export const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);
 const MAX_REVISION = KEYSPACE_LOAD_LIMITS.revision;
 
 /**
@@ -185,11 +185,15 @@ async function loadKeys(
   return counts;
 }
 
+/** Quotes the start of a key for a message. */
+export function quoteKey(key: Uint8Array): string {
+  return JSON.stringify(Buffer.from(key.subarray(0, 200)).toString());
+}
+
 function encodeKey(keyValue: KeyValue): Uint8Array {
   const row = KeyValue.encode(keyValue).finish();
   if (row.length < MAX_ROW_BYTES) return row;
-  const key = JSON.stringify(Buffer.from(keyValue.key.subarray(0, 200)).toString());
-  const what = `key ${key} has ${row.length} bytes with its value`;
+  const what = `key ${quoteKey(keyValue.key)} has ${row.length} bytes with its value`;
   throw new RheaError(
     "VALUE_TOO_LARGE",
     `${what}, and a keyspace takes under ${MAX_ROW_BYTES}: delete it at the source`,

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import type { KeyspaceSettingsInit } from "@rhea/proto";
+import { Rig } from "../testing/test-cluster.js";
+import { checkFit } from "./check-fit.js";
+
+/** Checks the keys k0, k1 and so on, with values of these sizes. Resolves to the warnings. */
+async function check(sizes: readonly number[], settings: KeyspaceSettingsInit = {}, lease = 0n): Promise<string> {
+  const metadata = { createRevision: 2, modRevision: 2, version: 1, lease };
+  const keys = () => sizes.map((size, at) => ({ key: Buffer.from(`k${at}`), value: Buffer.alloc(size), ...metadata }));
+  const source = { keyCount: sizes.length, auth: undefined, leases: [], keys, finish: async () => 2 };
+  const warnings: string[] = [];
+  await checkFit(source, { settings, onWarning: (message) => warnings.push(message) });
+  return warnings.join("\n");
+}
+
+describe("the check before a keyspace is loaded", () => {
+  it("names values above the request limit, and a limit that fits", async () => {
+    assert.match(await check([5, 1_900_000]), /^updates of "k1" \(1900000 bytes\) will .*--max-request-bytes 2Mi/);
+    assert.equal(await check([5, 1_900_000], { maxRequestBytes: 2 << 20 }), "");
+    assert.match(await check([10 << 20]), /at most 10Mi/);
+    assert.match(await check(new Array<number>(7).fill(2_000), { maxRequestBytes: 1_024 }), /"k4" \S+ \S+ and 2 more/);
+  });
+
+  it("counts against the quota what a keyspace counts", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).fill(["k0", "k1"], "v".repeat(500));
+    const { bytes } = rig.peer(1).replica.state;
+    assert.match(await check([500, 500], { quotaBytes: bytes }), /soon raise NOSPACE/);
+    await assert.rejects(check([500, 500], { quotaBytes: bytes - 1 }), { code: "OPERATION_REFUSED" });
+  });
+
+  it("names all causes of a refusal at once", async () => {
+    const message = /delete "k0" .* pass --quota 23Mi; nothing was copied/;
+    await assert.rejects(check([11 << 20], { quotaBytes: 1 << 20 }), { code: "VALUE_TOO_LARGE", message });
+  });
+
+  it("ignores keys that are left out because their lease is gone", async () => {
+    assert.equal(await check([1_900_000], { quotaBytes: 1 << 20 }, 7n), "");
+  });
+});

@@ -1,10 +1,6 @@
-/** A process's audit log: a winston logger whose transport is a bounded queue before standard output or a file. */
-import { createRequire } from "node:module";
-import { Writable } from "node:stream";
-import { setImmediate as nextTurn } from "node:timers/promises";
-import type * as Winston from "winston";
+/** A process's audit log. Lines go through a bounded queue to standard output or a file, so recording never waits. */
 import type { AuditConfig } from "../audit/config.js";
-import type { AuditCounts, AuditEvent, AuditLog } from "../audit/event.js";
+import type { AuditCounts, AuditLog } from "../audit/event.js";
 import { auditLine } from "../audit/line.js";
 import { RheaError } from "../errors.js";
 import type { Logger } from "../logger.js";
@@ -38,27 +34,9 @@ export function openAuditLog(config: AuditConfig, { server, logger, reserve }: O
   if (!isEnabled) return undefined;
   const sink = file === undefined ? stdoutSink() : fileSink(file, maxBytes ?? DEFAULT_MAX_BYTES, reserve);
   const queue = new AuditQueue(sink, logger);
-  // It never applies backpressure, which would make winston buffer without limit.
-  const stream = new Writable({
-    decodeStrings: false,
-    write: (line: string, _encoding, done) => {
-      queue.push(line);
-      done();
-    },
-  });
-  const winston = createRequire(import.meta.url)("winston") as typeof Winston;
-  const lines = winston.createLogger({
-    format: winston.format.printf(({ event }) => auditLine(event as AuditEvent, server, Date.now())),
-    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- winston declares its transports twice
-    transports: [new winston.transports.Stream({ stream, eol: "\n" })],
-  });
   return {
     counts: queue.counts,
-    record: (event) => void lines.log({ level: "info", message: "", event }),
-    flush: async () => {
-      // A new winston logger holds its lines until the next tick.
-      await nextTurn();
-      await queue.flush(FLUSH_MS);
-    },
+    record: (event) => queue.push(`${auditLine(event, server, Date.now())}\n`),
+    flush: () => queue.flush(FLUSH_MS),
   };
 }

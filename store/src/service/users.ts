@@ -4,7 +4,7 @@ import type { AdmissionController, MemoryBudget, Tenant } from "@rhea/common/adm
 import { Semaphore } from "./semaphore.js";
 
 /** Bytes of large messages in progress. Other users' writes wait for the same fsync. */
-const LARGE_BYTES = 1.5 * 2 ** 20;
+const LARGE_MESSAGES_BYTES = 1.5 * 2 ** 20;
 /** Concurrent scans and multi-gets: fewer than the engine has threads. */
 const LONG_READS = 8;
 
@@ -12,7 +12,7 @@ export class User {
   /** Identifies the user in the log. Administrators have 0. */
   readonly id: number;
   readonly tenant: Tenant;
-  readonly largeMessages = new Semaphore(LARGE_BYTES);
+  readonly largeMessages = new Semaphore(LARGE_MESSAGES_BYTES);
   readonly longReads = new Semaphore(LONG_READS);
   /** Messages that have arrived but not started. */
   readonly queued: MemoryBudget;

@@ -1,0 +1,135 @@
+/**
+ * Checks each operation of a client stream against its deadline, its caller's grants and its user's load, and hands it
+ * to its region or to the store. It never waits: `ClientStream` decides when an operation starts.
+ */
+import { RheaError, asBuffer, type RpcStream } from "@rhea/common";
+import type { MemoryBudget } from "@rhea/common/admission";
+import { CommandKind, type Read, type RequestPart } from "@rhea/proto";
+import type { StoreEngineOptions } from "../base/api.js";
+import type { FlushQueue } from "../base/flush-queue.js";
+import { DEADLINE_PASSED } from "../region/reads.js";
+import type { Region } from "../region/region.js";
+import type { ReplySink } from "../region/reply-sink.js";
+import { admitCommand, refusalOfRead } from "./admit.js";
+import { admitCopy } from "./append-limit.js";
+import { RequestTimes } from "./request-times.js";
+import type { ServedEngine } from "./served-engine.js";
+import { isForStore, serveSnapshotStep, timedKindOf } from "./snapshot-steps.js";
+import { COST_MS, KEY_BYTES, TOLERATED_TIMEOUT_RATIO, type StreamLimits } from "./stream-limits.js";
+import { StreamWriter } from "./stream-writer.js";
+import type { Users } from "./users.js";
+
+/** What the streams of a store share. */
+export interface Store {
+  readonly engine: ServedEngine;
+  readonly options: StoreEngineOptions;
+  readonly replies: FlushQueue;
+  readonly users: Users;
+}
+
+/** Where the operations of a message are answered. `count` learns of each that begins (1) and ends (-1). */
+export interface CountingSink extends Required<ReplySink> {
+  count(change: 1 | -1): void;
+}
+
+/** The message that is being taken. It counts as an operation of its sink. */
+export interface Message {
+  readonly parts: Iterator<RequestPart, undefined>;
+  readonly length: number;
+  /** Monotonic. */
+  readonly arrivedMs: number;
+  readonly sink: CountingSink;
+  /** Released with its last response. */
+  readonly memory: MemoryBudget;
+}
+
+export class StreamDispatcher {
+  /** Set by the stream's hello. Only such a client is served during a restore. */
+  isRestoreClient = false;
+  readonly #stream: Pick<RpcStream<unknown, unknown>, "caller">;
+  readonly #store: Store;
+  readonly #limits: StreamLimits;
+  readonly #times: RequestTimes;
+  readonly #writer: StreamWriter;
+
+  constructor(stream: Pick<RpcStream<unknown, unknown>, "caller">, store: Store, limits: StreamLimits) {
+    this.#stream = stream;
+    this.#store = store;
+    this.#limits = limits;
+    this.#times = new RequestTimes(store.options.env.clock, store.replies);
+    this.#writer = new StreamWriter(store.engine);
+  }
+
+  /** Returns the error to answer with if the operation did not start. Otherwise the message's sink gets the answer. */
+  submit(part: RequestPart & { kind: "operation" }, message: Message): RheaError | undefined {
+    const requested = part.region;
+    const { id, read, command: bytes } = part.operation;
+    const { sink, arrivedMs, memory, length } = message;
+    const { user, window, queued } = this.#limits;
+    const deadlineMs = requested.timeoutMs === 0 ? Infinity : arrivedMs + requested.timeoutMs;
+    const nowMs = this.#store.options.env.clock.monotonicMs();
+    if (nowMs > deadlineMs) return DEADLINE_PASSED;
+    const toleratedUntilMs = arrivedMs + TOLERATED_TIMEOUT_RATIO * requested.timeoutMs;
+    const lateSinceMs = nowMs < toleratedUntilMs ? undefined : toleratedUntilMs;
+    if (read !== null && isForStore(read)) return this.#submitToStore(id, read, message, lateSinceMs);
+    const region = this.#regionOf(requested.regionId);
+    if (region instanceof RheaError) return region;
+    const epoch = { confVer: requested.confVer, version: requested.version };
+    const { readTimes, writeTimes } = this.#store.engine.counters;
+    if (read !== null) {
+      const refusal =
+        refusalOfRead(read, this.#stream.caller, this.#store.options) ??
+        this.#limits.rejection(length, lateSinceMs, false);
+      if (refusal !== undefined) return refusal;
+      memory.reserve(KEY_BYTES * read.keys.length);
+      const timed = this.#times.timed(readTimes.get(timedKindOf(read)), arrivedMs, sink);
+      region.reads.submit({ id, sink: timed, read, epoch, deadlineMs, user: user.id });
+      return undefined;
+    }
+    const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
+    if (command instanceof RheaError) return command;
+    const isUrgent = command.kind === CommandKind.CMD_KEEP_LEASE || command.kind === CommandKind.CMD_UNLOCK;
+    const rejection = this.#limits.rejection(length, lateSinceMs, isUrgent);
+    if (rejection !== undefined) return rejection;
+    memory.reserve(KEY_BYTES * command.entries.length);
+    user.tenant.charge(COST_MS.command + command.entries.length * COST_MS.key + bytes.length * COST_MS.byteWritten);
+    const counted = admitCopy(region, command, user, sink);
+    if (counted instanceof RheaError) return counted;
+    const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
+    const pending = { id, sink: timed, command, bytes: asBuffer(bytes), user: user.id };
+    window.onWrite(id, (queued.usedBytes + length) / bytes.length);
+    this.#writer.submit(region, pending, epoch);
+    return undefined;
+  }
+
+  #submitToStore(id: number, read: Read, message: Message, lateSinceMs: number | undefined): RheaError | undefined {
+    const { engine, options } = this.#store;
+    const refusalOf = (one: Read): RheaError | undefined => refusalOfRead(one, this.#stream.caller, options);
+    const refusal = this.#whyClosed() ?? refusalOf(read) ?? this.#limits.rejection(message.length, lateSinceMs, false);
+    if (refusal !== undefined) return refusal;
+    const sink = this.#times.timed(engine.counters.readTimes.get(read.kind), message.arrivedMs, message.sink);
+    serveSnapshotStep(engine, { id, read, sink, user: this.#limits.user.id, refusalOf });
+    return undefined;
+  }
+
+  #whyClosed(): RheaError | undefined {
+    const { engine } = this.#store;
+    if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
+    if (engine.restoreGate.isClosed && !this.isRestoreClient) {
+      const why =
+        "the cluster is being restored from a backup, or waits for a restore: see its status, and retry later";
+      return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });
+    }
+    return undefined;
+  }
+
+  #regionOf(regionId: number): Region | RheaError {
+    const { engine } = this.#store;
+    const closed = this.#whyClosed();
+    if (closed !== undefined) return closed;
+    const region = engine.internal(regionId);
+    if (region !== undefined && region.state !== "destroyed" && !region.hasLeft) return region;
+    const why = `region ${regionId} is not on store ${engine.storeId}: refresh the route and retry`;
+    return engine.merges.errorFor(regionId) ?? new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
+  }
+}

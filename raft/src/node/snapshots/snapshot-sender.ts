@@ -2,14 +2,13 @@
  * Sends snapshots, a limited number at once: each is saved once by the state machine, and kept until its transfer is
  * over.
  */
-import { RheaError, type DiskFile, type Environment } from "@rhea/common";
+import { RheaError, TokenBucket, sleep, type DiskFile, type Environment } from "@rhea/common";
 import type { RaftMessageInit } from "@rhea/proto";
 import type { Message } from "../../core/types.js";
 import type { Handshaker } from "../../transport/handshake.js";
 import type { GroupDescription } from "../api.js";
 import { messageToWire, snapshotMetaToWire } from "../messages/message-codec.js";
 import type { OutgoingSnapshot } from "./outgoing-snapshots.js";
-import { RateLimiter } from "./rate-limiter.js";
 import type { SnapshotSource } from "./snapshot-source.js";
 import { Transfer, type SentFile } from "./transfer.js";
 
@@ -17,6 +16,8 @@ import { Transfer, type SentFile } from "./transfer.js";
 const PREEMPT_AFTER_MS = 30_000;
 /** The backoff for a store after DISK_FULL. Retries are expensive, because each saves the whole state. */
 const FULL_PAUSE_MS = 5_000;
+/** The burst allowed after an idle period, in ms at the full rate. */
+const BURST_MS = 100;
 
 export interface SnapshotJob {
   readonly groupId: number;
@@ -44,7 +45,8 @@ export class SnapshotSender {
   readonly totals = { snapshotsSent: 0, snapshotsFailed: 0 };
   readonly #options: SnapshotSendOptions;
   readonly #transfers = new Map<Transfer, SnapshotJob>();
-  readonly #limiter: RateLimiter;
+  /** Shared by all transfers. A token is one millisecond at the full rate. */
+  readonly #bandwidth = new TokenBucket({ burst: BURST_MS, msPerToken: 1 });
   /** By store: the monotonic time at which that backoff ends. */
   readonly #fullUntilMs = new Map<number, number>();
   #count = 0;
@@ -53,7 +55,6 @@ export class SnapshotSender {
 
   constructor(options: SnapshotSendOptions) {
     this.#options = options;
-    this.#limiter = new RateLimiter(options);
   }
 
   /** Snapshots being saved or sent now. */
@@ -150,7 +151,10 @@ export class SnapshotSender {
       clock,
       net,
       scheduler,
-      limiter: this.#limiter,
+      throttle: async (bytes) => {
+        const delayMs = -this.#bandwidth.take((bytes / this.#options.maxBytesPerSecond) * 1_000, clock.monotonicMs());
+        if (delayMs > 0) await sleep(scheduler, delayMs);
+      },
       files,
       first: { handshake: handshaker.handshake(toStore), header, transfer: ++this.#lastNumber },
       delivery,

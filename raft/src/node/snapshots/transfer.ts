@@ -7,7 +7,6 @@ import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type 
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
 import type { OutgoingSnapshot } from "./outgoing-snapshots.js";
 import { senderTimeoutMs } from "./timeouts.js";
-import type { RateLimiter } from "./rate-limiter.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /**
@@ -32,7 +31,8 @@ export interface SentFile {
 }
 
 export interface TransferOptions extends Pick<Environment, "clock" | "net" | "scheduler"> {
-  readonly limiter: RateLimiter;
+  /** Resolves when `bytes` may be sent. */
+  throttle(bytes: number): Promise<void>;
   readonly files: readonly SentFile[];
   /** What every connection begins with, beside the list of files. */
   readonly first: SnapshotChunkInit;
@@ -153,7 +153,7 @@ export class Transfer {
         this.#hashedBytes = Math.max(this.#hashedBytes, end);
         await this.#until(connection, () => end - written() <= windowBytes);
         if (isOver()) return;
-        await this.#options.limiter.wait(length);
+        await this.#options.throttle(length);
         connection.stream.send({ fileIndex, offset, data, dataCrc: crc32(data) });
         offset += length;
       }

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, InvariantError, RheaError } from "@rhea/common";
+import { EMPTY_BYTES, InvariantError, RheaError, invariant } from "@rhea/common";
 import { applyConfChangeTo, restoreMembership, type ChangedMembership, type NewMemberOptions } from "./conf-change.js";
 import { resolveRaftConfig, type RaftConfig, type ResolvedRaftConfig } from "./config.js";
 import { payloadSize } from "./entry-size.js";
@@ -139,6 +139,7 @@ export class Peer {
 
   /** Appends a leader's entries, giving them term and index; false when the limit on uncommitted bytes refuses them. */
   appendEntries(entries: readonly Entry[]): boolean {
+    if (this.state !== "leader") throw new InvariantError(`peer ${this.id}: a ${this.state} cannot create entries`);
     if (!this.#increaseUncommitted(payloadSize(entries))) {
       this.emit?.({ kind: "proposalOverLimit" });
       return false;
@@ -180,7 +181,8 @@ export class Peer {
   }
 
   becomeLeader(): void {
-    if (this.state === "follower") throw new InvariantError(`peer ${this.id}: a follower cannot become leader`);
+    invariant(this.state === "candidate", `peer ${this.id}: a ${this.state} cannot become leader`);
+    invariant(this.vote === this.id, `peer ${this.id}: won term ${this.term}, but voted for ${this.vote}`);
     this.#reset(this.term);
     this.lead = this.id;
     this.timeoutsWithoutLeader = 0;
@@ -251,6 +253,7 @@ export class Peer {
    * 3.6.2).
    */
   maybeCommit(): boolean {
+    if (this.state !== "leader") throw new InvariantError(`peer ${this.id}: a ${this.state} cannot commit by counting`);
     return this.log.maybeCommit(this.tracker.committedIndex(), this.term);
   }
 
@@ -307,6 +310,8 @@ export class Peer {
   }
 
   #reset(term: number): void {
+    // Returning to an earlier term would allow a second vote in it.
+    if (term < this.term) throw new InvariantError(`peer ${this.id}: term ${this.term} cannot go back to ${term}`);
     if (this.term !== term) {
       this.term = term;
       this.vote = NO_PEER;

@@ -10,7 +10,7 @@ export class Progress {
   readonly id: PeerId;
   readonly inflights: Inflights;
   state: ProgressState = "probe";
-  /** Invariant: match < next. */
+  /** The peer has the leader's log durably up to here. Invariant: match < next, and it only grows under one leader. */
   match = 0;
   /** Invariant: entries of (match, next) are in flight, or have been. */
   next: number;

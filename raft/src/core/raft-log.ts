@@ -11,7 +11,8 @@ const MAX_APPLIED_UNSTABLE = { entries: 1024, bytes: 1 << 20 } as const;
 
 /**
  * The log as the algorithm sees it: the stored entries, overlaid with the unstable tail.
- * Invariant: applied <= applying <= committed <= lastIndex.
+ * Invariant: applied <= applying <= committed <= lastIndex. `applied` and `committed` never decrease, and no entry up
+ * to `committed` is ever replaced.
  */
 export class RaftLog {
   readonly unstable: UnstableLog;
@@ -132,6 +133,7 @@ export class RaftLog {
         throw new InvariantError(`conflict at ${conflict} lies outside of the message`);
       this.append(skip === 0 ? entries : entries.slice(skip));
     }
+    // The logs are known to match only up to `last`. Later entries may be another leader's.
     this.commitTo(Math.min(commit, last));
     return last;
   }
@@ -222,6 +224,8 @@ export class RaftLog {
 
   restore(snapshot: Snapshot): void {
     const { index, term } = snapshot.metadata;
+    if (index <= this.committed)
+      throw new InvariantError(`snapshot at ${index} would replace committed entries (up to ${this.committed})`);
     this.#emit?.({ kind: "snapshotRestoring", log: this.marks(), snapshot: { index, term } });
     this.committed = index;
     this.unstable.restore(snapshot);

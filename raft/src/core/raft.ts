@@ -1,3 +1,24 @@
+/**
+ * Why the algorithm is safe (thesis, figure 3.2), and where each rule is enforced:
+ *
+ * - Election safety: a term has at most one leader. A peer votes once per term (`#handleVoteRequest`), its vote leaves
+ *   only when it is durable (`Peer.msgsAfterAppend`), and any two quorums share a voter.
+ * - Leader append-only: a leader adds entries only after its last index (`Peer.appendEntries`).
+ * - Log matching: logs that agree on an entry's index and term agree on all entries up to it. The term's only leader
+ *   wrote that entry once, and a follower appends only after a matching entry (`RaftLog.maybeAppend`).
+ * - Leader completeness: a leader has every entry committed in earlier terms. Its voters include one that stored the
+ *   entry, which refuses a candidate with an older log (`RaftLog.isUpToDate`). This needs the rule that only entries of
+ *   the leader's own term commit by counting (`Peer.maybeCommit`).
+ * - State machine safety: all peers apply the same entry at an index. Only committed entries are applied, and those are
+ *   never replaced (`RaftLog.append`).
+ *
+ * Quorums also overlap across a membership change. A leader has one change pending at a time (`pendingConfIndex`), a
+ * change of several voters passes through a joint configuration, and a peer does not campaign while a committed change
+ * is unapplied (`Peer.hup`).
+ *
+ * All this assumes that storage keeps what it has acknowledged, which the host checks after a restart
+ * (`../stale-disk`). A forced reset gives up these guarantees for the history that it abandons (`generation.ts`).
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import { applyConfChangeTo, restoreMembership, type ChangedMembership } from "./conf-change.js";
 import { entriesSize, payloadSize } from "./entry-size.js";

@@ -35,6 +35,16 @@ describe("RawNode", () => {
     );
   });
 
+  for (const type of ["app", "heartbeat", "snap"] as const) {
+    it(`keeps a candidate's term and vote when a malformed ${type} has no term`, () => {
+      const raw = single({ preVote: false }, [1, 2, 3]);
+      raw.campaign();
+      raw.step(makeMessage({ type, to: 1 }, 2, 0));
+      const { term, vote } = raw.basicStatus();
+      assert.deepEqual({ term, vote }, { term: 1, vote: 1 });
+    });
+  }
+
   it("does not let a host forget to advance", () => {
     const raw = single();
     raw.campaign();

@@ -1,5 +1,5 @@
 import { broadcastAppend } from "./replication.js";
-import { handleAppend, handleHeartbeat, handleSnapshot } from "./step-follower.js";
+import { stepFollower } from "./step-follower.js";
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
@@ -11,17 +11,11 @@ export function stepCandidate(r: Peer, m: Message): RaftStepResult {
       return "noLeader";
     // Somebody else won this term.
     case "app":
-      r.becomeFollower(m.term, m.from);
-      handleAppend(r, m);
-      return "ok";
     case "heartbeat":
-      r.becomeFollower(m.term, m.from);
-      handleHeartbeat(r, m);
-      return "ok";
     case "snap":
-      r.becomeFollower(m.term, m.from);
-      handleSnapshot(r, m);
-      return "ok";
+      // Not `m.term`, which is the same unless a malformed message has none.
+      r.becomeFollower(r.term, m.from);
+      return stepFollower(r, m);
     case "voteResp":
     case "preVoteResp":
       // Ignore late responses from the other phase (pre-vote or vote).

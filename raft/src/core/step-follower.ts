@@ -46,8 +46,9 @@ export function stepFollower(r: Peer, m: Message): RaftStepResult {
 }
 
 /** Appends what the leader sent, or tells it where the logs may match. */
-export function handleAppend(r: Peer, m: Message): void {
+function handleAppend(r: Peer, m: Message): void {
   const { log } = r;
+  // Every leader has the committed entries, so they match without a comparison.
   if (m.index < log.committed) {
     r.send({ type: "appResp", to: m.from, index: log.committed });
     return;
@@ -70,13 +71,14 @@ export function handleAppend(r: Peer, m: Message): void {
 }
 
 /** Moves the commit index and echoes the leader's read sequence. */
-export function handleHeartbeat(r: Peer, m: Message): void {
+function handleHeartbeat(r: Peer, m: Message): void {
+  // No log check is needed, because the leader sends at most the index that this peer has acknowledged to it.
   r.log.commitTo(m.commit);
   r.send({ type: "heartbeatResp", to: m.from, context: m.context });
 }
 
 /** Installs a snapshot if it brings anything, and acknowledges what this peer has then. */
-export function handleSnapshot(r: Peer, m: Message): void {
+function handleSnapshot(r: Peer, m: Message): void {
   const metadata = m.snapshot?.metadata;
   const snapshot = { index: metadata?.index ?? 0, term: metadata?.term ?? 0 };
   const restored = m.snapshot !== undefined && r.restore(m.snapshot);

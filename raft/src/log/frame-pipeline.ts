@@ -214,6 +214,9 @@ export class FramePipeline {
     const { isSynced, mark } = this.#options;
     for (let oldest = this.#inFlight[0]; oldest?.isWritten === true; oldest = this.#inFlight[0]) {
       this.#inFlight.shift();
+      // An acknowledgement covers all earlier frames too.
+      if (oldest.sequence !== this.#writtenSequence + 1)
+        throw new InvariantError(`log: frame ${oldest.sequence} completes after frame ${this.#writtenSequence}`);
       this.#writtenSequence = oldest.sequence;
       if (isSynced) this.durableSequence = oldest.sequence;
       for (const waiter of oldest.waiters) waiter.resolve();

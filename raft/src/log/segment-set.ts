@@ -64,8 +64,11 @@ export class SegmentSet {
     return newest;
   }
 
-  /** Forgets the oldest. */
+  /** Forgets the oldest, before its file is deleted. The next one's header has the groups' state in its place. */
   removeOldest(): void {
+    const [oldest, next] = this.#segments;
+    invariant(oldest !== undefined && next?.file !== undefined, "the log's only durable segment cannot be removed");
+    invariant(oldest.liveEntries <= 0, `${oldest.path} cannot be removed: it has ${oldest.liveEntries} live entries`);
     this.#segments.shift();
   }
 

@@ -37,6 +37,9 @@ export interface LogDependencies {
 /**
  * The write-ahead log that all raft groups of a process share. An append encodes records into frames (write batches)
  * and updates the in-memory state at once.
+ *
+ * Invariants: appends resolve in order, each when its records and all earlier ones are durable (or only written, if
+ * syncing is off). Reads see records before that. After a failed write, every append is rejected.
  */
 export class WriteAheadLog implements RaftLog {
   readonly wasClosedCleanly: boolean;

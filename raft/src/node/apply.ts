@@ -2,6 +2,10 @@
  * Feeds one group's committed entries to its state machine in log order: batches of user entries, membership changes
  * and installed snapshots. A state machine that returns a promise blocks only its own group. `ReadyHandler` queues the
  * work and runs it.
+ *
+ * Invariants: entries are applied once each and without gaps, except for those that a snapshot covers. At most one
+ * batch or snapshot is in progress, and `applied` advances only when it has succeeded. After a failure nothing more is
+ * applied, because skipping an entry would make this replica diverge.
  */
 import { EMPTY_BYTES, InvariantError, RheaError } from "@rhea/common";
 import { nextConfState } from "../core/index.js";
@@ -203,9 +207,7 @@ export class Applier {
     const { index: last, term } = batch.at(-1) ?? { index: this.applied, term: this.#appliedTerm };
     const first = batch[0]?.index ?? last;
     const { groupId, stateMachine } = this.#target;
-    if (first !== this.applied + 1) {
-      throw new InvariantError(`group ${groupId}: entry ${first} follows ${this.applied} when applying`);
-    }
+    this.#requireNext(first);
     const what = `group ${groupId}: applying entries ${first} to ${last}`;
     const startMs = this.#target.clockMs();
     const count = (): void => {
@@ -226,6 +228,11 @@ export class Applier {
     else this.#waitFor(pending, what, count);
   }
 
+  #requireNext(index: number): void {
+    if (index !== this.applied + 1)
+      throw new InvariantError(`group ${this.#target.groupId}: entry ${index} follows ${this.applied} when applying`);
+  }
+
   #applyChange(entry: Entry): void {
     const { groupId, stateMachine, members } = this.#target;
     const what = `group ${groupId}: applying the membership change at ${entry.index}`;
@@ -235,6 +242,7 @@ export class Applier {
       this.#fail(what, new RheaError("INTERNAL", why));
       return;
     }
+    this.#requireNext(entry.index);
     this.#target.takeTask(entry);
     try {
       const change = changeOfEntry(entry);

@@ -54,8 +54,9 @@ export function untried(operation: Operation, storeId: number, stores: KnownStor
   return operation.tried?.includes(storeId) === true ? undefined : stores.connectionTo(storeId);
 }
 
-export function isHanging(operation: Operation, connection: StoreConnection, now: number): boolean {
+export function isHanging({ avoided }: Operation, connection: StoreConnection, now: number): boolean {
   if (now < connection.unresponsiveUntilMs) return true;
-  const { avoided, avoidedSinceMs, avoidedUntilMs } = operation;
-  return avoided === connection.storeId && now < avoidedUntilMs && connection.lastReceivedMs <= avoidedSinceMs;
+  return (
+    avoided?.storeId === connection.storeId && now < avoided.untilMs && connection.lastReceivedMs <= avoided.sinceMs
+  );
 }

@@ -43,7 +43,9 @@ export class FailureDetector {
     const { connection } = operation;
     if (connection === undefined) return;
     if (operation.isFollowerRead) {
-      if (isOverdue(operation, connection, now)) this.#abandonFollower(operation, connection, now);
+      if (!isOverdue(operation, connection, now)) return;
+      connection.ping(); // other reads avoid that store until it responds
+      this.#failAttempt(operation, connection, now);
       return;
     }
     if (now >= operation.checkAtMs) this.#checkLiveness(operation, connection, now);
@@ -70,35 +72,21 @@ export class FailureDetector {
       operation.attemptTimeoutMs * 2,
       this.#deps.attemptTimeoutMs * MAX_ATTEMPT_TIMEOUT_FACTOR,
     );
-    if (isUnresponsive) {
-      operation.avoided = connection.storeId;
-      operation.avoidedSinceMs = now;
-      operation.avoidedUntilMs = now + AVOID_MS;
+    if (isUnresponsive) operation.avoided = { storeId: connection.storeId, sinceMs: now, untilMs: now + AVOID_MS };
+    // `markUnresponsive` comes back through onLost, for this operation and all others on the connection.
+    if (isUnresponsive && pingAgeMs >= UNRESPONSIVE_MS)
+      connection.markUnresponsive(Math.round(now - operation.sentAtMs));
+    else {
+      if (wasSent && operation.isWrite) operation.maybeApplied = true;
+      this.#failAttempt(operation, connection, now);
     }
-    const waitedMs = Math.round(now - operation.sentAtMs);
-    if (isUnresponsive && pingAgeMs >= UNRESPONSIVE_MS) {
-      connection.markUnresponsive(waitedMs); // comes back through onLost, for this operation and all others on it
-      return;
-    }
-    connection.abandon(operation);
-    if (wasSent && operation.isWrite) operation.maybeApplied = true;
-    const error = new RheaError(
-      "UNAVAILABLE",
-      `region ${operation.route?.regionId ?? 0}: store ${connection.storeId} at ${connection.address} did not answer within ${waitedMs} ms`,
-    );
-    this.#deps.onFailure(operation, error, connection);
   }
 
-  /** Abandons a follower read. Other reads avoid that store until it responds to the ping. */
-  #abandonFollower(operation: Operation, replica: AttemptConnection, now: number): void {
-    replica.ping();
-    replica.abandon(operation);
-    const what = `store ${replica.storeId} at ${replica.address} did not answer within ${Math.round(now - operation.sentAtMs)} ms`;
-    this.#deps.onFailure(
-      operation,
-      new RheaError("UNAVAILABLE", `region ${operation.route?.regionId ?? 0}: ${what}`),
-      replica,
-    );
+  #failAttempt(operation: Operation, connection: AttemptConnection, now: number): void {
+    connection.abandon(operation);
+    const waitedMs = Math.round(now - operation.sentAtMs);
+    const message = `region ${operation.route?.regionId ?? 0}: store ${connection.storeId} at ${connection.address} did not answer within ${waitedMs} ms`;
+    this.#deps.onFailure(operation, new RheaError("UNAVAILABLE", message), connection);
   }
 
   /**

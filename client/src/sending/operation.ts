@@ -9,13 +9,18 @@ import type { StoreLoad } from "./concurrency-limiter.js";
 import type { Session } from "./session.js";
 
 /**
- * Where an operation is:
- * - `idle`: made, not submitted; or handed back to the call that made it, which divides it.
- * - `routing`: waits for a route lookup.
- * - `queued`: in a connection's queue, not handed to the stream: certainly not applied by this attempt.
- * - `sent`: on a stream; until an answer comes this attempt may have been applied.
- * - `waiting`: backs off until `wakeAtMs`.
- * - `done`: settled.
+ * Where an operation is. Usually it goes from `idle` through `queued` and `sent` to `done`.
+ *
+ *     state     meaning                                            next, besides `done`
+ *     idle      new, between attempts, or returned to its call     routing, queued, waiting
+ *     routing   waits for a route lookup                           queued, waiting, idle
+ *     queued    in a connection's queue; this attempt is unsent    sent, idle, waiting
+ *     sent      on a stream; this attempt may have been applied    idle, waiting
+ *     waiting   backs off until `wakeAtMs`                         idle
+ *     done      resolved or rejected, exactly once
+ *
+ * `StoreConnection` sets `queued` and `sent`, and `Sender` the others. A deadline, a cancellation or closing the client
+ * ends an outstanding operation in any state.
  */
 export type OperationState = "idle" | "routing" | "queued" | "sent" | "waiting" | "done";
 
@@ -90,7 +95,15 @@ export interface OperationInit {
   readonly reject: (error: RheaError) => void;
 }
 
-/** One request. The fields below the first group belong to the sender and to the connection. */
+/**
+ * One request. The read-only fields are those of {@link OperationInit}, and the others are grouped by how long they are
+ * valid. They are not a union of states, so that a transition allocates nothing. Times are monotonic.
+ *
+ * Invariants:
+ * - At most one attempt is current. Responses to earlier ones are ignored.
+ * - All attempts of a write have the same session and seq, so the stores apply it at most once.
+ * - A write leaves `sent` only with a definite outcome, or is reported as `maybeApplied`.
+ */
 export class Operation {
   readonly name: string;
   readonly routeKey: string;
@@ -109,54 +122,64 @@ export class Operation {
   readonly reject: (error: RheaError) => void;
 
   state: OperationState = "idle";
+
+  // Set on submission, and valid until `done`.
+
   /** Its key in the sender's table of outstanding operations. */
   serial = 0;
-  /** An encoded Command, encoded once: all attempts send the same bytes. */
-  command: Uint8Array | undefined = undefined;
-  identity: WriteIdentity | undefined = undefined;
-  /** Monotonic ms at which the call's time ends. */
-  deadlineMs = 0;
   startedMs = 0;
   /** What earlier steps of its call took before `startedMs`. */
   earlierMs = 0;
   timeoutMs = 0;
+  deadlineMs = 0;
   signal: AbortSignal | undefined = undefined;
   onAbort: (() => void) | undefined = undefined;
 
-  /** Where a sheddable operation counts as outstanding. */
+  // Set before the first attempt, and shared by all attempts.
+
+  /** An encoded Command. Only {@link Operation.reissue} has it encoded again. */
+  command: Uint8Array | undefined = undefined;
+  identity: WriteIdentity | undefined = undefined;
+  /** Where a sheddable operation counts as outstanding, until `done`. */
   load: StoreLoad | undefined = undefined;
-  /** The route of the current attempt. */
+
+  // The current attempt: valid while `queued` or `sent`.
+
+  /** Kept after the attempt, to interpret its outcome. */
   route: Route | undefined = undefined;
+  /** Invariant: undefined in all other states. */
   connection: AttemptConnection | undefined = undefined;
   /** Names the attempt on its connection. */
   requestId = 0;
-  attempts = 0;
+  /** When the attempt was queued; once sent, when it was sent. */
+  sentAtMs = 0;
   /** When to check the store's liveness next. */
   checkAtMs = 0;
-  /** How long the store may be unresponsive. It grows, so that retries do not add to an overload. */
-  attemptTimeoutMs = 0;
-  /** When the current attempt was queued; once sent, when it was sent. */
-  sentAtMs = 0;
+  /** The attempt deliberately targets a non-leader, so its outcome says nothing about who leads. */
+  isFollowerRead = false;
+
+  // When and where the next attempt goes. Failed attempts update these.
+
+  /** Valid while `waiting`. */
   wakeAtMs = 0;
   /** Consecutive back-offs. */
   backoffs = 0;
   /** Immediate repetitions since the last back-off. */
   immediateRetries = 0;
+  /** How long the store may be unresponsive. It grows, so that retries do not add to an overload. */
+  attemptTimeoutMs = 0;
   /** Stores that failed since the last back-off or change of route. */
   tried: number[] | undefined = undefined;
   /** Dropped once a preferred replica has failed it. */
   prefers: ReadMode["prefers"];
-  /** The current attempt deliberately targets a non-leader, so its outcome says nothing about who leads. */
-  isFollowerRead = false;
-  /** The store that another one named as the leader. */
+  /** The store that another one named as the leader, or 0. It counts for one attempt. */
   hint = 0;
-  /**
-   * An unresponsive store. It is skipped until `avoidedUntilMs` (monotonic), even if hinted, unless it has responded
-   * since `avoidedSinceMs`.
-   */
-  avoided = 0;
-  avoidedSinceMs = 0;
-  avoidedUntilMs = 0;
+  /** An unresponsive store. It is skipped until `untilMs`, even if hinted, unless it has responded since `sinceMs`. */
+  avoided: { readonly storeId: number; readonly sinceMs: number; readonly untilMs: number } | undefined = undefined;
+
+  // The record of all attempts, for the caller's error.
+
+  attempts = 0;
   /** Set once an attempt has an ambiguous result. Never cleared: that attempt may still be queued somewhere. */
   maybeApplied = false;
   lastError: RheaError | undefined = undefined;

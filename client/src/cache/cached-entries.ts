@@ -1,4 +1,11 @@
-/** The contents of a cache. Every method is synchronous, so a reader never sees part of an update. */
+/**
+ * The contents of a client's cache: the keys of a range, with their values and versions. `running-cache.ts` loads them
+ * and applies the watch's changes, in order: nothing here compares versions or reads a clock.
+ *
+ * - Every method is synchronous, so a reader never sees part of an update.
+ * - An entry is replaced and never modified, so a reader may keep it.
+ * - The keys of an expiry group, which were written together with one TTL, expire in the same update.
+ */
 import { fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { ChangeKind, type KeyChange } from "@rhea/proto";
 import type { Range } from "../keys.js";
@@ -14,10 +21,13 @@ export interface CacheEntry {
 /** Keys are Latin-1. */
 export class CachedEntries {
   readonly #entries = new Map<string, CacheEntry>();
-  /** The expiry group of each key that has one, and the keys of each group. */
+  /**
+   * The expiry group of each key that has one, and the keys of each group. Invariant: each is the inverse of the other,
+   * all their keys are in `#entries`, and no group is empty.
+   */
   readonly #groupOf = new Map<string, string>();
   readonly #members = new Map<string, Set<string>>();
-  /** Undefined after a key was added or removed. */
+  /** Invariant: the keys of `#entries` in order, or undefined after a key was added or removed. */
   #sortedKeys: string[] | undefined;
 
   get size(): number {

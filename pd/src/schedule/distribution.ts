@@ -76,7 +76,8 @@ export class Distribution {
     const weight = this.weightOf(regionId);
     if (weight === 0 || !this.#shares.has(fromId)) return true;
     const [from, to] = [this.#excess(fromId), this.#excess(toId)];
-    // An empty target has no noise.
+    // The margin keeps fluctuating measurements from reversing the move. A target with a total of 0 has nothing that
+    // fluctuates, so it needs none.
     const margin = this.totalOn(toId) === 0 ? 0 : MARGIN_RATIO * this.totalOn(fromId);
     return to + weight + margin <= from + ROUNDING_ERROR || Math.max(to, -from) + weight <= this.#tolerance / 2;
   }

@@ -1,6 +1,12 @@
 /**
  * Handlers of the RPCs that add, list and cancel operations on regions (peer changes, leader transfers, splits and
- * merges).
+ * merges). They run on PD's leader. `planRequest` decides the steps, and a response does not wait for them.
+ *
+ * - A region has at most one running operation. A request that cannot replace it gets CONF_CHANGE_BUSY.
+ * - Adding and cancelling are idempotent, so a caller may retry after a lost response.
+ * - The call that adds or cancels an operation returns only once that is durable, so PD's next leader knows it.
+ * - Nothing is awaited between planning an operation and adding it, so the plan fits the region as PD knows it. The IDs
+ *   are therefore reserved first.
  */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { LIMITS, MAX_SPLIT_CHILDREN } from "@rhea/proto";

@@ -1,6 +1,16 @@
 /**
- * Opens a store engine: checks for lost write batches, loads the regions, reconciles them with the raft log, and starts
- * their groups.
+ * Opens a store engine, after a clean stop or a crash. The order matters:
+ *
+ * 1. Range tombstones are loaded first, so that no later step sees the rows that they hide.
+ * 2. The feature level, batch markers and regions are read before the overlay exists, and so before its first write.
+ *    The markers show whether the key-value engine has lost write batches.
+ * 3. The raft log is opened, and refused if a later incarnation wrote it than the data.
+ * 4. Interrupted merges are finished, and then the regions are reconciled with the log (`planStartup`).
+ * 5. The evidence of lost batches is dropped only once the affected peers are durably marked corrupt, so a crash during
+ *    recovery cannot hide the loss.
+ * 6. The raft host starts last.
+ *
+ * `onFatal` is called at most once, whichever part fails.
  */
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { FEATURE_LEVEL, REPAIRED_ENGINE_LEVEL } from "@rhea/proto";

@@ -1,4 +1,10 @@
-/** Applies committed entries: the only place where a region's replicated state changes by commands. */
+/**
+ * Applies committed entries: the only place where a region's replicated state changes by commands.
+ *
+ * Every replica must reach the same state, also when it replays its log after a crash. An outcome therefore depends
+ * only on the entry and the region's replicated state: the time and the feature level come from the entry, and its
+ * epoch is checked again here. The local clock decides only when apply yields.
+ */
 import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, yieldBeforeLongStep, toLatin1 } from "@rhea/common";
 import {
   CommandKind,

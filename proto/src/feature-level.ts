@@ -3,15 +3,33 @@
 /**
  * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all
  * stores and PD members (docs/internals/formats.md, Feature level).
- *
- * 1: the first version. 2: commands' keys are also checked at apply. 3: sessions expire, and what an entry reads and
- * leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the changelog that watches
- * read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces. 8: what backup,
- * restore and recovery need, and transactions. 9: snapshot reads and versions. 10: no store may compact beside a
- * LevelDB snapshot any more, and range tombstones.
  */
 export const FEATURE_LEVEL = 10;
 
+/** The first version. */
+export const BASE_LEVEL = 1;
+/** From this level on apply rejects a key outside the region. Older entries are checked by epoch version only. */
+export const KEY_CHECK_LEVEL = 2;
+/** From this level on replicas can be compared and quarantined. */
+export const VERIFY_LEVEL = 2;
+/** From this level on a session that is over its size keeps its small results. */
+export const SMALL_RESULTS_LEVEL = 2;
+/** From this level on sessions are bounded and expire. */
+export const SESSION_EXPIRY_LEVEL = 3;
+/** From this level on the bytes that one entry reads and returns are bounded. */
+export const BOUNDED_READS_LEVEL = 3;
+/** From this level on a write may have a TTL. */
+export const TTL_LEVEL = 4;
+/** From this level on keys can be locked with a lease. */
+export const LOCKS_LEVEL = 4;
+/** From this level on `merge` appends to a value, and `compareAndPutAll` can delete. */
+export const EXTENDED_WRITES_LEVEL = 4;
+/** From this level on regions can keep the changelog that watches read. */
+export const CHANGELOG_LEVEL = 5;
+/** From this level on commands can call procedures. */
+export const PROCEDURES_LEVEL = 5;
+/** From this level on regions can have read replicas. An older PD leader would remove every learner. */
+export const LEARNERS_LEVEL = 5;
 /** From this level on regions merge. */
 export const MERGE_LEVEL = 6;
 /** From this level on a split may have several children. */

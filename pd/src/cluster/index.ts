@@ -15,7 +15,7 @@ export {
   voterInSameDomain,
 } from "./isolation.js";
 export { isInKeyspaceRange, keyspaceMergeBlocker, keyspaceOf } from "./keyspaces.js";
-export { LEARNERS_LEVEL, learnersOf, pinnedLearners, surplusLearners, wantedLearners } from "./learners.js";
+export { learnersOf, pinnedLearners, surplusLearners, wantedLearners } from "./learners.js";
 export { pinsFromProto, pinsToProto, withPin } from "./pins.js";
 export type { KeyRange } from "./pins.js";
 export { regionScore } from "./region-map.js";

@@ -1,11 +1,7 @@
 /** Distinguishes a region's permanent learners (read replicas) from those that await promotion or removal. Pure. */
+import { LEARNERS_LEVEL } from "@rhea/proto";
 import type { ClusterView } from "./cluster.js";
 import { isVoter, type RegionDescriptor, type RegionPeer } from "./region.js";
-
-/**
- * The feature level that read replicas need. Below it, an older PD member could become leader and remove every learner.
- */
-export const LEARNERS_LEVEL = 5;
 
 export function learnersOf(region: RegionDescriptor): readonly RegionPeer[] {
   return region.peers.filter((peer) => !isVoter(peer));

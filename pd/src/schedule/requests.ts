@@ -1,13 +1,12 @@
 /** Plans an AddOperation request: returns a proposal, finds it already done, or refuses it with the reason. Pure. */
 import { RheaError } from "@rhea/common";
-import { SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
+import { LEARNERS_LEVEL, SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
 import {
   describeRegion,
   isInKeyspaceRange,
   isolationRefusal,
   isVoter,
   keyspaceOf,
-  LEARNERS_LEVEL,
   peerById,
   peerOnStore,
   surplusLearners,

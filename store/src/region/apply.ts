@@ -8,9 +8,11 @@
 import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, yieldBeforeLongStep, toLatin1 } from "@rhea/common";
 import {
   CommandKind,
+  KEY_CHECK_LEVEL,
   KeepChanges,
   SNAPSHOTS_LEVEL,
   Sweep,
+  TTL_LEVEL,
   decodeLoggedCommand,
   type Command,
   type CommandResultInit,
@@ -28,7 +30,6 @@ import { APPLY_MERGE } from "./merge/apply-merge.js";
 import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
 import { APPLIED, type Change, type Decision } from "./commands/decision.js";
 import {
-  ROWS_EXPIRE,
   decide,
   isKeyspaceCommand,
   requireDecidable,
@@ -50,11 +51,6 @@ import { writeRevision, type Row } from "./write-revision.js";
 import { applyQuarantine, applyVerify } from "./verify/apply-verify.js";
 import { deferOrReject, unlockedRows } from "./transactions/apply-guards.js";
 
-/**
- * From this feature level on, apply rejects a command whose key is outside the region. Older entries are checked by
- * epoch version only.
- */
-const KEY_CHECK_LEVEL = 2;
 /** Limit on the bytes of cached results that one entry returns for duplicate commands. */
 const REPEATED_BYTES = 2 << 20;
 
@@ -282,7 +278,7 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
   });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
   // Builds at earlier feature levels logged a TTL but ignored it.
-  return featureLevel < ROWS_EXPIRE ? decision : withExpiry(decision, command, view, region.time.timestamp);
+  return featureLevel < TTL_LEVEL ? decision : withExpiry(decision, command, view, region.time.timestamp);
 }
 
 function withExpiry(decision: Decision, command: Command, view: EntryView, timestamp: number): Decision {

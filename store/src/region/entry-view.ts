@@ -2,7 +2,7 @@
  * Prefetches and caches the values that one raft entry's commands read, and limits their total size. Deterministic
  * across replicas.
  */
-import { TRANSACTION_LIMITS, type Command } from "@rhea/proto";
+import { BOUNDED_READS_LEVEL, TRANSACTION_LIMITS, type Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";
 import { eachInSlices } from "../base/time-slices.js";
 import { decodeEnvelope, expiryOf, revisionOf } from "../format/value-envelope.js";
@@ -11,11 +11,7 @@ import type { View } from "./commands/decision.js";
 import { ruleOf } from "./commands/table.js";
 import { isRevisionCheck } from "./transactions/operations.js";
 
-/**
- * From this feature level on, an entry stops reading after MAX_BYTES read or returned: a thousand small commands could
- * each read 6 MiB.
- */
-const BOUNDS_READS = 3;
+/** An entry stops reading after this much was read or returned: a thousand small commands could each read 6 MiB. */
 const MAX_BYTES = 2 << 20;
 
 const readKeysOf = (command: Command): readonly string[] => ruleOf(command).readSet(command);
@@ -40,7 +36,7 @@ export class EntryView {
   constructor(state: Pick<KvEngine, "get">, featureLevel: number, timestamp: number) {
     this.#timestamp = timestamp;
     this.#state = state;
-    this.#maxBytes = featureLevel < BOUNDS_READS ? Infinity : MAX_BYTES;
+    this.#maxBytes = featureLevel < BOUNDED_READS_LEVEL ? Infinity : MAX_BYTES;
   }
 
   /**

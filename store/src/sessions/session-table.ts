@@ -16,10 +16,9 @@
  *     a retry of seq 2                             expired       none; the outcome is reported as unknown
  */
 import { toLatin1 } from "@rhea/common";
+import { SESSION_EXPIRY_LEVEL, SMALL_RESULTS_LEVEL } from "@rhea/proto";
 import { RESULT_HEAD_BYTES, emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 
-/** The feature level from which sessions are bounded and expire. */
-export const SESSIONS_EXPIRE = 3;
 /** Size limits for one cached result and for one session. Results without a value are always cached. */
 const LARGEST_RESULT_BYTES = 256 << 10;
 const CLIENT_BYTES = 4 << 20;
@@ -162,7 +161,8 @@ export class SessionTable {
    */
   record(command: CommandIdentity, result: Uint8Array, { featureLevel, user }: Origin, timestamp: number): boolean {
     const isBounded =
-      (featureLevel >= SESSIONS_EXPIRE ? this.#watermarkRecord(0, timestamp) : this.#watermarks.get(0)) !== undefined;
+      (featureLevel >= SESSION_EXPIRY_LEVEL ? this.#watermarkRecord(0, timestamp) : this.#watermarks.get(0)) !==
+      undefined;
     const clientId = idOf(command.clientId);
     const session =
       this.#sessions.get(clientId) ??
@@ -181,7 +181,7 @@ export class SessionTable {
     const earned = Math.max(0, credit) + (isCached ? CREDIT.times * result.length : 0);
     session.credit = Math.min(earned, CREDIT.times * storedBytes(session));
     if (session.resultBytes > OLD_CLIENT_BYTES)
-      dropOldestResults(session, featureLevel < 2 ? 0 : OLD_SMALL_RESULT_BYTES);
+      dropOldestResults(session, featureLevel < SMALL_RESULTS_LEVEL ? 0 : OLD_SMALL_RESULT_BYTES);
     this.#count(session, weightOf(session) - before);
     if (!wasDirty) this.#dirty.add(clientId);
     if (!isBounded) return isCached;

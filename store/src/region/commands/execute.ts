@@ -3,7 +3,7 @@
  * guarantee determinism: a procedure that escapes it can make replicas diverge.
  */
 import { EMPTY_BYTES, RheaError, prefixedLatin1 } from "@rhea/common";
-import { PROCEDURE_LIMITS, callProblem, type Command } from "@rhea/proto";
+import { PROCEDURES_LEVEL, PROCEDURE_LIMITS, callProblem, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { runProcedure, type Row } from "../../procedures/run.js";
 import { checkEntries } from "./checks.js";
@@ -62,7 +62,7 @@ function decide(view: View, command: Command, { timestamp, procedures }: ApplyCo
 
 /** The rule for CMD_EXECUTE in `table.ts`. */
 export const EXECUTE_RULE = {
-  level: 5,
+  level: PROCEDURES_LEVEL,
   from: "client",
   keys: "entries",
   grows: true,

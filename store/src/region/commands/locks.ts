@@ -3,7 +3,7 @@
  * arrive at any time, so each carries its `claim`, the acquirer's attempt number, and cannot affect a later attempt.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";
+import { CommandKind, LOCKS_LEVEL, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { decodeLock, encodeLock, ownerOf, type LockRecord } from "../../format/lock-record.js";
 import { checkKey } from "./checks.js";
@@ -64,7 +64,7 @@ function ruleFor(outcome: Outcome, grows: boolean) {
     return { result: { applied: false, lockOwner: held && ownerOf(held, context.timestamp) }, changes: [] };
   };
   const readSet = (command: Command): readonly string[] => [lockKey(command)];
-  return { level: 4, from: "client", keys: "key", grows, check, readSet, decide } as const;
+  return { level: LOCKS_LEVEL, from: "client", keys: "key", grows, check, readSet, decide } as const;
 }
 
 /** The rules for lock commands in `table.ts`. */

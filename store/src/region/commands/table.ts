@@ -4,20 +4,25 @@
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import {
+  BASE_LEVEL,
+  CHANGELOG_LEVEL,
   CommandKind,
+  EXTENDED_WRITES_LEVEL,
   KEYSPACES_LEVEL,
   LIMITS,
   MERGE_LEVEL,
+  SESSION_EXPIRY_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
   TRANSACTIONS_LEVEL,
+  TTL_LEVEL,
   TxnStepKind,
+  VERIFY_LEVEL,
   VERSIONS_LEVEL,
   maxKeysOf,
   type Command,
   type KeyValue,
 } from "@rhea/proto";
 import { DATA, SEQUENCES } from "../../format/keys.js";
-import { SESSIONS_EXPIRE } from "../../sessions/session-table.js";
 import { checkEntries, checkKey, checkKeyCount, checkRange, checkSession, checkTtl, checkValue } from "./checks.js";
 import {
   NOT_APPLIED,
@@ -37,9 +42,6 @@ import { LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
 import { CROSS_REGION_KINDS, isPut, usesRevision } from "../transactions/operations.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
-
-/** The feature level from which a write may have a TTL. */
-export const ROWS_EXPIRE = 4;
 
 /** What a kind of command means. */
 export interface CommandRule {
@@ -92,9 +94,9 @@ function refuseKind({ kind }: Command): never {
   throw new RheaError("VERSION_UNSUPPORTED", `command kind ${kind} is not known to this store; upgrade it`);
 }
 
-const WRITES = { level: 1, from: "client", grows: true } as const;
+const WRITES = { level: BASE_LEVEL, from: "client", grows: true } as const;
 const PUTS = { ...WRITES, ttl: "clears" } as const;
-const DELETES = { level: 1, from: "client", grows: false, readSet: nothing } as const;
+const DELETES = { level: BASE_LEVEL, from: "client", grows: false, readSet: nothing } as const;
 const OWN = { from: "store", keys: "none", grows: false, readSet: nothing, decide: "unbatched" } as const;
 const MERGES = { ...OWN, level: MERGE_LEVEL, check: nothing } as const;
 /** Reserved, or of a later version. A replica that meets one in its log stops: it must not guess. */
@@ -166,11 +168,11 @@ const RULES = {
   // A kind of its own: an older store would overlook `remove` and write an empty value.
   [CommandKind.CMD_COMPARE_AND_WRITE_ALL]: {
     ...comparesAll((entry) => (entry.remove ? remove(entry) : put(entry))),
-    level: 4,
+    level: EXTENDED_WRITES_LEVEL,
   },
   [CommandKind.CMD_MERGE]: {
     ...WRITES,
-    level: 4,
+    level: EXTENDED_WRITES_LEVEL,
     ttl: "keeps",
     copies: true,
     keys: "key",
@@ -234,17 +236,17 @@ const RULES = {
   [CommandKind.CMD_NOOP]: { ...DELETES, keys: "none", check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
     ...OWN,
-    level: 1,
+    level: BASE_LEVEL,
     check: ({ split }) => {
       if (split === null) throw new RheaError("INVALID_ARGUMENT", "split without its parameters");
       for (const { splitKey } of [split, ...split.furtherChildren]) checkKey(splitKey);
     },
   },
-  [CommandKind.CMD_VERIFY]: { ...OWN, level: 2, check: nothing },
-  [CommandKind.CMD_QUARANTINE]: { ...OWN, level: 2, check: nothing },
-  [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSIONS_EXPIRE, check: nothing },
-  [CommandKind.CMD_SWEEP]: { ...OWN, level: ROWS_EXPIRE, check: nothing },
-  [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, level: 5, check: nothing },
+  [CommandKind.CMD_VERIFY]: { ...OWN, level: VERIFY_LEVEL, check: nothing },
+  [CommandKind.CMD_QUARANTINE]: { ...OWN, level: VERIFY_LEVEL, check: nothing },
+  [CommandKind.CMD_EXPIRE_SESSIONS]: { ...OWN, level: SESSION_EXPIRY_LEVEL, check: nothing },
+  [CommandKind.CMD_SWEEP]: { ...OWN, level: TTL_LEVEL, check: nothing },
+  [CommandKind.CMD_KEEP_CHANGES]: { ...OWN, level: CHANGELOG_LEVEL, check: nothing },
   [CommandKind.CMD_NONE]: RESERVED,
   [CommandKind.CMD_KEYSPACE]: { ...OWN, level: KEYSPACES_LEVEL, check: nothing, decide: "keyspace" },
   [CommandKind.CMD_MERGE_RESERVE]: MERGES,
@@ -284,7 +286,7 @@ export function levelOf(command: Command): number {
   if (command.txn?.sharesReads === true) return VERSIONS_LEVEL;
   if (command.crossRegion) return TRANSACTIONS_LEVEL;
   if (command.split !== null && command.split.furtherChildren.length > 0) return SEVERAL_CHILDREN_LEVEL;
-  return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);
+  return Math.max(ruleOf(command).level, command.ttlMs === 0 ? BASE_LEVEL : TTL_LEVEL);
 }
 
 export function needsOwnEntry(command: Command): command is Command & { readonly kind: StandaloneKind } {

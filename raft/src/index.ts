@@ -28,7 +28,7 @@ export {
   createIdentity,
   moveIdentity,
   noteFoundFrame,
-  noteTakingPart,
+  recordParticipation,
   readIdentity,
   identityVerifier,
   verifyIdentity,
@@ -36,7 +36,18 @@ export {
 export type { ClaimedIdentity, Identity, IdentityDirectories } from "./identity/identity.js";
 export { watchIdentity } from "./identity/identity-watch.js";
 export type { IdentityWatch } from "./identity/identity-watch.js";
-export { LifeBook, type Doubt, type LifeBookPlace } from "./identity/incarnation-registry.js";
+export {
+  IncarnationRegistry,
+  type ConfirmationRequirements,
+  type IncarnationRegistryOptions,
+} from "./identity/incarnation-registry.js";
+// The names of earlier releases.
+export { recordParticipation as noteTakingPart } from "./identity/identity.js";
+export {
+  IncarnationRegistry as LifeBook,
+  type ConfirmationRequirements as Doubt,
+  type IncarnationRegistryOptions as LifeBookPlace,
+} from "./identity/incarnation-registry.js";
 export type { ListedStore, WaitingGroup } from "./stale-disk/stale-disk-check.js";
 export type { Authority } from "./stale-disk/start-decision.js";
 export { openLog, openMemoryLog } from "./log/index.js";

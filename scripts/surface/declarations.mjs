@@ -18,6 +18,10 @@ const USER_SUPPLIED =
  */
 export function declarationBreaks(before, after) {
   const [old, current] = [declaredItems(before), declaredItems(after)];
+  // A renamed declaration that is still exported as `New as Old` is compared under its new name.
+  const newNames = new Map([...after.matchAll(/^ +(\w+) as (\w+),?$/gm)].map(([, name, alias]) => [alias, name]));
+  const isKept = (/** @type {string} */ item) =>
+    current.has(item) || current.has(item.replace(/(?<!\.|exports )\b\w+/g, (name) => newNames.get(name) ?? name));
   const isNewlyRequired = (/** @type {string} */ item) => {
     const owner = /^(\w+)\.\w+$/.exec(item)?.[1] ?? "";
     return (
@@ -28,7 +32,7 @@ export function declarationBreaks(before, after) {
     );
   };
   return [
-    ...[...old].filter((item) => !current.has(item)).map((item) => `removed: ${item}`),
+    ...[...old].filter((item) => !isKept(item)).map((item) => `removed: ${item}`),
     ...[...current].filter(isNewlyRequired).map((item) => `newly required: ${item}`),
   ];
 }

@@ -83,6 +83,14 @@ describe("the check of the public surface @slow", () => {
       it(`fails on ${what}`, () => assertBreaks(declarationReport(committed.replaceAll(from, to)), finding));
     }
 
+    it("accepts a renamed class only with its old name as an alias, and with all its members", () => {
+      const renamed = committed.replace(/\bRawNode\b/g, "CoreNode");
+      const aliased = renamed.replace(/^ +CoreNode\b/gm, "$&,\n$& as RawNode");
+      assertBreaks(declarationReport(renamed), "exports RawNode");
+      assertBreaks(declarationReport(aliased.replaceAll(" campaign(): void;", "")), "RawNode.campaign");
+      assertAdds(declarationReport(aliased));
+    });
+
     for (const [what, from, to] of /** @type {const} */ ([
       ["an optional parameter", " campaign()", " campaign(force?: boolean)"],
       ["an optional method", "hasConfChange?", "flush?(): void; hasConfChange?"],

@@ -9,7 +9,7 @@ import {
   createIdentity,
   moveIdentity,
   noteFoundFrame,
-  noteTakingPart,
+  recordParticipation,
   readIdentity,
   identityVerifier,
   verifyIdentity,
@@ -18,7 +18,7 @@ import {
 } from "./identity.js";
 import { watchIdentity, type IdentityWatch } from "./identity-watch.js";
 import { bootNonceAfter, type Life } from "./boots.js";
-import { LifeBook } from "./incarnation-registry.js";
+import { IncarnationRegistry } from "./incarnation-registry.js";
 
 const NEW = { clusterId: 1, storeId: 7, name: "a", uuid: "00".repeat(16) };
 
@@ -30,11 +30,11 @@ describe("identity", () => {
     await createIdentity(places, NEW);
   });
   const file = (where: "log" | "data"): string => at(where, "identity.json");
-  const boot = async (name: string, frame: number, takesPartIn: "none" | "some" | "all"): Promise<Life> => {
+  const boot = async (name: string, frame: number, participatesIn: "none" | "some" | "all"): Promise<Life> => {
     const random = Buffer.alloc(16, name);
     const claimed = await claimIdentity(places, random);
     await noteFoundFrame(places, claimed, frame);
-    if (takesPartIn !== "none") await noteTakingPart(places, claimed, takesPartIn === "some");
+    if (participatesIn !== "none") await recordParticipation(places, claimed, participatesIn === "some");
     return {
       incarnation: claimed.incarnation,
       bootNonce: bootNonceAfter(claimed.earlierBoots, random),
@@ -42,7 +42,7 @@ describe("identity", () => {
     };
   };
   const isRefused = (life: Life, met: Life, heardFrame: number): boolean => {
-    const book = LifeBook.inMemory();
+    const book = IncarnationRegistry.inMemory();
     book.meet(7, met);
     book.hearOfLog(7, met, heardFrame);
     return book.meet(7, life) !== undefined;
@@ -93,14 +93,14 @@ describe("identity", () => {
     const start = (name: string) => claimIdentity(places, Buffer.from(name.repeat(16)));
     const first = await start("a");
     const failing = { ...places.disk, open: () => Promise.reject(new Error("EIO")) };
-    await assert.rejects(noteTakingPart({ ...places, disk: failing }, first), { code: "DISK_FAILED" });
-    await noteTakingPart(places, first);
+    await assert.rejects(recordParticipation({ ...places, disk: failing }, first), { code: "DISK_FAILED" });
+    await recordParticipation(places, first);
     const starts = [await start("b"), await start("c"), await start("d")];
     assert.deepEqual(
       starts.map(({ incarnation, earlierBoots }) => [incarnation, ...earlierBoots]),
       [[2], [2, "62".repeat(8)], [2, "62".repeat(8), "63".repeat(8)]],
     );
-    await noteTakingPart(places, starts[2] as Identity);
+    await recordParticipation(places, starts[2] as Identity);
     assert.deepEqual((await start("e")).incarnation, 3);
     // A version that knows nothing of this has run in between.
     await claimIdentity(places);
@@ -199,7 +199,7 @@ describe("identity", () => {
   it("makes no directory again that was renamed away before the process took part in anything", async () => {
     const claimed = await claimIdentity(places);
     renameSync(at("log"), at("elsewhere"));
-    await assert.rejects(noteTakingPart(places, claimed), { code: "DISK_FAILED" });
+    await assert.rejects(recordParticipation(places, claimed), { code: "DISK_FAILED" });
     assert.equal(existsSync(at("log")), false);
   });
 

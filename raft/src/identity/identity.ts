@@ -91,8 +91,8 @@ export async function createIdentity(
  * identity. If the previous start was interrupted between the two files, its incarnation is reused, so that repeated
  * failures (a full volume) do not look like diverged directories.
  *
- * A caller that passes `bootNonce` must call {@link noteTakingPart} before it participates in raft; until then, the
- * next start reuses the incarnation. Without `bootNonce`, every start gets a new incarnation.
+ * A caller that passes `bootNonce` must call {@link recordParticipation} before it participates in raft; until then,
+ * the next start reuses the incarnation. Without `bootNonce`, every start gets a new incarnation.
  */
 export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uint8Array): Promise<ClaimedIdentity> {
   const found = await readIdentity(places);
@@ -140,7 +140,11 @@ export async function noteFoundFrame(places: IdentityDirectories, identity: Iden
  * `isPartly` while some groups or PD's confirmation are still awaited, and call again afterwards. Throws DISK_FULL,
  * DISK_FAILED.
  */
-export async function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
+export async function recordParticipation(
+  places: IdentityDirectories,
+  identity: Identity,
+  isPartly = false,
+): Promise<void> {
   // The identity file has the log position that this incarnation started from.
   const reading = isPartly ? readFile(places.disk, places.logDirectory) : undefined;
   const found = await reading?.catch((thrown: unknown) => {

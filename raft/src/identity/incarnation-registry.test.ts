@@ -1,13 +1,13 @@
 import { equal, match, notEqual, rejects } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
 import { settle, TestDisk } from "@rhea/testkit";
-import { LifeBook } from "./incarnation-registry.js";
+import { IncarnationRegistry } from "./incarnation-registry.js";
 
 describe("incarnation registry", () => {
   const failures: RheaError[] = [];
   const life = (incarnation: number, nonce = "a") => ({ incarnation, bootNonce: Buffer.from(nonce) });
-  const open = (disk: TestDisk): Promise<LifeBook> =>
-    LifeBook.open({ disk, directory: "log", onFailed: (error) => failures.push(error) });
+  const open = (disk: TestDisk): Promise<IncarnationRegistry> =>
+    IncarnationRegistry.open({ disk, directory: "log", onFailed: (error) => failures.push(error) });
 
   it("refuses an older incarnation and another boot of the same one, also after a restart", async () => {
     const disk = new TestDisk();

@@ -1,7 +1,7 @@
 /**
- * The incarnation registry (`LifeBook` in the public API): a durable record of the newest boot and log position seen of
- * every other store. Handshakes are checked against it, so a rolled-back disk is detected even after all processes have
- * restarted. A `Life` is one boot: an incarnation and its nonce. See docs/internals/store-identity.md.
+ * The incarnation registry: a durable record of the newest boot and log position seen of every other store. Handshakes
+ * are checked against it, so a rolled-back disk is detected even after all processes have restarted. A `Life` is one
+ * boot: an incarnation and its nonce. See docs/internals/store-identity.md.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
@@ -21,7 +21,7 @@ interface ReportedLog {
 }
 
 /** Why this disk needs more confirmations at startup than those of PD (the placement driver) and any one store. */
-export interface Doubt {
+export interface ConfirmationRequirements {
   /** Whether its files are copies. The originals may have kept running for any time. */
   readonly isCopy: boolean;
   /**
@@ -34,15 +34,15 @@ export interface Doubt {
 }
 
 /** An original disk that reported to PD until its process ended. */
-export const NO_REQUIREMENTS: Doubt = { isCopy: false, witnesses: [] };
+export const NO_REQUIREMENTS: ConfirmationRequirements = { isCopy: false, witnesses: [] };
 
 /** At least one store of each set must confirm the disk. */
-export function requiredStoreSets({ witnesses, later = [] }: Doubt): (readonly number[])[] {
+export function requiredStoreSets({ witnesses, later = [] }: ConfirmationRequirements): (readonly number[])[] {
   return [witnesses, ...later].filter((set) => set.length > 0);
 }
 
 /** Where an incarnation registry is stored. */
-export interface LifeBookPlace {
+export interface IncarnationRegistryOptions {
   /** The disk that holds the directory. */
   readonly disk: Disk;
   /** The log's directory, so that the registry shares a volume with the votes. */
@@ -52,8 +52,8 @@ export interface LifeBookPlace {
 }
 
 /** The incarnation registry: the newest known boot of each store, by store id. */
-export class LifeBook {
-  readonly #location: LifeBookPlace | undefined;
+export class IncarnationRegistry {
+  readonly #location: IncarnationRegistryOptions | undefined;
   readonly #newest = new Map<number, Life>();
   readonly #logs = new Map<number, ReportedLog>();
   #hasUnsavedLogs = false;
@@ -65,19 +65,19 @@ export class LifeBook {
   #writing: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
 
-  private constructor(place: LifeBookPlace | undefined) {
+  private constructor(place: IncarnationRegistryOptions | undefined) {
     this.#location = place;
   }
 
   /** Creates a registry that is not persisted. */
-  static inMemory(): LifeBook {
-    return new LifeBook(undefined);
+  static inMemory(): IncarnationRegistry {
+    return new IncarnationRegistry(undefined);
   }
 
   /** Opens a directory's registry, which is empty if there is no file. Throws CORRUPTION, VERSION_UNSUPPORTED. */
-  static async open(place: LifeBookPlace): Promise<LifeBook> {
+  static async open(place: IncarnationRegistryOptions): Promise<IncarnationRegistry> {
     const path = `${place.directory}/${FILE}`;
-    const registry = new LifeBook(place);
+    const registry = new IncarnationRegistry(place);
     const file = await place.disk.stat(path);
     if (file === undefined) return registry;
     const { lives, bornMs, doubt = NO_REQUIREMENTS } = decode(path, await readWholeFile(place.disk, path));
@@ -92,8 +92,8 @@ export class LifeBook {
     return registry;
   }
 
-  /** The extra confirmations that this disk needs. They carry over restarts until {@link LifeBook.endDoubt}. */
-  get doubt(): Doubt {
+  /** The extra confirmations that this disk needs. They carry over restarts until they are cleared. */
+  get requirements(): ConfirmationRequirements {
     return this.#requirements;
   }
 
@@ -102,9 +102,19 @@ export class LifeBook {
     if (!this.#hasBirthTime) void this.#save();
   }
 
-  /** Called when the stale-disk check has finished. Persisted by the next {@link LifeBook.noteWitnesses}. */
-  endDoubt(): void {
+  /** Called when the stale-disk check has finished. Persisted by the next {@link IncarnationRegistry.noteWitnesses}. */
+  clearRequirements(): void {
     this.#requirements = NO_REQUIREMENTS;
+  }
+
+  /** The earlier name of {@link IncarnationRegistry.requirements}. */
+  get doubt(): ConfirmationRequirements {
+    return this.requirements;
+  }
+
+  /** The earlier name of {@link IncarnationRegistry.clearRequirements}. */
+  endDoubt(): void {
+    this.clearRequirements();
   }
 
   /** Persists the stores that the next start must probe, in addition to those that this start still waits for. */
@@ -165,7 +175,7 @@ export class LifeBook {
     return this.#unsaved.has(storeId) ? this.#waitUntilSaved(storeId) : undefined;
   }
 
-  /** Records a store's newest durable log frame. Persisted by the next {@link LifeBook.keepLogs}. */
+  /** Records a store's newest durable log frame. Persisted by the next {@link IncarnationRegistry.keepLogs}. */
   hearOfLog(storeId: number, { incarnation, bootNonce }: Life, frame: number): void {
     const reported = this.#logs.get(storeId);
     if (reported !== undefined && (incarnation < reported.incarnation || frame <= reported.frame)) return;
@@ -251,7 +261,7 @@ type Row = [number, number, string, number?, number?, string?];
 
 interface Content {
   readonly lives: readonly Row[];
-  readonly doubt?: Doubt;
+  readonly doubt?: ConfirmationRequirements;
   /** The creation time of the file that this content was written to. A copy has a different one. */
   readonly bornMs?: number | undefined;
 }

@@ -4,7 +4,7 @@
  */
 import type { Authority } from "../stale-disk/start-decision.js";
 import type { ListedStore, WaitingGroup } from "../stale-disk/stale-disk-check.js";
-import type { LifeBook } from "../identity/incarnation-registry.js";
+import type { IncarnationRegistry } from "../identity/incarnation-registry.js";
 import type { Clock, Disk, Logger, Net, RheaError, Rng, RpcServer, Scheduler } from "@rhea/common";
 import type { Entry, HardState, PeerId } from "../core/types.js";
 import type { RaftLog } from "../log/api.js";
@@ -100,7 +100,7 @@ export interface AdmissionSettings {
    */
   readonly authority: Authority;
   /** The registry of other processes' incarnations. */
-  readonly lives: LifeBook;
+  readonly lives: IncarnationRegistry;
   /**
    * Durably records that this boot participates in raft. Called before the first group starts, with `isPartly` if the
    * check has not finished for all groups, and in that case again when it has. A rejection stops the process.

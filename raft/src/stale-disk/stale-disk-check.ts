@@ -27,8 +27,8 @@ import type { Life } from "../identity/boots.js";
 import {
   NO_REQUIREMENTS,
   requiredStoreSets,
-  type Doubt as ConfirmationRequirements,
-  type LifeBook as IncarnationRegistry,
+  type ConfirmationRequirements,
+  type IncarnationRegistry,
 } from "../identity/incarnation-registry.js";
 import type { Handshaker } from "../transport/handshake.js";
 import { isLater, decideStart, type Authority, type KnownMembers, type StoreResponse } from "./start-decision.js";
@@ -275,7 +275,7 @@ export class StaleDiskCheck {
 
   get #requirements(): ConfirmationRequirements {
     const { settings } = this.#options;
-    return settings?.authority === "pd" ? settings.lives.doubt : NO_REQUIREMENTS;
+    return settings?.authority === "pd" ? settings.lives.requirements : NO_REQUIREMENTS;
   }
 
   /** Starts the groups that may start, and probes the stores that the other groups wait for. */

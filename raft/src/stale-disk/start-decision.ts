@@ -3,7 +3,7 @@
  * that the disk was not rolled back. A pure function, called by `StaleDiskCheck`. PD is the placement driver; an
  * incarnation is one start of a process.
  */
-import { requiredStoreSets, type Doubt as ConfirmationRequirements } from "../identity/incarnation-registry.js";
+import { requiredStoreSets, type ConfirmationRequirements } from "../identity/incarnation-registry.js";
 
 /** One store's view of a group's voters. */
 export interface KnownMembers {

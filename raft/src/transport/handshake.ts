@@ -2,7 +2,7 @@
 import { RheaError, callerUri, type Caller } from "@rhea/common";
 import type { Handshake, HandshakeInit } from "@rhea/proto";
 import { MAX_NONCE_BYTES } from "../identity/boots.js";
-import { LifeBook } from "../identity/incarnation-registry.js";
+import { IncarnationRegistry } from "../identity/incarnation-registry.js";
 
 /** Version of the messages between hosts. */
 const PROTOCOL_VERSION = 1;
@@ -31,7 +31,7 @@ export interface LocalIdentity {
  */
 export class Handshaker {
   readonly local: LocalIdentity;
-  readonly #incarnations: LifeBook;
+  readonly #incarnations: IncarnationRegistry;
   readonly #nameOf: ((storeId: number) => string | undefined) | undefined;
   readonly #addresses = new Map<number, string>();
   /** Number of the first frame that this process writes; 0: unspecified. */
@@ -43,7 +43,7 @@ export class Handshaker {
    */
   constructor(
     local: LocalIdentity,
-    incarnations: LifeBook = LifeBook.inMemory(),
+    incarnations: IncarnationRegistry = IncarnationRegistry.inMemory(),
     nameOf?: (storeId: number) => string | undefined,
   ) {
     this.#nameOf = nameOf;

@@ -14,7 +14,7 @@
  */
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { FEATURE_LEVEL, REPAIRED_ENGINE_LEVEL } from "@rhea/proto";
-import { LifeBook as IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
+import { IncarnationRegistry, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { finishMerges } from "../merge/merges.js";
 import { KeySample } from "../overlay/key-sample.js";
 import { Overlay } from "../overlay/overlay.js";
@@ -168,14 +168,14 @@ async function openOwnLog(
     throw error;
   });
   const durableFrame = (): number | undefined => foundFrame ?? log.durableFrame?.();
-  const takePart = async (isPartly: boolean): Promise<void> => {
+  const recordParticipation = async (isPartly: boolean): Promise<void> => {
     await noteTakingPart?.(isPartly);
     foundFrame = undefined;
   };
   const staleDiskCheck = checkBasis && {
     ...checkBasis,
     durableFrame,
-    ...(noteTakingPart && { noteTakingPart: takePart }),
+    ...(noteTakingPart && { noteTakingPart: recordParticipation }),
   };
   return { log, durableFrame, staleDiskCheck };
 }

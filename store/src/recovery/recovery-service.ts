@@ -18,7 +18,7 @@ import {
   type StoreReportInit,
   type StoreReportRequest,
 } from "@rhea/proto";
-import { LifeBook as IncarnationRegistry, noteTakingPart, type Identity, type IdentityDirectories } from "@rhea/raft";
+import { IncarnationRegistry, recordParticipation, type Identity, type IdentityDirectories } from "@rhea/raft";
 import type { StoreEnvironment } from "../base/api.js";
 import { requireCluster } from "../base/protocol.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -127,7 +127,9 @@ export class RecoveryService {
   async #mayBeStale(): Promise<boolean> {
     const { engine, hasJoined } = this.#dependencies;
     if (this.#rejected !== undefined) return true;
-    return engine.host.waitingGroups().length > 0 && (!hasJoined() || (await this.#openIncarnations()).doubt.isCopy);
+    return (
+      engine.host.waitingGroups().length > 0 && (!hasJoined() || (await this.#openIncarnations()).requirements.isCopy)
+    );
   }
 
   async #enter({ marker }: EnterRecoveryRequest): Promise<void> {
@@ -180,7 +182,7 @@ export class RecoveryService {
     await addresses.flush();
     await (await this.#openIncarnations()).resetAfterRecovery(lost);
     // Advances the incarnation at the next start, so that an image from before the recovery is stale.
-    await noteTakingPart(directories, identity, false);
+    await recordParticipation(directories, identity, false);
     await removeMarker(directories);
     env.logger.log("warn", "leaving recovery mode", { lost: lost.join() });
     this.#restart();

@@ -39,7 +39,7 @@ export class LogPositionGossip {
     if (staleDiskCheck === undefined) return;
     if (tick % Math.ceil(POLL_MS / tickMs) === 0) {
       const { hasStarted, isSettled } = start;
-      if (isSettled) staleDiskCheck.lives.endDoubt();
+      if (isSettled) staleDiskCheck.lives.clearRequirements();
       if (isSettled || hasStarted) this.#noteWitnesses(staleDiskCheck);
     }
     if (tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;

@@ -7,8 +7,8 @@ import { deferred, silentLogger, type Logger, type RheaError } from "@rhea/commo
 import { createRandom, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
 import type { ConfState } from "../../core/types.js";
 import { bootNonceAfter } from "../../identity/boots.js";
-import { claimIdentity, createIdentity, noteTakingPart } from "../../identity/identity.js";
-import { LifeBook } from "../../identity/incarnation-registry.js";
+import { claimIdentity, createIdentity, recordParticipation } from "../../identity/identity.js";
+import { IncarnationRegistry } from "../../identity/incarnation-registry.js";
 import { openLog } from "../../log/index.js";
 import type { RaftLog } from "../../log/api.js";
 import { fileSnapshotStorage } from "../../snapshot/index.js";
@@ -255,7 +255,7 @@ export class TestStore {
         : {
             authority,
             isPdAway: () => this.cluster.isPdAway,
-            lives: await LifeBook.open({ disk, directory: "log", onFailed }),
+            lives: await IncarnationRegistry.open({ disk, directory: "log", onFailed }),
             ...noting,
           };
     const host = createRaftHost({
@@ -341,7 +341,7 @@ export class TestStore {
     const identity = await claimIdentity(places, random);
     this.incarnation = identity.incarnation;
     const bootNonce = bootNonceAfter(identity.earlierBoots, random);
-    return { bootNonce, noteTakingPart: (isPartly) => noteTakingPart(places, identity, isPartly) };
+    return { bootNonce, noteTakingPart: (isPartly) => recordParticipation(places, identity, isPartly) };
   }
 
   #startGroup(data: GroupData, host: RaftHost): RaftNode {

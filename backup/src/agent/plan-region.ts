@@ -1,3 +1,12 @@
+/**
+ * Chooses the cheapest way to back up one region. Pure.
+ *
+ * - A revision identifies a range's rows: at equal revisions no row is read.
+ * - Changes are archived only on top of one archived range that contains the whole region, and only if the store has
+ *   tracked every key that changed since that range's revision.
+ * - An earlier chain's blocks are reused only if they are a full copy at this revision, with no changes on top.
+ * - Anything else gets a full copy, which is always correct.
+ */
 import type { CutRegion } from "../cut/cut.js";
 import type { RangeMap } from "../repository/range-map.js";
 import type { BlockRef } from "../repository/restore-point.js";

@@ -2,7 +2,7 @@
  * Decides when a client's connections send their queues. Normally that is the end of the event-loop iteration. A busy
  * client of several stores instead waits for most of its responses, as in Nagle's algorithm, and then sends to all
  * stores together. Otherwise each store's responses would start calls for all stores, and batches would keep shrinking,
- * although a raft round costs as much as dozens of operations.
+ * although a raft round costs far more than an operation.
  */
 import type { Environment, TimerHandle } from "@rhea/common";
 

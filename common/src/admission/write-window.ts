@@ -5,8 +5,8 @@
  */
 
 /**
- * A raft round costs about as much CPU as 20 writes. Smaller batches therefore lose more throughput than the neighbours
- * gain in latency.
+ * A raft round has a fixed cost (docs/performance.md#bottlenecks), so smaller batches lose more throughput than the
+ * neighbours gain in latency.
  */
 const MIN_WRITES = 32;
 /** The fraction of a deep queue that may be in raft, since larger batches are cheaper per write. */

@@ -1,5 +1,5 @@
 /**
- * Adaptive batching of raft proposals and ReadIndex requests. A raft round costs as much as dozens of operations, so
+ * Adaptive batching of raft proposals and ReadIndex requests. A raft round costs far more than an operation in it, so
  * the next batch accumulates while one is in flight. The wait is capped at the estimated CPU time of the batch in
  * flight, so batches overlap if the network, a disk or a region is slow. A single small round delays nothing.
  */

@@ -175,7 +175,7 @@ function readinessOf(info: KeyspaceInfo, cluster: ObservedCluster): Readiness {
   if (!info.isOutOfSpace) return readiness("Ready", `served at ${cluster.url}`);
   return readiness(
     "OutOfSpace",
-    "the keyspace has reached its quota and refuses writes: raise spec.quota, or delete keys and compact",
+    "the keyspace has reached its quota and refuses writes: raise spec.quota, or delete keys and compact; if a client raised the alarm, run etcdctl alarm disarm",
   );
 }
 

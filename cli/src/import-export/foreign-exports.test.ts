@@ -31,7 +31,7 @@ describe("rheactl import of a foreign export", () => {
   for (const [what, text, warning] of [
     ["Consul's array", indented(all(consul)), /^$/],
     ["Consul's array on one line", lines(all(consul)), /^$/],
-    ["Consul's records", lines(...all(consul)), /^line 1: .*Consul.*decoded from base64.*\n$/],
+    ["Consul's records", lines(...all(consul)), /^line 2: .*Consul.*decoded from base64.*\n$/],
     ["etcd's response", lines(response(all(etcd))), /^$/],
     ["etcd's indented response", indented(response(all(etcd))), /^$/],
     ["etcd's records", lines(...all(etcd)), /^line 1: .*etcd.*decoded from base64.*\n$/],
@@ -48,6 +48,7 @@ describe("rheactl import of a foreign export", () => {
   for (const [what, text, reason] of [
     ["a leased key", lines(response([etcd("a", "1"), leased])), /key "b" has a lease/],
     ["a partial response", lines({ ...response([etcd("a", "1")]), more: true }), /without --limit/],
+    ["keys without values", lines({ key: "a", value: "1" }, response([etcd("a", "")])), /without --keys-only/],
     ["a damaged value", indented([{ key: "b", flags: 0, value: "%" }, consul("a", "1")]), /of "b" is not base64/],
     ["a damaged key", lines(etcd("a", "1"), { ...etcd("b", "2"), key: "%" }), /line 2: .*"%" is not base64/],
     ["an unclosed array", `[\n${lines({ key: "a", value: "1" })}`, /^line 1: .*not JSON/],
@@ -74,6 +75,7 @@ describe("rheactl import of a foreign export", () => {
       [lines(record), "import --no-detect"],
       [lines({ ...record, owner: "ada" }), "import"],
       [lines({ ...record, value: "plain text" }, record), "import"],
+      [lines({ ...record, value: "" }, { ...record, value: "plain text" }, record), "import"],
       [lines(consul(btoa("a"), "true")), "import --base64"],
     ] as const) {
       const { code, stored } = await importText(text, command);

@@ -57,6 +57,8 @@ export class ForeignExports {
     if (!isObject(parsed)) return undefined;
     const source = sourceOf(parsed);
     if (source === undefined) return translateDocument(parsed)?.map((line) => [lineNumber, line]);
+    // The entry of a folder reads the same either way, so it must not decide.
+    if (source === "Consul" && parsed["value"] === "") return [[lineNumber, translateRecord(source, parsed)]];
     if (!this.#isEncoded.has(source)) {
       const isEncoded = !(decodedKey(source, parsed) instanceof RheaError);
       this.#isEncoded.set(source, isEncoded);
@@ -95,6 +97,10 @@ function translateDocument(document: Fields): Line[] | undefined {
     const source = sourceOf(record);
     if (source === undefined) return undefined;
     lines.push(translateRecord(source, record as Fields));
+  }
+  if (records.length > 0 && !records.some((record: Fields) => "value" in record)) {
+    const advice = "repeat it without --keys-only, or pipe it through jq -c '.kvs[]' if all values are empty";
+    return [new RheaError("INVALID_ARGUMENT", `etcd's export has no values: ${advice}`)];
   }
   if (document["more"] === true)
     lines.push(new RheaError("INVALID_ARGUMENT", "etcd has more keys than this export: repeat it without --limit"));

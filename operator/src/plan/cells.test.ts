@@ -66,7 +66,7 @@ const CELLS: readonly Cell[] = [
   ["unknown", "killed", "start x", "delete the data of x", "delete the data of x; add next"],
   ["unknown", "crashing", "", "delete the data of x", "delete the data of x; add next"],
   ["unknown", "failing", "start x", "delete the data of x", "delete the data of x; add next"],
-  ["unknown", "stopped", "start x", "start x", "start x; add next"],
+  ["unknown", "stopped", "start x", "delete the data of x", "delete the data of x; add next"],
   ["unknown", "stopping", "", "", "add next"],
   ["unknown", "unschedulable", "", "delete the data of x", "delete the data of x; add next"],
   ["unknown", "badImage", "", "delete the data of x", "delete the data of x; add next"],

@@ -51,7 +51,8 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
   // Suspension is no failure, although whatever keeps a member from stopping is.
   const isSuspension = ({ object }: Blocked) => isSuspended && !input.isDeleted && object === "cluster";
   const stuck = blocking.filter((each) => each.nextTryMs === undefined && !isSuspension(each));
-  const isStalled = !isReady && actions.length === 0 && stuck.length > 0;
+  // Leader evictions are renewed for as long as a node is cordoned or a rollout is stuck.
+  const isStalled = !isReady && actions.every(({ kind }) => kind === "evictLeaders") && stuck.length > 0;
   const isReconciling = !isReady && !isStalled && !isSuspended && mode === "Reconcile";
   // An incomplete list of regions can prove a condition false, but never true.
   const known = (isTrue: boolean | undefined) => (isTrue === true && input.isPartial ? undefined : isTrue);
@@ -78,7 +79,7 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
       isStalled ? "Blocked" : "Moving",
       isStalled ? stuck.map(describeBlocked).join("; ") : "",
     ),
-    condition("Available", isAvailable, isAvailable === true ? "AllRegionsServe" : "SomeRegionsDoNot", counts),
+    condition("Available", isAvailable, availableReason(input, isAvailable), counts),
     condition("QuorumHealthy", hasQuorum, "Counted", counts),
     condition(
       "Blocked",
@@ -87,6 +88,11 @@ export function makeConditions(input: ConditionInput): readonly ConditionWithout
       blocking.map(describeBlocked).join("; "),
     ),
   ];
+}
+
+function availableReason({ hasView }: ConditionInput, isAvailable: boolean | undefined): string {
+  if (!hasView) return "NoPlacementDriver";
+  return isAvailable === true ? "AllRegionsServe" : "SomeRegionsDoNot";
 }
 
 function readyReason({ isSuspended, isDeleted, hasView, mode, diskFull }: ConditionInput, isReady: boolean): string {

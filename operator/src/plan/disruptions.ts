@@ -1,4 +1,4 @@
-import { isResponsive, isMember, type Context } from "./store-health.js";
+import { isResponsive, isMember, isUnused, type Context } from "./store-health.js";
 import { isPodUnready, passesReadiness } from "./member-state.js";
 import type { MemberRecord } from "./observed.js";
 
@@ -12,7 +12,7 @@ export interface Disruptions {
  * Allows as many evictions as every region, and PD, can survive with a quorum. A healthy cluster always allows one,
  * even with a single replica, so that node drains do not hang. While PD is unreachable none is allowed, except of a
  * sole store or member. Unresponsive pods that are still Ready raise the minimum, because Kubernetes takes about 40 s
- * to notice a dead node.
+ * to notice a dead node. A sole PD member on a node-local volume is not evicted if it can be replaced first.
  */
 export function computeDisruptions({ view, stores, pds }: Context): Disruptions {
   return { storesMinAvailable: storesMinAvailable({ view, stores }), pdMinAvailable: pdMinAvailable({ view, pds }) };
@@ -24,16 +24,19 @@ function countsAsHealthy(member: { readonly record: MemberRecord }): boolean {
 }
 
 function pdMinAvailable({ view, pds }: Pick<Context, "view" | "pds">): number {
-  if (view === undefined) return pds.length <= 1 ? 0 : pds.length;
+  const forSoleVoter = pds.some(({ record }) => record.canLeaveNode === true) ? pds.length : 0;
+  if (view === undefined) return pds.length <= 1 ? forSoleVoter : pds.length;
   const voters = view.members.filter(({ isVoter }) => isVoter).length;
   const readyButUnresponsive = pds.filter(
     (pd) => countsAsHealthy(pd) && !(pd.member?.isVoter === true && pd.member.isHealthy),
   ).length;
-  return voters <= 1 ? 0 : Math.floor(voters / 2) + 1 + readyButUnresponsive;
+  return voters <= 1 ? forSoleVoter : Math.floor(voters / 2) + 1 + readyButUnresponsive;
 }
 
 function storesMinAvailable({ view, stores }: Pick<Context, "view" | "stores">): number {
-  const present = stores.filter((store) => isMember(store) || store.isLeaving || store.health.kind === "draining");
+  const present = stores
+    .filter((store) => isMember(store) || store.isLeaving || store.health.kind === "draining")
+    .filter((store) => !isUnused(store) || store.record.refusal === undefined);
   if (present.length <= 1) return 0;
   const running = present.filter(isResponsive);
   const readyButUnresponsive = stores.filter((store) => countsAsHealthy(store) && !running.includes(store)).length;

@@ -2,6 +2,7 @@
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { spreadLossByReplacement } from "./spread.js";
 import {
+  isEmpty,
   isTransient,
   isMember,
   isServing,
@@ -10,6 +11,7 @@ import {
   type Context,
   type ClassifiedStore,
 } from "./store-health.js";
+import { mustChangeNode } from "./node-conflict.js";
 import type { PdView, StoreRecord } from "./observed.js";
 import { deleteUnregistered } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from "./victim.js";
@@ -95,18 +97,18 @@ function startNextDrain(context: Context, missing: number, draining: readonly Cl
   const { why, undo } = causeOfLeaving(record);
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
-    if (neverRegistered(next, context)) return deleteUnregistered(next, why);
+    if (neverRegistered(next, context) || isEmpty(next, context)) return deleteUnregistered(next, why);
     return wait("it is drained once it has registered");
   }
   if (draining.some((store) => store.record.drainedByOperator)) return wait("it is drained after the current drain");
   const live = stores.filter((store) => isMember(store) && isServing(store)).length;
   const proof = `${live} live stores without it, regions.replicas is ${desired.regionReplicas}`;
   if (missing > 0) return wait(`${missing} more stores must be added first`);
+  const toCancel = `to cancel, revert ${mustChangeNode(record) ? "the change" : "className"}`;
   const awaited = mustLeave(record) ? undefined : stores.find((store) => isMember(store) && !isServing(store));
-  if (awaited !== undefined)
-    return wait(`it is drained once ${awaited.record.name} is serving; to cancel, revert className`);
+  if (awaited !== undefined) return wait(`it is drained once ${awaited.record.name} is serving; ${toCancel}`);
   const spreadLoss = mustLeave(record) ? undefined : spreadLossByReplacement(next, context);
-  if (spreadLoss !== undefined) return blocked(record.name, `${why}: ${spreadLoss}; to cancel, revert className`);
+  if (spreadLoss !== undefined) return blocked(record.name, `${why}: ${spreadLoss}; ${toCancel}`);
   if (live < desired.regionReplicas) {
     const isWaiting = stores.some(isTransient);
     return blocked(record.name, `${why}: it is not drained: ${proof}`, isWaiting ? { isWaiting } : {});
@@ -125,5 +127,7 @@ function causeOfLeaving(record: StoreRecord): { readonly why: string; readonly u
   if (record.wantsDrain) return { why: "a user asked to replace it", undo: "remove the mark: the drain is cancelled" };
   if (mustLeave(record))
     return { why: "its volume is being deleted", undo: "none: its volume is deleted when it stops" };
+  if (mustChangeNode(record))
+    return { why: record.nodeConflict?.why ?? "", undo: "revert the settings: the drain is cancelled" };
   return { why: record.outdatedStorage ?? "", undo: "set the previous className: the drain is cancelled" };
 }

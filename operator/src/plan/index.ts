@@ -25,6 +25,7 @@ export type {
 } from "./observed.js";
 export { EXIT_DISK_LOST } from "./member-state.js";
 export { describeBlocked } from "./conditions.js";
+export { isStart } from "./priority.js";
 export { hasLeft } from "./store-health.js";
 export { FRESH_POLL_MS, START_GRACE_MS } from "./member-state.js";
 export { describeSlowStores } from "./slow-stores.js";

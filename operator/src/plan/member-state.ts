@@ -66,6 +66,12 @@ export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number):
   }
 }
 
+/** Says why the member's pod is refused or does not run yet; undefined in any other state. */
+export function whyPending({ process, refusal, nodeConflict }: MemberRecord): string | undefined {
+  if (process.kind !== "pending") return refusal?.why;
+  return process.cause === "unschedulable" ? (nodeConflict?.why ?? process.why) : process.why;
+}
+
 /** Describes the state of a process, usually why it is not running. */
 export function describeProcessState({ process }: Pick<MemberRecord, "process">): string {
   switch (process.kind) {

@@ -82,6 +82,12 @@ export interface MemberRecord {
    * there is only one machine.
    */
   readonly host?: Host;
+  /** Present if no node that can mount its volumes would accept its next pod. */
+  readonly nodeConflict?: { readonly cause: "cordoned" | "excluded"; readonly why: string };
+  /** Its volume is local to one node, and another node would accept a replacement. */
+  readonly canLeaveNode?: true;
+  /** Present while it has no pod because the API server refused that or a claim. */
+  readonly refusal?: { readonly why: string; readonly sinceMs: number; readonly isQuota: boolean };
   /** What it runs: the full reference of the image. */
   readonly image?: string;
   /** The image's tag. */

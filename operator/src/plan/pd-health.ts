@@ -3,7 +3,16 @@
  * leader's view.
  */
 import type { DesiredCluster } from "../api/resolve.js";
-import { START_GRACE_MS, describeProcessState, diskLossOf, failureOf, hostLossOf, outdatedOf } from "./member-state.js";
+import {
+  START_GRACE_MS,
+  describeProcessState,
+  diskLossOf,
+  failureOf,
+  hostLossOf,
+  outdatedOf,
+  whyPending,
+} from "./member-state.js";
+import { lastingConflictOf } from "./node-conflict.js";
 import type { PdMember, PdRecord, PdView } from "./observed.js";
 
 /** The health of a PD member. `why` goes into the status, so it contains no elapsed times. */
@@ -83,7 +92,7 @@ function classifyPd(
   const lost = diskLossOf(record);
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const isHostLostForLong = host?.sinceMs !== undefined && now - host.sinceMs >= deadAfterMs;
-  const hostLoss = isHostLostForLong ? hostLossOf(record) : undefined;
+  const hostLoss = isHostLostForLong ? hostLossOf(record) : lastingConflictOf(record, deadAfterMs, now);
   // Kubernetes' timestamps may be skewed by minutes, so also require that PD itself has had no contact for that long.
   const isUnreachableForLong = member?.isHealthy !== true && (member?.silentMs ?? Infinity) >= deadAfterMs;
   if (hasLeader && !initialised && hostLoss !== undefined && isUnreachableForLong) {
@@ -94,7 +103,8 @@ function classifyPd(
     const why = hostLoss ?? failure;
     if (why !== undefined) return { kind: "dead", isDiskLost: false, why: `${why}, and PD's leader cannot reach it` };
   }
-  if (process.kind === "pending") return { kind: "pending", why: process.why };
+  const pending = whyPending(record);
+  if (pending !== undefined) return { kind: "pending", why: pending };
   if (process.kind !== "running") return { kind: "down", why: describeProcessState(record) };
   if (member?.isVoter === true && member.isHealthy) return { kind: "live" };
   if (!hasLeader || member?.isVoter !== true || now - process.sinceMs < START_GRACE_MS) return { kind: "starting" };

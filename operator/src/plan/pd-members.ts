@@ -3,6 +3,7 @@ import type { Context } from "./store-health.js";
 import { isGone, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { recoverCommand } from "./lost-quorum.js";
 import { FRESH_POLL_MS, describeProcessState, hadEnded, hostLossOf } from "./member-state.js";
+import { cannotReturn, mostCrowdedFirst, mustChangeNode } from "./node-conflict.js";
 import type { PdRecord, PdView } from "./observed.js";
 import { isVolumeTerminating } from "./volumes.js";
 
@@ -10,8 +11,8 @@ import { isVolumeTerminating } from "./volumes.js";
  * Plans membership changes of PD's raft group, one at a time, towards `pd.replicas`.
  *
  * A dead member is removed if a quorum remains, and replaced under a new name. If a member's volume is being deleted,
- * its replacement joins first. Scale-out waits until all members are healthy voters, and scale-in removes a follower.
- * Only the first member bootstraps the group.
+ * or it has to change nodes, its replacement joins first. Scale-out waits until all members are healthy voters, and
+ * scale-in removes a follower. Only the first member bootstraps the group.
  */
 export function planPdMembers(context: Context): PlanPart {
   const { pds, view, desired } = context;
@@ -42,7 +43,9 @@ export function planPdMembers(context: Context): PlanPart {
   if (dead !== undefined) return replaceMember(dead, context, view);
   const members = pds.filter(({ health }) => health.kind !== "removed");
   const terminating = members.find(({ record, member }) => member !== undefined && isVolumeTerminating(record));
-  if (terminating !== undefined) return replaceTerminating(terminating, context, view, members);
+  if (terminating !== undefined) return replaceServing(terminating, "its volume is being deleted", context, view);
+  const moving = nextToChangeNode(context);
+  if (moving !== undefined) return replaceServing(moving, moving.record.nodeConflict?.why ?? "", context, view);
   if (members.length < desired.pdReplicas) return scaleOut(context, view, members);
   return members.length > desired.pdReplicas ? scaleIn(context, view, members) : EMPTY_PLAN;
 }
@@ -105,18 +108,21 @@ function replaceMember({ record, health, member }: ClassifiedPd, context: Contex
   });
 }
 
-/** Replaces a member whose volume is being deleted. It still serves, so the new member joins before it is removed. */
-function replaceTerminating(
-  terminating: ClassifiedPd,
-  context: Context,
-  view: PdView,
-  members: readonly ClassifiedPd[],
-): PlanPart {
-  const { name } = terminating.record;
-  const others = members.filter((other) => other !== terminating);
+/** A sole member also leaves a node that is merely cordoned: once evicted, it could not be replaced. */
+function nextToChangeNode({ pds, desired }: Context): ClassifiedPd | undefined {
+  if (pds.length > desired.pdReplicas + 1) return undefined; // scale in first
+  const mustMove = (record: PdRecord) =>
+    mustChangeNode(record) || (desired.pdReplicas === 1 && record.canLeaveNode === true && cannotReturn(record));
+  const moving = pds.filter(({ record, member }) => member !== undefined && mustMove(record));
+  return mostCrowdedFirst(moving, pds, desired.pdPod.topologyKeys)[0];
+}
+
+/** Replaces a member that still serves, so the new member joins before it is removed. */
+function replaceServing(leaving: ClassifiedPd, reason: string, context: Context, view: PdView): PlanPart {
+  const { name } = leaving.record;
+  const others = context.pds.filter((other) => other !== leaving);
   if (others.length < context.desired.pdReplicas)
-    return scaleOut(context, view, members, `the volume of ${name} is being deleted`);
-  const reason = "its volume is being deleted";
+    return scaleOut(context, view, context.pds, `${name} is replaced, because ${reason}`);
   const transferee = others.find(({ health }) => health.kind === "live");
   const unhealthy = others.filter(({ health }) => health.kind !== "live").map(({ record }) => record.name);
   if (transferee === undefined || unhealthy.length > 0) {
@@ -125,7 +131,7 @@ function replaceTerminating(
     });
   }
   const proof = `without it ${pdQuorum(view, [name]).text}`;
-  return terminating.member?.isLeader === true
+  return leaving.member?.isLeader === true
     ? act({
         kind: "transferPdLeader",
         toName: transferee.record.name,

@@ -2,6 +2,7 @@ import { EMPTY_PLAN, act, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import { isHealthStale, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { isPodUnready, outdatedOf } from "./member-state.js";
+import { cannotReturn } from "./node-conflict.js";
 
 /**
  * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has
@@ -14,7 +15,7 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
   if (outdated.length === 0) return EMPTY_PLAN;
   // Finish membership changes first: a group of two cannot tolerate a restart.
   if (view === undefined || members.length !== desired.pdReplicas) return waitForPd(outdated);
-  const running = outdated.filter(({ record }) => record.process.kind === "running");
+  const running = outdated.filter(({ record }) => record.process.kind === "running" && !cannotReturn(record));
   const next = running.sort((a, b) => rank(a) - rank(b) || a.record.ordinal - b.record.ordinal)[0];
   if (next === undefined) return waitForPd(outdated);
   const { name, process } = next.record;

@@ -15,6 +15,7 @@ import { recoverCommand, checkQuorum, checkTotalLoss } from "./lost-quorum.js";
 import type { AutoscaleState, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
 import { placeStores } from "./placement.js";
+import { prioritizeData } from "./priority.js";
 import { planProcesses, planSuspend } from "./processes.js";
 import { planReplacement } from "./replacement.js";
 import { planRollout } from "./rollout.js";
@@ -78,19 +79,18 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision): Pla
       ? planSuspend(context)
       : dropRedundantActions(planForGuests(context, observed.guests));
   const totalLoss = checkTotalLoss(context);
-  return dropRedundantActions(
-    joinParts(
-      totalLoss ?? checkQuorum(context),
-      observed.host === undefined ? planPdMembers(context) : EMPTY_PLAN,
-      planProcesses(context),
-      planClusterConfig(context),
-      context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, spread),
-      checkSpace(context),
-      checkDivergence(context),
-      checkIsolation(context),
-      totalLoss === undefined ? checkPdView(context) : EMPTY_PLAN,
-    ),
+  const part = joinParts(
+    totalLoss ?? checkQuorum(context),
+    observed.host === undefined ? planPdMembers(context) : EMPTY_PLAN,
+    planProcesses(context),
+    planClusterConfig(context),
+    context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, spread),
+    checkSpace(context),
+    checkDivergence(context),
+    checkIsolation(context),
+    totalLoss === undefined ? checkPdView(context) : EMPTY_PLAN,
   );
+  return dropRedundantActions(prioritizeData(context, scaling.wanted, part));
 }
 
 /** Blocks changes to stores while PD's list of regions is incomplete: an unlisted region may need any of them. */

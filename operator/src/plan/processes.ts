@@ -10,6 +10,7 @@ import {
   hostLossOf,
   outdatedOf,
 } from "./member-state.js";
+import { cannotReturn, isKeptOffNode, reportConflict } from "./node-conflict.js";
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 
@@ -23,7 +24,17 @@ export function planProcesses(context: Context): PlanPart {
     ...context.pds.map((pd) => ensurePdRunning(pd, context, isFirst)),
     ...context.stores.map((store) => ensureStoreRunning(store, context)),
     restartUnresponsive(context),
+    reportConflicts(context),
   );
+}
+
+function reportConflicts({ pds, stores, view, desired }: Context): PlanPart {
+  const report = (members: readonly (ClassifiedPd | ClassifiedStore)[], isReplaceable: boolean) =>
+    members
+      .filter(({ health }) => health.kind !== "removed")
+      .map(({ record }) => reportConflict(record, desired, isReplaceable));
+  const haveQuorum = desired.regionReplicas > 1 && view?.regions.every(({ hasQuorum }) => hasQuorum) !== false;
+  return joinParts(...report(pds, view !== undefined), ...report(stores, haveQuorum));
 }
 
 /**
@@ -123,7 +134,7 @@ function hasHeartbeatSinceStart({ record: { process }, pd }: ClassifiedStore, { 
 function start(record: MemberRecord, now: number, action: PlanPart["actions"][number]): PlanPart {
   const { name, process, directory, initialised } = record;
   if (process.kind === "running") return reportRunning(record, now);
-  if (process.kind === "stopping") return EMPTY_PLAN;
+  if (process.kind === "stopping" || isKeptOffNode(record)) return EMPTY_PLAN; // see reportConflicts
   if (process.kind === "pending") {
     return process.cause === "starting" ? blocked(name, process.why, { isWaiting: true }) : blocked(name, process.why);
   }
@@ -174,6 +185,7 @@ function restartUnresponsive(context: Context): PlanPart {
     const { process } = record;
     if (process.kind !== "running" || health.kind !== "silent" || hostLossOf(record) !== undefined) return [];
     if (record.directory === "terminating") return []; // its volume would go with it
+    if (cannotReturn(record)) return [];
     if (pd?.isConnected === true) return []; // it has reconnected, and a heartbeat is due
     const heartbeatAgeMs = (pd?.heartbeatMsAgo ?? 0) + (context.view?.ageMs ?? 0);
     const noHeartbeatMs = Math.min(now - Math.max(process.sinceMs, record.host?.sinceMs ?? 0), heartbeatAgeMs);

@@ -1,7 +1,14 @@
 /** The part of the plan that moves replicas off dead stores, and deletes stores that are removed. */
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
-import { isMember, isServing, neverRegistered, type Context, type ClassifiedStore } from "./store-health.js";
+import {
+  isMember,
+  isServing,
+  isTransient,
+  neverRegistered,
+  type Context,
+  type ClassifiedStore,
+} from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
 import { hadEnded, hostLossOf, seconds } from "./member-state.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
@@ -111,6 +118,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       blockers.push({
         object,
         reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it${barred}`,
+        ...(context.stores.some(isTransient) ? { isWaiting: true } : {}),
       });
       continue;
     }

@@ -12,8 +12,9 @@
  * The lease also marks the store in progress, so the operator keeps no rollout state of its own.
  */
 import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
-import { isResponsive, isMember, isServing, type Context } from "./store-health.js";
+import { isResponsive, isMember, isServing, isUnused, type Context } from "./store-health.js";
 import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-state.js";
+import { cannotReturn } from "./node-conflict.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";
@@ -50,10 +51,11 @@ function restartBroken({ stores, pds }: Context): PlanPart {
     ...stores.filter(({ health }) => health.kind !== "removed"),
   ];
   return joinParts(
-    ...members.map(({ record: { name, process } }) => {
+    ...members.map(({ record }) => {
+      const { name, process } = record;
       const outdated = outdatedOf(process);
       const isStuck = process.kind === "pending" || (process.kind === "exited" && process.restartsByItself === true);
-      if (!isStuck || outdated === undefined) return EMPTY_PLAN;
+      if (!isStuck || outdated === undefined || cannotReturn(record)) return EMPTY_PLAN;
       return act({
         kind: "restartProcess",
         name,
@@ -70,6 +72,7 @@ function rollStores(context: Context): PlanPart {
   if (view === undefined) return EMPTY_PLAN;
   const members = stores
     .filter((store) => isMember(store) && store.record.directory !== "terminating") // its volume would go with it
+    .filter(({ record }) => !cannotReturn(record) || outdatedOf(record.process) === undefined)
     .filter(isRegistered);
   const isOutdated = ({ record: { process } }: RegisteredStore) =>
     process.kind === "running" && outdatedOf(process) !== undefined;
@@ -207,7 +210,9 @@ function blockerOf({ stores }: Context, view: PdView, current: RegisteredStore):
   const others = stores.filter(
     ({ record, health }) => record.name !== current.record.name && health.kind !== "removed",
   );
-  const unhealthy = others.filter((store) => !isResponsive(store));
+  const unhealthy = others
+    .filter((store) => !isResponsive(store))
+    .filter((store) => !isUnused(store) || store.record.refusal?.isQuota !== true);
   const isLagging = others.some(({ pd }) => pd !== undefined && pd.pendingPeerCount > 0);
   const degraded = view.regions.filter((region) => {
     if (region.isFullyReplicated) return false;

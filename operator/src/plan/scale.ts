@@ -1,5 +1,6 @@
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
 import {
+  isEmpty,
   isTransient,
   isMember,
   isServing,
@@ -9,7 +10,7 @@ import {
 } from "./store-health.js";
 import type { SpreadDecision } from "./spread.js";
 import { planDrains } from "./drains.js";
-import { START_GRACE_MS, hadEnded } from "./member-state.js";
+import { START_GRACE_MS } from "./member-state.js";
 import { deadStores, deleteUnregistered, protectUnknownStore } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 
@@ -49,23 +50,14 @@ export function planScale(
   );
   if (missing < 0 && recordOnly.length > 0)
     return joinParts(...recordOnly.slice(0, -missing).map((one) => deleteUnregistered(one, goal)));
-  // A leaving store waits for its replacement, and scale-in waits for the leaving store.
-  const spare = members.find((store) => isEmpty(store, context));
-  if (missing < 0 && spare !== undefined && context.stores.some(({ isLeaving }) => isLeaving))
-    return deleteUnregistered(spare, goal);
+  // Withdrawing an empty store moves no data, so it waits for no drain or repair.
+  const spare = members.findLast((store) => isEmpty(store, context));
+  if (missing < 0 && spare !== undefined) return deleteUnregistered(spare, goal);
   const { cancelledCount, part: drains } = planDrains(context, view, missing);
   if (missing - cancelledCount > 0)
     return joinParts(drains, scaleOut(context, members, missing - cancelledCount, goal));
   if (drains !== EMPTY_PLAN) return drains;
   return missing < 0 ? scaleIn(context, members, -missing, goal) : EMPTY_PLAN;
-}
-
-/**
- * Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod.
- */
-function isEmpty({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
-  const isUnused = pd === undefined && !record.initialised && record.wasCreatedEmpty === true;
-  return isUnused && view?.isBootstrapped === true && hadEnded(record.process, view, now);
 }
 
 function scaleOut(context: Context, members: readonly ClassifiedStore[], missing: number, goal: string): PlanPart {
@@ -113,8 +105,6 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   }
   const dead = context.stores.filter(({ health }) => health.kind === "dead");
   if (dead.length > 0) return wait(`no store drains while ${dead.map(({ record }) => record.name).join(", ")} is dead`);
-  const unregistered = members.find((store) => neverRegistered(store, context));
-  if (unregistered !== undefined) return deleteUnregistered(unregistered, goal);
   const unknown = members.filter(({ record }) => record.process.kind !== "running").map(protectUnknownStore);
   if (unknown.some((part) => part !== EMPTY_PLAN)) return joinParts(...unknown);
   const unsettled = members.filter(

@@ -7,7 +7,7 @@ import { makeConditions, type ConditionInput, type ConditionWithoutTime } from "
 import { describeDiskFull } from "./disk-space.js";
 import { isMember, type Context, type ClassifiedStore } from "./store-health.js";
 import { pdQuorum, type ClassifiedPd } from "./pd-health.js";
-import { earlierOomKill, outdatedOf } from "./member-state.js";
+import { earlierOomKill, outdatedOf, passesReadiness } from "./member-state.js";
 import { spareLearners } from "./region-quorum.js";
 import { describeSlowStores } from "./slow-stores.js";
 
@@ -18,7 +18,7 @@ import { describeSlowStores } from "./slow-stores.js";
 export interface PlannedStatus {
   readonly observedGeneration: number;
   readonly conditions: readonly ConditionWithoutTime[];
-  /** Stores that serve. */
+  /** Stores that serve. Without PD, those that pass their readiness probe. */
   readonly replicas: number;
   readonly pd: NonNullable<RheaClusterStatus["pd"]> & {
     readonly members: number;
@@ -57,7 +57,9 @@ export function makeStatus(
       ...makeConditions(conditionInput(context, scaling, part, regions)),
       ...(context.observed.schedulableHosts === undefined ? [] : [spreadCondition(colocation, desired.generation)]),
     ],
-    replicas: stores.filter((store) => isMember(store) && store.health.kind === "live").length,
+    replicas: stores.filter(
+      (store) => isMember(store) && (store.health.kind === "live" || isReadyWithoutPd(store, context)),
+    ).length,
     pd: {
       ready: view !== undefined,
       members: pds.filter(({ record }) => record.process.kind === "running").length,
@@ -65,7 +67,10 @@ export function makeStatus(
       ...(message === undefined ? {} : { message }),
       list: pds.map(pdStatus),
     },
-    stores: stores.map((store) => storeStatus(store)),
+    stores: stores.map((store) => ({
+      ...storeStatus(store),
+      ...(isReadyWithoutPd(store, context) ? READY_WITHOUT_PD : {}),
+    })),
     ...(regions === undefined ? {} : { regions }),
     plan: part.actions.map((action) => ({
       action: describeStep(action),
@@ -130,10 +135,14 @@ function conditionInput(
     actions: part.actions,
     blocked: part.blocked,
     counts: [
-      `${live} of ${wanted} stores serving${leaving > 0 ? `, ${leaving} leaving` : ""}`,
+      view === undefined && !desired.suspend
+        ? countsWithoutPd(context, wanted)
+        : `${live} of ${wanted} stores serving${leaving > 0 ? `, ${leaving} leaving` : ""}`,
       ...describeSlowStores(view?.stores ?? []),
       ...(areAllUnready ? ["no store pod is ready"] : []),
-      ...(wantedPds <= 1 && pds.length <= 1 ? [] : [`${livePds} of ${desired.pdReplicas} PD members serving`]),
+      ...(view === undefined || (wantedPds <= 1 && pds.length <= 1)
+        ? []
+        : [`${livePds} of ${desired.pdReplicas} PD members serving`]),
       ...(outdated === 0 ? [] : [`${outdated} pending a restart for changed settings`]),
       ...(regions === undefined
         ? []
@@ -142,6 +151,21 @@ function conditionInput(
           ]),
     ].join("; "),
   };
+}
+
+const READY_WITHOUT_PD = { state: "Up", ready: true, message: "its pod is ready; PD cannot confirm it" } as const;
+
+/** Stores serve without PD, so the status falls back to their probes. The plan never acts on those. */
+function isReadyWithoutPd(store: ClassifiedStore, { view }: Context): boolean {
+  return view === undefined && store.health.kind === "starting" && passesReadiness(store);
+}
+
+function countsWithoutPd({ observed, stores }: Context, wanted: number): string {
+  const pd = observed.view?.recordsLost === undefined ? "PD is not responding" : "PD has lost its data";
+  const total = Math.max(wanted, stores.length);
+  return observed.schedulableHosts === undefined
+    ? `${pd}; ${stores.filter(({ record }) => record.process.kind === "running").length} of ${total} stores are running`
+    : `${pd}; ${stores.filter(passesReadiness).length} of ${total} store pods are ready`;
 }
 
 function pdMessage({ observed, pds }: Context): string {

@@ -9,10 +9,13 @@ import {
   describeProcessState,
   diskLossOf,
   failureOf,
+  hadEnded,
   hostLossOf,
   outdatedOf,
   seconds,
+  whyPending,
 } from "./member-state.js";
+import { lastingConflictOf, mostCrowdedFirst, mustChangeNode } from "./node-conflict.js";
 import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
 
 /** An older view of PD is not acted on. */
@@ -28,7 +31,7 @@ export type StoreHealth =
   | { readonly kind: "starting"; readonly isSlow?: true }
   /** Unresponsive: running, but its heartbeats do not reach PD. The CRD status calls this Silent. */
   | { readonly kind: "silent"; readonly why: string }
-  /** Created, but unable to start. A pending store is never replaced. */
+  /** Unable to start. It counts as dead only after a lasting node conflict or lack of quota. */
   | { readonly kind: "pending"; readonly why: string }
   /** Does not run now and will be started. */
   | { readonly kind: "down"; readonly why: string }
@@ -47,7 +50,7 @@ export interface ClassifiedStore {
   readonly health: StoreHealth;
   /**
    * Selected to be drained and replaced now, because the user marked it, its volume is being deleted, or its storage
-   * class changed.
+   * class or node pool changed.
    */
   readonly isLeaving: boolean;
 }
@@ -76,7 +79,7 @@ export function makeContext(observed: Observed, desired: DesiredCluster, now: nu
     const pd = view === undefined ? undefined : pdStoreOf(view, record.name);
     return { record, pd, health: classifyStore(record, { pd, view, isRollingOut }, desired, now) };
   });
-  const leaving = leavingNames(classified, desired);
+  const leaving = leavingNames(classified, observed.pds, desired);
   const stores = classified.map((store) => ({ ...store, isLeaving: leaving.has(store.record.name) }));
   return { observed, desired, now, view, stores, pds: classifyPds(observed.pds, view, desired, now) };
 }
@@ -150,6 +153,18 @@ export function mustLeave({ wantsDrain, initialised, directory }: StoreRecord): 
   return wantsDrain || (initialised && directory === "terminating");
 }
 
+/** Whether nothing suggests that the store has data. {@link isEmpty} proves it. */
+export function isUnused({ record, pd }: ClassifiedStore): boolean {
+  return pd === undefined && !record.initialised && record.wasCreatedEmpty === true;
+}
+
+/**
+ * Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod.
+ */
+export function isEmpty(store: ClassifiedStore, { view, now }: Context): boolean {
+  return isUnused(store) && view?.isBootstrapped === true && hadEnded(store.record.process, view, now);
+}
+
 /**
  * Whether the store provably holds no data: its volume was created empty, a bootstrapped PD does not know it, and it
  * has not run since PD was polled.
@@ -183,16 +198,25 @@ function pdStoreOf(view: PdView, name: string): PdStore | undefined {
  */
 function leavingNames(
   stores: readonly Omit<ClassifiedStore, "isLeaving">[],
-  { maxReplacements }: DesiredCluster,
+  pds: readonly PdRecord[],
+  { maxReplacements, storePod }: DesiredCluster,
 ): ReadonlySet<string> {
   const dead = stores.filter(({ health }) => health.kind === "dead").length;
   const marked = stores.filter(
     ({ record, health }) => mustLeave(record) && health.kind !== "dead" && health.kind !== "removed",
   );
   const drainsFirst = ({ health }: (typeof marked)[number]) => (health.kind === "draining" ? 0 : 1);
-  // A change of storage class is not urgent: it takes one store at a time, while no other replacement is under way.
+  // A new storage class or node pool is not urgent: it takes one store at a time, after all other replacements.
   if (marked.length === 0 && dead === 0 && !stores.some(({ health }) => health.kind === "removed")) {
-    const outdated = stores.filter(({ record }) => record.outdatedStorage !== undefined);
+    const isPdDone = pds.every(({ process }) => outdatedOf(process) === undefined);
+    const moving = stores.filter(
+      ({ record, health }) => mustChangeNode(record) && (isPdDone || health.kind === "draining"),
+    );
+    const outdated = [
+      ...moving.filter(({ health }) => health.kind !== "live"),
+      ...mostCrowdedFirst(moving, stores, storePod.topologyKeys),
+      ...stores.filter(({ record }) => record.outdatedStorage !== undefined),
+    ];
     const next =
       outdated.find(({ health }) => health.kind === "draining") ??
       outdated.find(({ record }) => !record.initialised) ??
@@ -214,29 +238,32 @@ interface HealthInput {
 function classifyStore(
   record: StoreRecord,
   { pd, view, isRollingOut }: HealthInput,
-  { deadAfterMs }: DesiredCluster,
+  { deadAfterMs, regionReplicas }: DesiredCluster,
   now: number,
 ): StoreHealth {
   if (pd?.state === "tombstone") return { kind: "removed" };
   const lost = diskLossOf(record) ?? (pd?.diskLost === true ? "PD has marked its disk as lost" : undefined);
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
-  const { process } = record;
+  const { process, refusal } = record;
   const heartbeatAgeMs = pd === undefined || view === undefined ? 0 : pd.heartbeatMsAgo + view.ageMs;
   // A store that crashes on new settings stalls the rollout and is not replaced, because its replacement would crash
   // too.
   const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
-  const cause = hostLossOf(record) ?? failure;
+  const conflict = lastingConflictOf(record, deadAfterMs, now);
+  const lacksQuota = refusal?.isQuota === true && now - refusal.sinceMs >= deadAfterMs;
+  const obstacle = conflict ?? (lacksQuota ? "a quota refuses its pod" : undefined);
+  const cause = hostLossOf(record) ?? failure ?? (regionReplicas > 1 ? obstacle : undefined);
   if (heartbeatAgeMs >= deadAfterMs && cause !== undefined) {
     const why = `${cause}, and PD has had no heartbeat for more than ${seconds(deadAfterMs)}`;
     return { kind: "dead", isDiskLost: false, why };
   }
-  const { host } = record;
-  const hasNeverServed = view !== undefined && pd === undefined && !record.initialised && host?.sinceMs !== undefined;
-  if (hasNeverServed && hostLossOf(record) !== undefined && now - host.sinceMs >= deadAfterMs) {
-    return { kind: "dead", isDiskLost: false, why: `${hostLossOf(record) ?? ""}, and it has never served` };
+  const lasting = now - (record.host?.sinceMs ?? Infinity) >= deadAfterMs ? hostLossOf(record) : conflict;
+  if (view !== undefined && pd === undefined && !record.initialised && lasting !== undefined) {
+    return { kind: "dead", isDiskLost: false, why: `${lasting}, and it has never served` };
   }
   if (pd?.state === "draining") return { kind: "draining", isRunning: process.kind === "running" };
-  if (process.kind === "pending") return { kind: "pending", why: process.why };
+  const pending = whyPending(record);
+  if (pending !== undefined) return { kind: "pending", why: pending };
   if (process.kind !== "running") return { kind: "down", why: describeProcessState(record) };
   if (pd === undefined || view === undefined) return { kind: "starting" };
   const hasHeartbeatSinceStart = now - heartbeatAgeMs >= process.sinceMs;

@@ -1,5 +1,5 @@
 import { defined } from "../../defined.js";
-import type { AutoscaleState, Observed, PdView, SpreadAttempt } from "../../plan/index.js";
+import type { AutoscaleState, MemberRecord, Observed, PdView, SpreadAttempt } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import type { ReconcilerState } from "./reconciler-state.js";
@@ -17,9 +17,13 @@ export function observe(
 ): Observed {
   forgetRuns(objects, reconcilerState);
   const sources = { objects, caches, times, runs: reconcilerState.runs, goneNodes: reconcilerState.goneNodes, view };
+  const pds = objects.identity.pdCluster === undefined ? pdRecords(sources) : [];
+  const stores = storeRecords(sources);
+  forgetRefusals(objects.desired.suspend ? [] : [...pds, ...stores], reconcilerState);
+  const refusalOf = ({ name }: MemberRecord) => defined({ refusal: reconcilerState.refusals.get(name) });
   return {
-    pds: objects.identity.pdCluster === undefined ? pdRecords(sources) : [],
-    stores: storeRecords(sources),
+    pds: pds.map((record) => ({ ...record, ...refusalOf(record) })),
+    stores: stores.map((record) => ({ ...record, ...refusalOf(record) })),
     schedulableHosts: schedulableHosts(caches.nodes.store.values(), objects.desired.storePod, times),
     nextOrdinal: nextOrdinal(sources, "store"),
     nextPdOrdinal: objects.identity.pdCluster === undefined ? nextOrdinal(sources, "pd") : 0,
@@ -61,4 +65,9 @@ function spreadAttempt({ object }: ClusterObjects, times: Times): SpreadAttempt 
 function forgetRuns({ pods }: ClusterObjects, { runs }: ReconcilerState): void {
   const uids = new Set([...pods.pd.values(), ...pods.store.values()].map(({ metadata }) => metadata?.uid ?? ""));
   for (const uid of runs.keys()) if (!uids.has(uid)) runs.delete(uid);
+}
+
+function forgetRefusals(members: readonly MemberRecord[], { refusals }: ReconcilerState): void {
+  const podless = new Set(members.filter(({ process }) => process.kind === "stopped").map(({ name }) => name));
+  for (const name of refusals.keys()) if (!podless.has(name)) refusals.delete(name);
 }

@@ -4,7 +4,7 @@
  */
 import { RheaError } from "@rhea/common";
 import { withBackupConditions } from "../../backup/index.js";
-import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
+import { describeStep, isStart, plan, type Action, type Blocked } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
 import { isPdAction } from "../pd-actions.js";
 import { stopAgentFirst } from "./backups/last-point.js";
@@ -23,6 +23,8 @@ import { relabelUncachedClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
 import type { ReconcileContext } from "./reconcile-context.js";
 import { detectDeletedPods, pdAdmin, pollPd } from "./pd-connection.js";
+import { preemptForData } from "./preemption.js";
+import { isRejection, rememberRefusal, withLastingRefusals } from "./refusals.js";
 import { syncRetention } from "./retention.js";
 import { syncSecretCopies } from "./secret-copies.js";
 import { SHARED_PD_FINALIZER, observeSharedPd } from "./shared-pd.js";
@@ -203,8 +205,9 @@ async function applyPlan(context: ReconcileContext): Promise<Outcome> {
       ? planned.actions
       : planned.actions.filter((action) => !needsPersistedState(action, observed));
   const discarded = await discardUnboundClaims(syncContext);
-  const possible = actions.filter((action) => !starts(action) || !discarded.names.includes(objectOf(action)));
+  const possible = actions.filter((action) => !isStart(action) || !discarded.names.includes(objectOf(action)));
   const failed = [...discarded.refused, ...(await executeAll({ ...context, pd }, possible))];
+  failed.push(...(await preemptForData(context, failed)));
   const isPdReachable =
     reconcilerState.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_OBSERVATION_AGE_MS;
   const hasGuestsWaiting =
@@ -248,7 +251,7 @@ async function executeAll(
   const failures = new Map<string, string>();
   const done: Action[] = [];
   let isPdUnreachable = false;
-  for (const action of [...actions.filter(starts), ...actions.filter((other) => !starts(other))]) {
+  for (const action of [...actions.filter(isStart), ...actions.filter((other) => !isStart(other))]) {
     if (!isCurrent(context)) break; // the observation is stale or the spec has changed
     if (isPdUnreachable && isPdAction(action)) continue;
     try {
@@ -260,7 +263,11 @@ async function executeAll(
       isPdUnreachable ||= isPdAction(action) && (code === "DEADLINE_EXCEEDED" || code === "UNAVAILABLE");
       const what = describeStep(action);
       failures.set(what, message);
-      failed.push({ object: objectOf(action), reason: `${what} failed: ${code}: ${message}` });
+      const isRefused = isStart(action) && isRejection({ code });
+      if (isRefused) rememberRefusal(context, action.name, message);
+      // The spec does not ask for a store that only improves the spread, and the plan withdraws it.
+      const isRefusedWrite = isRefused && !("placement" in action && action.placement.hosts !== undefined);
+      failed.push({ object: objectOf(action), reason: `${what} failed: ${code}: ${message}`, isRefusedWrite });
       if (reconcilerState.failures.get(what) !== message)
         deps.logger.log("warn", "action failed", { cluster: objects.key, action: what, code, error: message });
     }
@@ -277,10 +284,6 @@ function isCurrent({ deps, times, objects }: ReconcileContext): boolean {
     deps.clock.monotonicMs() - times.nowMs <= MAX_OBSERVATION_AGE_MS &&
     generation === objects.object.metadata?.generation
   );
-}
-
-function starts({ kind }: Action): boolean {
-  return kind === "addPd" || kind === "startPd" || kind === "addStore" || kind === "startStore";
 }
 
 function objectOf(action: Action): string {
@@ -307,10 +310,11 @@ async function writeStatus(
     await writer.applyStatus(STORES, { metadata: { name: store.name, namespace }, status });
     rememberWrite(reconcilerState, id, status, times.nowMs);
   }
+  const reported = withGatewayConditions(withBackupConditions(planned, backup.conditions), gateway?.unready);
   const status = clusterStatus({
     objects,
     observed,
-    plan: withGatewayConditions(withBackupConditions(planned, backup.conditions), gateway?.unready),
+    plan: withLastingRefusals(reported, blocked, objects.object.status?.blocked ?? [], times.wallMs),
     blocked,
     certificates,
     times,

@@ -2,7 +2,7 @@
 import type { Admin } from "@rhea/client";
 import type { AgentReport, LastPoint } from "../../backup/index.js";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
-import type { Blocked, PdView } from "../../plan/index.js";
+import type { Blocked, MemberRecord, PdView } from "../../plan/index.js";
 
 /** One instance of a container, tracked to detect crash loops. */
 export interface ContainerRun {
@@ -53,6 +53,10 @@ export class ReconcilerState {
   lastActions = new Set<string>();
   /** The errors of the previous reconcile's failed actions, by description. */
   failures = new Map<string, string>();
+  /** The members whose start the API server has refused, by name. */
+  readonly refusals = new Map<string, NonNullable<MemberRecord["refusal"]>>();
+  /** When a pod was last deleted, or still terminating, to free quota. */
+  preemptedMs = -Infinity;
   /** When each blocked entry first appeared, and whether it has had its event. */
   blockedSince = new Map<string, { readonly sinceMs: number; readonly isRecorded: boolean }>();
   /** Ids of the PD repair operations that have had their event. */

@@ -33,6 +33,7 @@ import { processState } from "./process-state.js";
 import type { Times } from "./times.js";
 import { imageForPods } from "./cluster-image.js";
 import { isRheaReady } from "./readiness.js";
+import { volumeConstraints } from "./volume-nodes.js";
 
 export interface RecordSources {
   readonly objects: ClusterObjects;
@@ -137,6 +138,7 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     process,
     directory: directoryOf(claims, volumesOf(objects, component, name).length, process),
     ...(host === undefined ? {} : { host }),
+    ...volumeConstraints(claims, component === "pd" ? objects.desired.pdPod : objects.desired.storePod, caches),
     ...(image === undefined ? {} : { image, version: tagOf(image) }),
   };
 }

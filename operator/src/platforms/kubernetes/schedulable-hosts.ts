@@ -12,36 +12,48 @@ interface Requirement {
   readonly values?: readonly string[];
 }
 
+interface Term {
+  readonly matchExpressions?: readonly Requirement[];
+  readonly matchFields?: readonly Requirement[];
+}
+
 /**
  * The nodes whose labels and taints admit a new store, for the planner's spreading. Only the scheduler knows whether it
  * fits.
  */
 export function schedulableHosts(nodes: Iterable<Node>, desiredPod: DesiredPod, times: Times): SchedulableHost[] {
   const pod = schedulingOf(desiredPod);
-  const { nodeSelector = {}, tolerations = [] } = pod;
-  return [...nodes].flatMap(({ metadata, spec, status }) => {
+  return [...nodes].flatMap((node) => {
+    const { metadata, spec, status } = node;
     const labels = metadata?.labels ?? {};
     const ready = status?.conditions?.find(({ type }) => type === "Ready");
     const readySinceMs = ready?.status === "True" ? times.since(ready.lastTransitionTime) : undefined;
-    const isSelected =
-      Object.entries(nodeSelector).every(([key, value]) => labels[key] === value) &&
-      matchesAffinity(pod, metadata?.name ?? "", labels);
-    const isTolerated = (spec?.taints ?? []).every(
-      (taint) =>
-        taint.effect === "PreferNoSchedule" ||
-        tolerations.some(
-          ({ key = "", operator, value = "", effect }) =>
-            (key === "" || key === taint.key) &&
-            (operator === "Exists" || value === (taint.value ?? "")) &&
-            (effect ?? taint.effect) === taint.effect,
-        ),
-    );
-    if (readySinceMs === undefined || spec?.unschedulable === true || !isSelected || !isTolerated) return [];
+    if (readySinceMs === undefined || spec?.unschedulable === true || !admits(pod, node)) return [];
     return [{ host: { name: metadata?.name ?? "", state: "ready", isCordoned: false, labels }, readySinceMs }];
   });
 }
 
-function schedulingOf({ nodeSelector, tolerations, template = {} }: DesiredPod): PodSpec {
+/** Whether a node's labels and taints admit the pod. */
+export function admits({ nodeSelector = {}, tolerations = [], affinity }: PodSpec, node: Node): boolean {
+  const { metadata, spec } = node;
+  const isSelected =
+    Object.entries(nodeSelector).every(([key, value]) => metadata?.labels?.[key] === value) &&
+    matchesTerms(affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms, node);
+  const isTolerated = (spec?.taints ?? []).every(
+    (taint) =>
+      taint.effect === "PreferNoSchedule" ||
+      tolerations.some(
+        ({ key = "", operator, value = "", effect }) =>
+          (key === "" || key === taint.key) &&
+          (operator === "Exists" || value === (taint.value ?? "")) &&
+          (effect ?? taint.effect) === taint.effect,
+      ),
+  );
+  return isSelected && isTolerated;
+}
+
+/** The scheduling constraints of the next pod, including those of its template. */
+export function schedulingOf({ nodeSelector, tolerations, template = {} }: DesiredPod): PodSpec {
   const spec = { containers: [], nodeSelector: { ...nodeSelector }, tolerations: [...tolerations] };
   try {
     return mergeTemplate({ spec }, template, "podTemplate").spec;
@@ -50,12 +62,10 @@ function schedulingOf({ nodeSelector, tolerations, template = {} }: DesiredPod):
   }
 }
 
-function matchesAffinity(
-  { affinity }: Partial<PodSpec>,
-  name: string,
-  labels: Readonly<Record<string, string>>,
-): boolean {
-  const terms = listOf(affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms);
+/** Whether a node matches any term of a pod's or volume's node affinity, or there is none. */
+export function matchesTerms(given: readonly Term[] | undefined, { metadata }: Node): boolean {
+  const { name = "", labels = {} } = metadata ?? {};
+  const terms = listOf(given);
   return (
     terms.length === 0 ||
     terms.some(

@@ -1,11 +1,12 @@
-/** Tries a changed podTemplate in a dry run, so that no pod is deleted for a successor that would be rejected. */
+/** Tries changed pod settings in a dry run, so that no pod is deleted for a successor that would be rejected. */
 import { RheaError } from "@rhea/common";
-import { RESOURCES, type Pod } from "../../kube/index.js";
+import { RESOURCES, rheaContainer, type Pod } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import {
   POD_SETTINGS_ANNOTATION,
   buildPdPod,
   buildStorePod,
+  describeDifference,
   hasSameTemplate,
   parsePodSettings,
   type Component,
@@ -16,15 +17,14 @@ import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import { hasLogVolume } from "./member-volumes.js";
 import { fitsQuotaWithout } from "./quota.js";
+import { isRejection } from "./refusals.js";
 import { imageForPods } from "./cluster-image.js";
 
 const TIMEOUT_MS = 5_000;
-/** Other errors say nothing about the template. */
-const REJECTIONS: readonly string[] = ["INVALID_CONFIG", "KUBE_INVALID", "KUBE_FORBIDDEN"];
 
 type Dependencies = Pick<PlatformDeps, "kube">;
 
-/** A changed template that has not passed its dry run. */
+/** Changed settings that have not passed their dry run. */
 export interface BlockedTemplate {
   readonly component: Component;
   readonly blocked: Blocked;
@@ -32,7 +32,7 @@ export interface BlockedTemplate {
   readonly fallback: PodSettings | undefined;
 }
 
-/** Makes a request only while some pod has another template than the spec. */
+/** Makes a request only while some pod has other settings than the spec. */
 export async function checkTemplates(deps: Dependencies, objects: ClusterObjects): Promise<readonly BlockedTemplate[]> {
   return (await Promise.all([check(deps, objects, "pd"), check(deps, objects, "store")])).flat();
 }
@@ -47,12 +47,15 @@ export function pauseRollout(objects: ClusterObjects, templates: readonly Blocke
 }
 
 async function check(deps: Dependencies, objects: ClusterObjects, component: Component): Promise<BlockedTemplate[]> {
-  const stale = [...objects.pods[component]].flatMap(([name, pod]) => {
+  const wanted = objects.podSettings[component];
+  const outdated = [...objects.pods[component]].flatMap(([name, pod]) => {
     const podSettings = parsePodSettings(pod.metadata?.annotations?.[POD_SETTINGS_ANNOTATION]);
-    return podSettings === undefined || hasSameTemplate(podSettings, objects.podSettings[component])
-      ? []
-      : [{ name, pod, podSettings }];
+    const difference = describeDifference(podSettings, rheaContainer(pod)?.image ?? "", wanted);
+    return podSettings === undefined || difference === undefined ? [] : [{ name, pod, podSettings }];
   });
+  const onOldTemplate = outdated.filter(({ podSettings }) => !hasSameTemplate(podSettings, wanted));
+  const isTemplateChanged = onOldTemplate.length > 0;
+  const stale = isTemplateChanged ? onOldTemplate : outdated;
   const ready = stale.find(({ pod }) => isReady(pod.status));
   const old = ready ?? stale[0];
   if (old === undefined) return [];
@@ -64,9 +67,11 @@ async function check(deps: Dependencies, objects: ClusterObjects, component: Com
     const { code, message } = RheaError.from(thrown);
     // The API server checks quotas after validation and all other admission, and the name last.
     if (code === "ALREADY_EXISTS" || fitsQuotaWithout(old.pod, message)) return [];
-    const reason = `no pod is restarted until the changed podTemplate or userIds passes a dry run: ${message}`;
+    if (!isTemplateChanged && !isRejection({ code })) return [];
+    const subject = isTemplateChanged ? "the changed podTemplate or userIds" : "its successor";
+    const reason = `no pod is restarted until ${subject} passes a dry run: ${message}`;
     const blocked: Blocked = { object: component === "pd" ? "pd" : "stores", reason, isRefusedWrite: true };
-    return [{ component, blocked, fallback: REJECTIONS.includes(code) ? ready?.podSettings : undefined }];
+    return [{ component, blocked, fallback: isRejection({ code }) ? ready?.podSettings : undefined }];
   }
 }
 

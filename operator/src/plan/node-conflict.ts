@@ -1,0 +1,72 @@
+/**
+ * Rules for members whose volume ties them to nodes that would not accept their next pod. Such a member is never
+ * restarted. It is replaced while it still runs if the spec excludes its node, and like a dead one after an eviction.
+ */
+import type { DesiredCluster } from "../api/resolve.js";
+import { EMPTY_PLAN, blocked, type PlanPart } from "./action.js";
+import { outdatedOf } from "./member-state.js";
+import type { MemberRecord } from "./observed.js";
+
+/** Whether the member has a pod on its node, and would not get another one there. */
+export function cannotReturn({ nodeConflict, process }: MemberRecord): boolean {
+  return nodeConflict !== undefined && (process.kind === "running" || process.kind === "exited");
+}
+
+/** Whether a replacement takes the place of the member's restart. A node's new label or taint alone moves no data. */
+export function mustChangeNode(record: MemberRecord): boolean {
+  return cannotReturn(record) && record.nodeConflict?.cause === "excluded" && outdatedOf(record.process) !== undefined;
+}
+
+/** Whether the conflict keeps the member's pod from being scheduled. */
+export function isKeptOffNode({ nodeConflict, process }: MemberRecord): boolean {
+  return nodeConflict !== undefined && process.kind === "pending" && process.cause === "unschedulable";
+}
+
+function conflictDeadline(record: MemberRecord, deadAfterMs: number): number | undefined {
+  return isKeptOffNode(record) && "sinceMs" in record.process ? record.process.sinceMs + deadAfterMs : undefined;
+}
+
+/** Describes a conflict that has outlasted a reboot; undefined if there is none. */
+export function lastingConflictOf(record: MemberRecord, deadAfterMs: number, now: number): string | undefined {
+  return now >= (conflictDeadline(record, deadAfterMs) ?? Infinity) ? record.nodeConflict?.why : undefined;
+}
+
+/**
+ * Reports what a conflict holds up: the member's start or its restart.
+ *
+ * @param isReplaceable whether its data can be copied from other members
+ */
+export function reportConflict(
+  record: MemberRecord,
+  { deadAfterMs }: DesiredCluster,
+  isReplaceable: boolean,
+): PlanPart {
+  const { name, nodeConflict, process } = record;
+  if (nodeConflict === undefined) return EMPTY_PLAN;
+  const { cause, why } = nodeConflict;
+  const nextTryMs = conflictDeadline(record, deadAfterMs);
+  if (nextTryMs === undefined) {
+    const awaitsRestart = cause === "cordoned" && cannotReturn(record) && outdatedOf(process) !== undefined;
+    return awaitsRestart
+      ? blocked(name, `it is not restarted, because ${why}: uncordon or drain the node`)
+      : EMPTY_PLAN;
+  }
+  const remedy = cause === "cordoned" ? "uncordon the node" : "let it run there again";
+  return isReplaceable
+    ? blocked(name, `${why}: it is replaced after failover.deadAfterSeconds, unless you ${remedy}`, { nextTryMs })
+    : blocked(name, `${why}, and there is no quorum to replace it: ${remedy}`);
+}
+
+/**
+ * Sorts members by how many of `all` share their failure domains, most first. The scheduler spreads a pod only among
+ * the nodes that it selects, so a replacement may land in the zone of any old member. That member must leave next.
+ */
+export function mostCrowdedFirst<Member extends { readonly record: MemberRecord }>(
+  members: readonly Member[],
+  all: readonly Member[],
+  topologyKeys: readonly string[],
+): readonly Member[] {
+  const sharing = ({ record: { host } }: Member) =>
+    topologyKeys.flatMap((key) => all.filter(({ record }) => record.host?.labels[key] === host?.labels[key])).length;
+  return members.toSorted((a, b) => sharing(b) - sharing(a));
+}

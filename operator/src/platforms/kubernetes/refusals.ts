@@ -1,0 +1,45 @@
+/** Tracks the writes that the API server refuses, for the planner and for the Stalled condition. */
+import type { RheaError } from "@rhea/common";
+import type { BlockedStatus } from "../../api/index.js";
+import { describeBlocked, type Blocked, type Plan } from "../../plan/index.js";
+import type { ReconcileContext } from "./reconcile-context.js";
+import { withoutNumbers } from "./without-numbers.js";
+
+/** A shorter refusal may end by itself: a quota's usage lags behind a pod's deletion. */
+const STALLED_AFTER_MS = 15_000;
+
+/** Whether an error says that the object is not acceptable, as opposed to a failure of the request. */
+export function isRejection({ code }: Pick<RheaError, "code">): boolean {
+  return code === "INVALID_CONFIG" || code === "KUBE_INVALID" || code === "KUBE_FORBIDDEN";
+}
+
+/** Records that a member's pod or claim was refused. `observe` forgets it once the member has a pod. */
+export function rememberRefusal({ reconcilerState, times }: ReconcileContext, name: string, why: string): void {
+  const { sinceMs = times.nowMs } = reconcilerState.refusals.get(name) ?? {};
+  reconcilerState.refusals.set(name, { why, sinceMs, isQuota: why.includes("exceeded quota") });
+}
+
+/**
+ * Sets Stalled for refusals that last. The plan alone would count each retry as progress.
+ *
+ * @param reported the live `status.blocked`, which says when each entry first appeared
+ */
+export function withLastingRefusals(
+  plan: Plan,
+  blocked: readonly Blocked[],
+  reported: readonly BlockedStatus[],
+  wallMs: number,
+): Plan {
+  const keyOf = ({ object, reason }: Blocked) => `${object}: ${withoutNumbers(reason)}`;
+  const old = new Set(reported.filter(({ since = "" }) => wallMs - Date.parse(since) >= STALLED_AFTER_MS).map(keyOf));
+  const causes = blocked.filter((each) => each.isRefusedWrite === true && old.has(keyOf(each))).map(describeBlocked);
+  if (causes.length === 0) return plan;
+  const conditions = plan.status.conditions.map((condition): typeof condition => {
+    if (condition.type === "Reconciling") return { ...condition, status: "False", reason: "Waiting", message: "" };
+    if (condition.type !== "Stalled") return condition;
+    return condition.status === "True"
+      ? { ...condition, message: [condition.message, ...causes].join("; ") }
+      : { ...condition, status: "True", reason: "WriteRefused", message: causes.join("; ") };
+  });
+  return { ...plan, status: { ...plan.status, conditions } };
+}

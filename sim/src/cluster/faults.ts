@@ -128,15 +128,21 @@ function removeNode(sim: ClusterSimulation, node: string): boolean {
 
 /** `kubectl drain`: evicts what the budgets allow, tries again, gives up after a while. */
 function drainNode(sim: ClusterSimulation, node: string): void {
-  const { machines, server, queue } = sim;
+  const { machines } = sim;
   let isOver = false;
   machines.setCordoned(node, true);
   sim.healAfter(30_000, 240_000, () => {
     isOver = true;
     machines.setCordoned(node, false);
   });
+  evictPods(sim, node, () => isOver);
+}
+
+/** Evicts a node's pods as the budgets allow, and retries until `isOver`. */
+export function evictPods(sim: ClusterSimulation, node: string, isOver: () => boolean): void {
+  const { server, queue } = sim;
   const step = (): void => {
-    if (isOver) return;
+    if (isOver()) return;
     for (const { metadata, spec } of sim.pods) {
       if (spec?.nodeName !== node || metadata?.deletionTimestamp !== undefined) continue;
       const key = keyOf(metadata?.name);

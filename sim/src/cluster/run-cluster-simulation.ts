@@ -13,6 +13,7 @@ import { OperatorDeployment } from "./operator-deployment.js";
 import { Invariants } from "./invariants.js";
 import { IMAGES, keyOf, KUBECTL } from "./names.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
+import { RESTRICTIONS, liftRestrictions, unexplainedWait } from "./restrictions.js";
 import { differences, normalizedObjects } from "./settled.js";
 import { spreadViolation, watchMoves } from "./spread.js";
 import { randomSpec, endWaits, leastStores, split, userActions } from "./user.js";
@@ -27,6 +28,7 @@ const MANUAL_INTERVENTION_MS = 5 * 60_000;
 /**
  * The scenarios of cluster simulations:
  * - `chaos`: all faults. `rollouts` and `losses` emphasize those kinds.
+ * - `restrictions`: all faults, and lasting quotas, cordons, drains and node selectors, mostly on node-local volumes.
  * - `idleHour`: nothing happens for an hour.
  * - `claimsMarked`: a user deletes all claims of the running cluster, and then suspends it.
  * - `claimsRemoved`: the same, but the claims' finalizers are removed too.
@@ -40,6 +42,7 @@ export const CLUSTER_SCENARIOS = [
   "chaos",
   "rollouts",
   "losses",
+  "restrictions",
   "idleHour",
   "claimsMarked",
   "claimsRemoved",
@@ -65,6 +68,7 @@ const COMMON: Partial<Record<ClusterScenario, readonly string[]>> = {
     "operatorDoomed",
   ],
   learners: ["scale", "upgrade", "revert", "volumeLost", "nodeRemoved", "storeMarked"],
+  restrictions: [...Object.keys(RESTRICTIONS), "scale", "upgrade"],
   rollouts: ["upgrade", "revert", "scale"],
   losses: ["volumeLost", "volumeWiped", "claimDeleted", "nodeRemoved"],
 };
@@ -146,6 +150,7 @@ async function runScenario(run: ClusterRun, scenario: ClusterScenario): Promise<
     sim,
     scenario === "twoVolumesLost" ? 1 : scenario === "losses" ? 0.5 : 0.15,
     scenario === "learners" ? 1 : 0,
+    scenario === "restrictions" ? 0.9 : 0.5,
   );
   const first = scenario === "nodeReturns" ? onePerNode(sim, drawn) : isDrain ? threeStores(sim, drawn) : drawn;
   sim.spec = scenario === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
@@ -163,7 +168,7 @@ async function runScenario(run: ClusterRun, scenario: ClusterScenario): Promise<
   else if (scenario === "nodeReturns") await loseNodeForLong(run);
   else if (scenario === "twoVolumesLost") await loseTwoVolumes(run);
   else if (isDrain) await replaceStore(run, scenario === "nodeFull");
-  else await injectFaults(run, COMMON[scenario] ?? []);
+  else await injectFaults(run, scenario);
   await settle(run, "after healing", SETTLE_MS, 12_000);
   const made = groundTruth.allStores.length;
   await awaitSpread(run);
@@ -191,10 +196,11 @@ function wait({ sim: { queue }, until }: ClusterRun, durationMs: number): Promis
  * Users and faults act for a while. Then everything heals, and the user wants the first spec again, or another one that
  * can be had.
  */
-async function injectFaults(run: ClusterRun, common: readonly string[]): Promise<void> {
+async function injectFaults(run: ClusterRun, scenario: ClusterScenario): Promise<void> {
+  const common = COMMON[scenario] ?? [];
   const { sim, deployment } = run;
   const { random, queue, spec: first } = sim;
-  const faults = { ...FAULTS, ...userActions(first) };
+  const faults = { ...FAULTS, ...userActions(first), ...(scenario === "restrictions" ? RESTRICTIONS : {}) };
   const names = [...Object.keys(faults), ...Object.keys(OPERATOR_FAULTS)];
   if (random.chance(0.3)) deployment.size = 2;
   const endMs = queue.nowMs + random.between(30_000, random.chance(0.1) ? 300_000 : 120_000);
@@ -212,6 +218,7 @@ async function injectFaults(run: ClusterRun, common: readonly string[]): Promise
     await wait(run, random.between(0, maxIntervalMs));
   }
   sim.heal();
+  if (scenario === "restrictions") await awaitReadyOrStalled(run);
   queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(sim));
   const replicas = leastStores(first) + random.int(3);
   const other: RheaClusterSpec = {
@@ -222,6 +229,21 @@ async function injectFaults(run: ClusterRun, common: readonly string[]): Promise
   };
   sim.spec = random.chance(0.5) ? first : other;
   sim.trace(`-- healed; wanted: ${JSON.stringify(sim.spec)}`);
+}
+
+/** With only the restrictions left, the cluster must stay Ready, or Stalled with the cause. Then they are lifted. */
+async function awaitReadyOrStalled({ sim, until }: ClusterRun): Promise<void> {
+  const { queue } = sim;
+  const { mode: _mode, suspend: _suspend, ...spec } = sim.spec;
+  sim.spec = { ...spec, image: IMAGES.next };
+  queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(sim));
+  let unexplainedMs = queue.nowMs;
+  await until(SETTLE_MS, "neither Ready nor Stalled with the cause", () => {
+    const status = unexplainedWait(sim);
+    if (status !== "") unexplainedMs = queue.nowMs;
+    return status || (queue.nowMs - unexplainedMs >= 70_000 ? "" : "only just");
+  });
+  liftRestrictions(sim);
 }
 
 /** Waits for the operator and PD to correct the placement, which may take a retry. */

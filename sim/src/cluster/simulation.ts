@@ -10,6 +10,7 @@ import { RaftMethods } from "@rhea/proto";
 import { EventQueue, createProcessTime, createRandom, createSimNet } from "@rhea/testkit";
 import type { SimNet, SimRandom } from "@rhea/testkit";
 import { ApiServer } from "../kubernetes/api-server/api-server.js";
+import { Quota } from "../kubernetes/api-server/quota.js";
 import { startControllers } from "../kubernetes/nodes/controllers.js";
 import { Kubelets, type PodRuntime } from "../kubernetes/nodes/kubelet.js";
 import { Machines } from "../kubernetes/nodes/machines.js";
@@ -29,6 +30,7 @@ export const PD = [`${CLUSTER.name}-pd.${NAMESPACE}.svc:7400`];
 export class ClusterSimulation {
   readonly queue = new EventQueue();
   readonly server = new ApiServer(() => timestampOf(this.queue.nowMs));
+  readonly quota = new Quota(this.server, this.queue);
   readonly groundTruth = new GroundTruth();
   readonly safety = new ConsensusChecker();
   readonly random: SimRandom;

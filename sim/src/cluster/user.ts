@@ -14,8 +14,13 @@ const MAX_REGIONS = 8;
  * Draws the spec that the simulation begins with. `fiveRatio`: chance that its regions survive the loss of two stores
  * at once.
  */
-export function randomSpec({ random }: ClusterSimulation, fiveRatio: number, learners: number): RheaClusterSpec {
-  const className = random.chance(0.5) ? LOCAL_CLASS : NETWORK_CLASS;
+export function randomSpec(
+  { random }: ClusterSimulation,
+  fiveRatio: number,
+  learners: number,
+  localRatio = 0.5,
+): RheaClusterSpec {
+  const className = random.chance(localRatio) ? LOCAL_CLASS : NETWORK_CLASS;
   const regionReplicas = random.chance(fiveRatio) ? 5 : 3;
   return {
     image: IMAGES.first,

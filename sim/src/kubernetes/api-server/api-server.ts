@@ -131,6 +131,11 @@ export class ApiServer {
     return this.#insert(resource, key, fields, managers, options) as T;
   }
 
+  /** Runs only admission. */
+  dryRunCreate<T extends KubeObject>({ kind }: Resource<T>, wanted: T): T {
+    return this.webhooks.reduce((object, webhook) => webhook(kind, object, "CREATE"), copy(wanted) as Fields) as T;
+  }
+
   apply<T extends KubeObject>(resource: Resource<T>, wanted: T, options: WriteOptions): T {
     const key = keyOf(wanted);
     const what = `apply ${resource.kind} ${pathOf(key)}`;

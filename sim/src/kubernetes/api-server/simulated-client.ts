@@ -167,7 +167,7 @@ function writesOf(
   return {
     create: (resource, object, given) =>
       call(write("create", resource, object.metadata), given, () =>
-        given?.isDryRun === true ? object : server.create(resource, object, as),
+        given?.isDryRun === true ? server.dryRunCreate(resource, object) : server.create(resource, object, as),
       ),
     apply: (resource, object, given) =>
       call(write("apply", resource, object.metadata), given, () => server.apply(resource, object, as)),

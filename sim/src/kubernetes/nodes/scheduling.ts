@@ -6,10 +6,12 @@ type Constraint = NonNullable<NonNullable<Pod["spec"]>["topologySpreadConstraint
 /** Each pod on a node lowers its score by this much, in place of the plugins that score free resources. */
 const POD_COST = 8;
 
-/** Whether the node satisfies the pod's required node affinity. */
+/** Whether the node satisfies the pod's nodeSelector and required node affinity. */
 export function matchesNodeAffinity({ spec }: Pod, node: Node): boolean {
   const terms = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
-  return terms?.some((term) => selects(term, node)) ?? true;
+  return (
+    selects({ matchLabels: spec?.nodeSelector ?? {} }, node) && (terms?.some((term) => selects(term, node)) ?? true)
+  );
 }
 
 /**

@@ -137,7 +137,7 @@ async function removeKept() {
 }
 
 /**
- * Builds `rhea:TAG`, loads it on every node and returns that name.
+ * Builds `rhea:TAG`, loads it on every node and returns that name and the archive.
  *
  * @param {string} tag
  * @param {readonly string[]} flags for images/build.mjs
@@ -146,18 +146,17 @@ async function buildAndLoad(tag, flags) {
   const [image, out] = [`rhea:${tag}`, join(scratch, `${tag}.tar`)];
   await step(`build ${image}`, [process.execPath, "images/build.mjs", "--tag", tag, "--out", out, ...flags]);
   await step(`load ${image}`, [CLUSTER, "load", out]);
-  rmSync(out);
-  return image;
+  return { image, archive: out };
 }
 
-/** Loads the image in RHEA_RELEASE_DIR on every node and returns its name, or undefined without that variable. */
+/** As buildAndLoad, for the image in RHEA_RELEASE_DIR. Returns undefined without that variable. */
 async function loadReleased() {
   if (!process.env.RHEA_RELEASE_DIR) return undefined;
   const { version } = readJson(join(ROOT, "package.json"));
   const archive = resolvePath(process.env.RHEA_RELEASE_DIR, `rhea-image-${version}.tar`);
   if (!existsSync(archive)) throw new Error(`RHEA_RELEASE_DIR is set, but there is no ${archive}`);
   await step(`load ${archive}`, [CLUSTER, "load", archive]);
-  return `rhea:${version}`;
+  return { image: `rhea:${version}`, archive };
 }
 
 /**
@@ -167,19 +166,20 @@ async function loadReleased() {
  * @returns {Promise<NodeJS.ProcessEnv>} what tells the specs
  */
 async function images(files) {
-  const image = (await loadReleased()) ?? (await buildAndLoad("e2e", options.build ? [] : ["--no-build"]));
+  const { image, archive } = (await loadReleased()) ?? (await buildAndLoad("e2e", options.build ? [] : ["--no-build"]));
+  const current = { RHEA_IMAGE: image, RHEA_IMAGE_ARCHIVE: archive };
   // On a cluster that is kept they would go on with the image of the run before, which had the same name.
   const operators = ["exec", "kubectl", "delete", "pods", "--all", "--namespace", "rhea-system"];
   await step("operators of an earlier run", [CLUSTER, ...operators, "--ignore-not-found"]);
-  if (!files.some((file) => file.includes("upgrade"))) return { RHEA_IMAGE: image };
+  if (!files.some((file) => file.includes("upgrade"))) return current;
   if (spawnSync("git", ["-C", ROOT, "cat-file", "-e", UPGRADE_FROM]).status !== 0) {
     say(`no commit ${UPGRADE_FROM} (a shallow clone?): upgrades are skipped`);
-    return { RHEA_IMAGE: image };
+    return current;
   }
   const chart = join(scratch, "before.tgz");
   await step(`chart of ${UPGRADE_FROM}`, ["git", "archive", `--output=${chart}`, `${UPGRADE_FROM}:charts`, "rhea"]);
   const before = await buildAndLoad("before", ["--rev", UPGRADE_FROM]);
-  return { RHEA_IMAGE: image, RHEA_PREVIOUS_IMAGE: before, RHEA_PREVIOUS_CHART: chart };
+  return { ...current, RHEA_PREVIOUS_IMAGE: before.image, RHEA_PREVIOUS_CHART: chart };
 }
 
 /** @typedef {{ title: string, passed: number, failed: number, skipped: number, ms: number, notes: { what: string, value: string }[] }} Result */

@@ -15,6 +15,7 @@ export { sleep, timed, until } from "./wait.js";
 export { checksum, startLoad } from "./load.js";
 export type { Checksum, Load, LoadOptions, LoadResult } from "./load.js";
 export {
+  addNodes,
   hasNodeControl,
   healNode,
   killContainer,
@@ -22,6 +23,7 @@ export {
   nodeExec,
   nodeOf,
   partitionNode,
+  removeAddedNodes,
   startNode,
   stopNode,
 } from "./nodes.js";

@@ -24,6 +24,7 @@ export function needsNodes(context: Mocha.Context): void {
 export const HOST_ADDRESS = "10.90.0.1";
 
 const stopped = new Set<number>();
+const added: number[] = [];
 const cut = new Set<number>();
 /** All that had a fault, mended or not. */
 const touched = new Set<number>();
@@ -40,6 +41,23 @@ export function nodeOf(pod: Pod | undefined): number {
   const number = Number(/-(\d+)$/.exec(pod?.spec.nodeName ?? "")?.[1]);
   if (Number.isInteger(number)) return number;
   throw new Error(`pod ${pod?.metadata.name ?? "(absent)"} is on no node`);
+}
+
+/** Adds ready nodes that have the image under test, and returns their names. Undo it with {@link removeAddedNodes}. */
+export async function addNodes(count: number): Promise<readonly string[]> {
+  const archive = process.env["RHEA_IMAGE_ARCHIVE"];
+  if (archive === undefined) throw new Error("RHEA_IMAGE_ARCHIVE is not set: run this spec with npm run test:kube");
+  const { length } = await listObjects<Node>("Node", "");
+  const nodes = Array.from({ length: count }, (_, at) => length + 1 + at);
+  for (const node of nodes) {
+    added.push(node);
+    await cluster("node-add", String(node), archive);
+  }
+  return nodes.map((node) => `node-${node}`);
+}
+
+export async function removeAddedNodes(): Promise<void> {
+  for (const node of added.splice(0)) await cluster("node-remove", String(node));
 }
 
 /** Ends everything on a node at once, as a power loss does. */

@@ -22,6 +22,7 @@ export interface StoreStatus {
   readonly ready?: boolean;
   readonly leaders?: number;
   readonly regions?: number;
+  readonly node?: string;
   readonly pendingPeers?: number;
   readonly drainedRatio?: number | string;
 }

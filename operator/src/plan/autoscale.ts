@@ -44,7 +44,9 @@ export function decideScaling(context: Context): Scaling {
   }
   const peers = view.regions.reduce((sum, region) => sum + region.peers.length, 0);
   const regionsPerStore = Math.round((peers / Math.max(1, before)) * 10) / 10;
-  const reports = context.stores.filter(isMember).map(({ pd }) => pd?.pressure);
+  const reports = context.stores
+    .filter((store) => isMember(store) && !isUnstarted(store))
+    .map(({ pd }) => pd?.pressure);
   const pressure = evaluatePressure(reports, autoscale);
   const capacity = evaluateCapacity(context, view, autoscale, peers);
   const floor = Math.max(before - autoscale.maxStep, autoscale.minReplicas, desired.regionReplicas);
@@ -62,7 +64,12 @@ export function decideScaling(context: Context): Scaling {
     if (desired.mode !== "Reconcile") return { ...stay(message), wanted };
     return { wanted, state: { wanted, lastScaleMs: now }, regionsPerStore, message };
   };
-  const blocker = blockerOf(context, before);
+  // A store that cannot start, for example for lack of quota, must not hold up its own withdrawal.
+  const started = context.stores.filter((store) => !isUnstarted(store));
+  const isWithdrawal = fewer < before && started.length < context.stores.length;
+  const blocker = isWithdrawal
+    ? blockerOf({ ...context, stores: started }, started.length)
+    : blockerOf(context, before);
   if (blocker !== undefined) return stay(`${load}; on hold: ${blocker}`);
   const isCoolingDown = lastScaleMs !== undefined && now - lastScaleMs < autoscale.cooldownMs;
   const needed = Math.min(autoscale.maxReplicas, capacity.needed);
@@ -113,4 +120,8 @@ function blockerOf({ stores, view }: Context, wanted: number): string | undefine
   if (degraded > 0) return `${degraded} of ${view.regions.length} regions are degraded`;
   if (members !== wanted) return `${members} of ${wanted} stores exist`;
   return outdated > 0 ? `${outdated} stores need a restart for changed settings` : undefined;
+}
+
+function isUnstarted({ record }: { readonly record: MemberRecord }): boolean {
+  return !record.initialised && record.process.kind !== "running";
 }

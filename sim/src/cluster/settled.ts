@@ -44,6 +44,9 @@ export function differences(sim: ClusterSimulation): string[] {
   expect("observedGeneration", status?.observedGeneration, cluster?.metadata?.generation);
   expect("Ready", status?.conditions?.find(({ type }) => type === "Ready")?.status, "True");
   expect("blocked", JSON.stringify(status?.blocked ?? []), "[]");
+  // PD clears this mark well after the fault, and then moves leaders back.
+  for (const { name, message = "" } of status?.stores ?? [])
+    if (message.includes("slow")) found.push(`${name} is slow`);
   return found;
 }
 

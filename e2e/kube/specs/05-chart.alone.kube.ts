@@ -134,7 +134,7 @@ describe("chart", () => {
 
   it("installs a second operator for one namespace, tests, upgrades and removes it", async () => {
     const release = ["second", "--namespace", lane.namespace];
-    const values = [...ours, "--set", `crds.install=false,watchNamespaces={${lane.namespace}}`];
+    const values = [...ours, "--set", `crds.install=false,crds.keep=false,watchNamespaces={${lane.namespace}}`];
     const notes = await helm("install", ...release, CHART, ...values, "--wait", "--timeout", "120s");
     assert.match(notes, /kubectl wait/);
     await helm("test", ...release, "--timeout", "120s");

@@ -79,6 +79,8 @@ export interface Blocked {
   readonly nextTryMs?: number;
   /** The API server rejected a write, so the spec is not fully applied even if all processes serve. */
   readonly isRefusedWrite?: boolean;
+  /** That write failed for a cause that may pass by itself, such as a timeout or a server error. */
+  readonly isTransient?: true;
 }
 
 /** One concern's contribution to the plan. See {@link joinParts}. */

@@ -113,11 +113,12 @@ describe("autoscaling", () => {
 });
 
 describe("autoscaling by failure domain and disk usage", () => {
-  /** `domains` has a letter for each store. Any scale-in delay has passed. */
+  /** `domains` has a letter for each store, and a region has 1 GiB. Any scale-in delay has passed. */
   function placed(domains: string, regions: number, change: Partial<PdStore> = {}, label = "zone"): Observed {
     const seen = cluster(domains.length, regions, { lowSinceMs: 0 });
     const stores = domains.split("").map((domain, i) => pdStore(i, { labels: { [label]: domain }, ...change }));
-    return { ...seen, schedulableHosts: [], view: { ...seen.view!, stores } };
+    const sized = seen.view!.regions.map((each) => ({ ...each, sizeBytes: 2 ** 30 }));
+    return { ...seen, schedulableHosts: [], view: { ...seen.view!, stores, regions: sized } };
   }
   const decide = (seen: Observed, change = {}) => plan(seen, scaled({ maxReplicas: 12, ...change }), NOW);
   const using = (gib: number) => ({ usedBytes: gib * 2 ** 30 });
@@ -152,6 +153,11 @@ describe("autoscaling by failure domain and disk usage", () => {
     assert.match(decide(seen).actions[0]!.reason, /4 stores desired.*targetDiskPercent is exceeded/);
     for (const other of [decide(placed("abc", 5, using(7))), decide(seen, { targetDiskPercent: 0 }), decide(local)])
       assert.equal(other.autoscale?.wanted, 3);
+  });
+
+  it("adds no store for logs, and neither adds nor removes one for kept replicas", () => {
+    assert.equal(decide(placed("abc", 1, using(8))).autoscale?.wanted, 3);
+    assert.equal(decide(placed("abcd", 8, { ...using(8), keptBytes: 6 * 2 ** 30 })).autoscale?.wanted, 4);
   });
 
   it("removes a store only if the others have space for its data", () => {

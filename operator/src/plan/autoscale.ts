@@ -51,7 +51,9 @@ export function decideScaling(context: Context): Scaling {
   const capacity = evaluateCapacity(context, view, autoscale, peers);
   const floor = Math.max(before - autoscale.maxStep, autoscale.minReplicas, desired.regionReplicas);
   // A missing store is no surplus, so it must not start the scale-in delay.
-  const isComplete = context.stores.filter((store) => isMember(store) && store.pd !== undefined).length >= before;
+  const isComplete =
+    context.stores.filter((store) => isMember(store) && (store.pd !== undefined || isUnstarted(store))).length >=
+    before;
   const fewer = isComplete ? Math.max(floor, capacity.minStores, pressure.minStores) : before;
   const isHigh = pressure.isHigh && reports.length === before && before < autoscale.maxReplicas;
   const state = stateOf(fewer < before ? (lowBefore ?? now) : undefined, isHigh ? (highBefore ?? now) : undefined);

@@ -11,6 +11,8 @@ import { isMember, type Context } from "./store-health.js";
 
 /** Domains that differ by more stores than this show that the scheduler does not put new ones where they would help. */
 const MAX_SKEW = 2;
+/** Disk usage per byte of data, with versions that await compaction. More stores do not reduce the rest, such as logs. */
+const MAX_SPACE_AMPLIFICATION = 1.5;
 
 interface Demand {
   readonly name: string;
@@ -32,14 +34,17 @@ interface Capacity {
 export function evaluateCapacity(context: Context, view: PdView, autoscale: DesiredAutoscale, peers: number): Capacity {
   const { desired } = context;
   const stores = context.stores.filter(isMember).flatMap(({ pd }) => pd ?? []);
-  const demands = [
+  const demandsAt = (usedBytes: number) => [
     { name: "targetRegionsPerStore", total: peers, targetPerStore: autoscale.targetRegionsPerStore },
-    ...diskDemand(context, stores, autoscale),
+    ...diskDemand(context, view, usedBytes, autoscale),
   ];
+  const demands = demandsAt(sum(stores.map(({ usedBytes, keptBytes }) => Math.max(0, usedBytes - keptBytes))));
   const { label, sizes } = domainsOf(stores, view);
   const exceeded = demands.find((demand) => !fits(demand, sizes, 1, desired));
   if (exceeded === undefined) {
-    const suffices = (rest: readonly number[]) => demands.every((demand) => fits(demand, rest, LOW_RATIO, desired));
+    // `keptBytes` may overstate what will be freed, so it never justifies a scale-in.
+    const withKept = demandsAt(sum(stores.map(({ usedBytes }) => usedBytes)));
+    const suffices = (rest: readonly number[]) => withKept.every((demand) => fits(demand, rest, LOW_RATIO, desired));
     const isLowOnSpace = stores.some((store) => store.isLowOnSpace);
     return { needed: 0, minStores: isLowOnSpace ? Infinity : fewestStores(sizes, suffices) };
   }
@@ -57,14 +62,16 @@ export function evaluateCapacity(context: Context, view: PdView, autoscale: Desi
 
 function diskDemand(
   { desired, observed }: Context,
-  stores: readonly PdStore[],
+  { regions }: PdView,
+  usedBytes: number,
   { targetDiskPercent }: DesiredAutoscale,
 ): readonly Demand[] {
   // Local processes have no volumes, so the default size does not limit them.
   const bytes =
     observed.schedulableHosts === undefined ? desired.storageBytes : quantityBytes(desired.storeStorage.size);
   if (bytes === undefined || targetDiskPercent === 0) return [];
-  const total = sum(stores.map(({ usedBytes }) => usedBytes));
+  const dataBytes = sum(regions.map(({ sizeBytes, peers }) => sizeBytes * peers.length));
+  const total = Math.min(usedBytes, dataBytes * MAX_SPACE_AMPLIFICATION);
   return [{ name: "targetDiskPercent", total, targetPerStore: (bytes * targetDiskPercent) / 100 }];
 }
 

@@ -7,7 +7,6 @@ import {
   isMember,
   isServing,
   mustLeave,
-  neverRegistered,
   type Context,
   type ClassifiedStore,
 } from "./store-health.js";
@@ -97,7 +96,7 @@ function startNextDrain(context: Context, missing: number, draining: readonly Cl
   const { why, undo } = causeOfLeaving(record);
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
-    if (neverRegistered(next, context) || isEmpty(next, context)) return deleteUnregistered(next, why);
+    if (isEmpty(next, context)) return deleteUnregistered(next, why);
     return wait("it is drained once it has registered");
   }
   if (draining.some((store) => store.record.drainedByOperator)) return wait("it is drained after the current drain");

@@ -29,3 +29,4 @@ export { isStart } from "./priority.js";
 export { hasLeft } from "./store-health.js";
 export { FRESH_POLL_MS, START_GRACE_MS } from "./member-state.js";
 export { describeSlowStores } from "./slow-stores.js";
+export { mustChangeNode } from "./node-conflict.js";

@@ -42,6 +42,26 @@ describe("a member whose volume ties it to a node", () => {
     assert.match(blockedOf(seen), /uncordon or drain the node/);
   });
 
+  it("stalls a rollout only once the members that can restart have done so", () => {
+    const held = { ...CORDONED, process: OUTDATED };
+    const stalled = (process: ProcessState, pd = pdRecord(0)) => {
+      const stores = [record(0, held), record(1, { process }), record(2)];
+      const { status } = plan(observed({ stores, pds: [pd] }), wanted(), NOW);
+      return status.conditions.find(({ type }) => type === "Stalled")?.status;
+    };
+    assert.deepEqual([stalled(OUTDATED), stalled({ kind: "stopping", sinceMs: NOW })], ["False", "False"]);
+    assert.deepEqual([stalled(record(1).process), stalled(OUTDATED, pdRecord(0, held))], ["True", "True"]);
+  });
+
+  it("loses its pod on a cordoned node once it has been silent for deadAfterSeconds", () => {
+    const after = (heartbeatMsAgo: number) =>
+      observed({
+        stores: [record(0, { ...CORDONED, process: OUTDATED }), record(1), record(2)],
+        view: view({ stores: [pdStore(0, { state: "disconnected", heartbeatMsAgo }), pdStore(1), pdStore(2)] }),
+      });
+    assert.deepEqual([actionsOf(after(60_000)), actionsOf(after(300_000))], [[], ["restart demo-store-0"]]);
+  });
+
   it("stays if only the node's labels or taints have changed", () => {
     assert.deepEqual(actionsOf(observed({ stores: [record(0, EXCLUDED), record(1), record(2)] })), []);
   });

@@ -1,6 +1,7 @@
 /**
- * Rules for members whose volume ties them to nodes that would not accept their next pod. Such a member is never
- * restarted. It is replaced while it still runs if the spec excludes its node, and like a dead one after an eviction.
+ * Rules for members whose volume ties them to nodes that would not accept their next pod. Such a member is restarted
+ * only if it hangs. It is replaced while it still runs if the spec excludes its node, and like a dead one after an
+ * eviction.
  */
 import type { DesiredCluster } from "../api/resolve.js";
 import { EMPTY_PLAN, blocked, type PlanPart } from "./action.js";
@@ -35,11 +36,13 @@ export function lastingConflictOf(record: MemberRecord, deadAfterMs: number, now
  * Reports what a conflict holds up: the member's start or its restart.
  *
  * @param isReplaceable whether its data can be copied from other members
+ * @param isRolling whether the rollout still has other members to work on
  */
 export function reportConflict(
   record: MemberRecord,
   { deadAfterMs }: DesiredCluster,
   isReplaceable: boolean,
+  isRolling: boolean,
 ): PlanPart {
   const { name, nodeConflict, process } = record;
   if (nodeConflict === undefined) return EMPTY_PLAN;
@@ -48,7 +51,7 @@ export function reportConflict(
   if (nextTryMs === undefined) {
     const awaitsRestart = cause === "cordoned" && cannotReturn(record) && outdatedOf(process) !== undefined;
     return awaitsRestart
-      ? blocked(name, `it is not restarted, because ${why}: uncordon or drain the node`)
+      ? blocked(name, `it is not restarted, because ${why}: uncordon or drain the node`, { isWaiting: isRolling })
       : EMPTY_PLAN;
   }
   const remedy = cause === "cordoned" ? "uncordon the node" : "let it run there again";

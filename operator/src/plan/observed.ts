@@ -84,7 +84,7 @@ export interface MemberRecord {
   readonly host?: Host;
   /** Present if no node that can mount its volumes would accept its next pod. */
   readonly nodeConflict?: { readonly cause: "cordoned" | "excluded"; readonly why: string };
-  /** Its volume is local to one node, and another node would accept a replacement. */
+  /** Its volume is local to one node, or in a zone without an open node, and another node would accept a replacement. */
   readonly canLeaveNode?: true;
   /** Present while it has no pod because the API server refused that or a claim. */
   readonly refusal?: { readonly why: string; readonly sinceMs: number; readonly isQuota: boolean };
@@ -148,6 +148,8 @@ export interface PdStore {
   readonly drainBlocked: string;
   readonly diskLost: boolean;
   readonly usedBytes: number;
+  /** Estimated size of the removed replicas that it still keeps. */
+  readonly keptBytes: number;
   /** One of its volumes has less free space than `disk.reserveBytes`. */
   readonly isLowOnSpace?: true;
   /** What makes it slower than the other stores, such as "slow disk". */
@@ -178,6 +180,8 @@ export interface PdMember {
 export interface PdRegion {
   readonly regionId: number;
   readonly peers: readonly { readonly peerId: number; readonly storeId: number; readonly isVoter: boolean }[];
+  /** Estimated size of one replica, uncompressed. */
+  readonly sizeBytes: number;
   readonly downPeerIds: readonly number[];
   readonly reportedMsAgo: number;
   readonly hasQuorum: boolean;

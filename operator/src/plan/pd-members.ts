@@ -41,13 +41,12 @@ export function planPdMembers(context: Context): PlanPart {
   if (orphans !== EMPTY_PLAN) return orphans;
   const dead = pds.find(({ health }) => health.kind === "dead");
   if (dead !== undefined) return replaceMember(dead, context, view);
-  const members = pds.filter(({ health }) => health.kind !== "removed");
-  const terminating = members.find(({ record, member }) => member !== undefined && isVolumeTerminating(record));
+  const terminating = pds.find(({ record, member }) => member !== undefined && isVolumeTerminating(record));
   if (terminating !== undefined) return replaceServing(terminating, "its volume is being deleted", context, view);
   const moving = nextToChangeNode(context);
   if (moving !== undefined) return replaceServing(moving, moving.record.nodeConflict?.why ?? "", context, view);
-  if (members.length < desired.pdReplicas) return scaleOut(context, view, members);
-  return members.length > desired.pdReplicas ? scaleIn(context, view, members) : EMPTY_PLAN;
+  if (pds.length < desired.pdReplicas) return scaleOut(context, view, pds);
+  return pds.length > desired.pdReplicas ? scaleIn(context, view, pds) : EMPTY_PLAN;
 }
 
 /** Whether a member that has never served is trying to join the others. */

@@ -21,6 +21,11 @@ describe("a new store", () => {
     assert.deepEqual(actions({ kind: "stopping", sinceMs: 0 }), ["start demo-store-3"]);
   });
 
+  it("leaves its slot to a member that was evicted from a cordoned node", () => {
+    const evicted = record(0, { process: STOPPED, nodeConflict: { cause: "cordoned", why: "" } });
+    assert.deepEqual(actionsOf(withNewStore(REFUSED, {}, evicted), FOUR), ["start demo-store-0"]);
+  });
+
   it("gives up its pod if PD lacks quota or room", () => {
     const actions = (pd: object) => actionsOf(withNewStore({}, { pds: [pdRecord(0, pd)] }), FOUR);
     assert.deepEqual(actions(REFUSED), ["stop demo-store-3", "start demo-pd-0"]);

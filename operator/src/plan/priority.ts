@@ -57,13 +57,16 @@ function newMembers({ stores, pds }: Context): readonly MemberRecord[] {
 function deferralForData({ stores, pds, view, now }: Context, actions: readonly Action[]): Deferral | undefined {
   const withData = [...pds, ...stores]
     .filter(({ health }) => health.kind !== "removed" && !(health.kind === "dead" && health.isDiskLost))
+    .filter(({ record, health }) => record.nodeConflict === undefined || health.kind !== "dead")
     .map(({ record }) => record)
-    .filter((record) => record.initialised && record.directory === "present" && hostLossOf(record) === undefined)
-    .filter(({ nodeConflict }) => nodeConflict === undefined);
+    .filter((record) => record.initialised && record.directory === "present" && hostLossOf(record) === undefined);
   // An unschedulable pod may need more than any node has. New members yield to it only while they cannot join anyway.
-  const lacksRoom = ({ name, process, refusal }: MemberRecord) =>
+  const lacksRoom = ({ name, process, refusal, nodeConflict }: MemberRecord) =>
     process.kind === "pending"
-      ? process.cause === "unschedulable" && view === undefined && pds.some(({ record }) => record.name === name)
+      ? process.cause === "unschedulable" &&
+        nodeConflict === undefined &&
+        view === undefined &&
+        pds.some(({ record }) => record.name === name)
       : refusal?.isQuota === true;
   const isBetweenPods = ({ name, process, refusal }: MemberRecord) =>
     process.kind === "stopping"

@@ -10,7 +10,7 @@ import {
   hostLossOf,
   outdatedOf,
 } from "./member-state.js";
-import { cannotReturn, isKeptOffNode, reportConflict } from "./node-conflict.js";
+import { cannotReturn, isKeptOffNode, mustChangeNode, reportConflict } from "./node-conflict.js";
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 
@@ -29,12 +29,22 @@ export function planProcesses(context: Context): PlanPart {
 }
 
 function reportConflicts({ pds, stores, view, desired }: Context): PlanPart {
-  const report = (members: readonly (ClassifiedPd | ClassifiedStore)[], isReplaceable: boolean) =>
-    members
+  const report = (members: readonly (ClassifiedPd | ClassifiedStore)[], isReplaceable: boolean) => {
+    // Stores wait for PD's rollout, but not the reverse.
+    const isRolling = [...pds, ...members].some(isBeingUpdated);
+    return members
       .filter(({ health }) => health.kind !== "removed")
-      .map(({ record }) => reportConflict(record, desired, isReplaceable));
+      .map(({ record }) => reportConflict(record, desired, isReplaceable, isRolling));
+  };
   const haveQuorum = desired.regionReplicas > 1 && view?.regions.every(({ hasQuorum }) => hasQuorum) !== false;
   return joinParts(...report(pds, view !== undefined), ...report(stores, haveQuorum));
+}
+
+function isBeingUpdated({ record, health }: ClassifiedPd | ClassifiedStore): boolean {
+  const { process } = record;
+  if (cannotReturn(record)) return mustChangeNode(record);
+  if (process.kind === "pending") return process.cause === "starting";
+  return outdatedOf(process) !== undefined || process.kind === "stopping" || health.kind === "starting";
 }
 
 /**
@@ -170,7 +180,7 @@ function reportRunning(record: MemberRecord, now: number): PlanPart {
 /**
  * Restarts a running store that has long sent no heartbeat; sooner if its settings are outdated. Only one restarts at a
  * time, and never one that a quorum may depend on, because stores that are merely partitioned from PD still serve.
- * Stores on lost hosts are skipped, since no kubelet would act.
+ * Stores on lost hosts are skipped, since no kubelet would act. One that cannot return to its node is then replaced.
  */
 function restartUnresponsive(context: Context): PlanPart {
   const { stores, now, desired, view } = context;
@@ -185,11 +195,10 @@ function restartUnresponsive(context: Context): PlanPart {
     const { process } = record;
     if (process.kind !== "running" || health.kind !== "silent" || hostLossOf(record) !== undefined) return [];
     if (record.directory === "terminating") return []; // its volume would go with it
-    if (cannotReturn(record)) return [];
     if (pd?.isConnected === true) return []; // it has reconnected, and a heartbeat is due
     const heartbeatAgeMs = (pd?.heartbeatMsAgo ?? 0) + (context.view?.ageMs ?? 0);
     const noHeartbeatMs = Math.min(now - Math.max(process.sinceMs, record.host?.sinceMs ?? 0), heartbeatAgeMs);
-    const limitMs = outdatedOf(process) === undefined ? desired.deadAfterMs : START_GRACE_MS;
+    const limitMs = outdatedOf(process) === undefined || cannotReturn(record) ? desired.deadAfterMs : START_GRACE_MS;
     return noHeartbeatMs < limitMs ? [] : [{ store, noHeartbeatMs, why: health.why }];
   });
   const next = hung.sort((a, b) => b.noHeartbeatMs - a.noHeartbeatMs)[0];

@@ -1,14 +1,7 @@
 /** The part of the plan that moves replicas off dead stores, and deletes stores that are removed. */
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
-import {
-  isMember,
-  isServing,
-  isTransient,
-  neverRegistered,
-  type Context,
-  type ClassifiedStore,
-} from "./store-health.js";
+import { isMember, isServing, isTransient, isEmpty, type Context, type ClassifiedStore } from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
 import { hadEnded, hostLossOf, seconds } from "./member-state.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
@@ -207,7 +200,7 @@ function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView)
   const { record, pd, health } = store;
   if (health.kind !== "dead") return EMPTY_PLAN;
   if (pd === undefined) {
-    if (!neverRegistered(store, context)) return protectUnknownStore(store);
+    if (!isEmpty(store, context)) return protectUnknownStore(store);
     return deleteUnregistered(store, `dead: ${health.why}`);
   }
   // Wait for a view in which PD knows of the loss. Until then PD may add peers that this view does not show.
@@ -243,7 +236,7 @@ function deleteRemoved({ record, pd }: ClassifiedStore, view: PdView, now: numbe
   return deletion(record.name, "it has left the cluster", `store ${pd?.storeId ?? 0} is a tombstone in PD`);
 }
 
-/** The deletion of a store that {@link neverRegistered}. */
+/** The deletion of a store that {@link isEmpty}. */
 export function deleteUnregistered({ record }: ClassifiedStore, reason: string): PlanPart {
   const proof = "it has not run since PD was asked, and PD has never known it, so no region has a peer on it";
   return deletion(record.name, reason, proof);

@@ -1,13 +1,5 @@
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
-import {
-  isEmpty,
-  isTransient,
-  isMember,
-  isServing,
-  neverRegistered,
-  type Context,
-  type ClassifiedStore,
-} from "./store-health.js";
+import { isEmpty, isTransient, isMember, isServing, type Context, type ClassifiedStore } from "./store-health.js";
 import type { SpreadDecision } from "./spread.js";
 import { planDrains } from "./drains.js";
 import { START_GRACE_MS } from "./member-state.js";
@@ -43,16 +35,9 @@ export function planScale(
       observed.host === undefined && [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);
     return isNew && missing > 0 ? addStores(context, missing, "the cluster is new") : EMPTY_PLAN;
   }
-  // Finish deleting stores that have only a record left, or they would be started on a new volume during any wait
-  // below.
-  const recordOnly = members.filter(
-    (store) => store.record.process.kind === "stopped" && neverRegistered(store, context),
-  );
-  if (missing < 0 && recordOnly.length > 0)
-    return joinParts(...recordOnly.slice(0, -missing).map((one) => deleteUnregistered(one, goal)));
   // Withdrawing an empty store moves no data, so it waits for no drain or repair.
-  const spare = members.findLast((store) => isEmpty(store, context));
-  if (missing < 0 && spare !== undefined) return deleteUnregistered(spare, goal);
+  const spares = missing < 0 ? members.filter((store) => isEmpty(store, context)).slice(missing) : [];
+  if (spares.length > 0) return joinParts(...spares.map((spare) => deleteUnregistered(spare, goal)));
   const { cancelledCount, part: drains } = planDrains(context, view, missing);
   if (missing - cancelledCount > 0)
     return joinParts(drains, scaleOut(context, members, missing - cancelledCount, goal));

@@ -159,23 +159,11 @@ export function isUnused({ record, pd }: ClassifiedStore): boolean {
 }
 
 /**
- * Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod.
- */
-export function isEmpty(store: ClassifiedStore, { view, now }: Context): boolean {
-  return isUnused(store) && view?.isBootstrapped === true && hadEnded(store.record.process, view, now);
-}
-
-/**
  * Whether the store provably holds no data: its volume was created empty, a bootstrapped PD does not know it, and it
  * has not run since PD was polled.
  */
-export function neverRegistered({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
-  if (pd !== undefined || view?.isBootstrapped !== true || record.initialised || record.wasCreatedEmpty !== true)
-    return false;
-  const { process, directory } = record;
-  if (process.kind === "exited") return process.atMs <= now - view.ageMs;
-  if (process.kind === "stopped") return directory !== "present"; // nothing is left to delete but its record
-  return process.kind === "pending" && process.sinceMs <= now - view.ageMs;
+export function isEmpty(store: ClassifiedStore, { view, now }: Context): boolean {
+  return isUnused(store) && view?.isBootstrapped === true && hadEnded(store.record.process, view, now);
 }
 
 /**

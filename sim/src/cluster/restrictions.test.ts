@@ -48,6 +48,32 @@ describe("a full quota @slow", function () {
     await untilStalled(/no pod is restarted.*exceeded quota/);
     assert.deepEqual(uids(), before);
   });
+
+  it("lets a larger replacement in a new pool keep the spare quota that it took", async () => {
+    const { sim, setStores, until, untilStalled, names } = await onLocalVolumes(1);
+    sim.quota.limit("requests.cpu", 2);
+    addPool(sim, "new");
+    const store = sim.server.find(RESOURCES.pods, keyOf("demo-store-0"));
+    const cpu = store?.spec?.containers[0]?.resources?.requests?.["cpu"] ?? "";
+    const doubled = cpu.replace(/^\d+/, (amount) => String(2 * Number(amount)));
+    setStores({ nodeSelector: { pool: "new" }, resources: { requests: { cpu: doubled } } });
+    await until(() => sim.server.find(RESOURCES.persistentVolumeClaims, keyOf("data-demo-store-4")) !== undefined);
+    assert.ok(names().includes("demo-store-3"));
+    await untilStalled(/demo-store-4.*exceeded quota/);
+  });
+});
+
+describe("a sole PD member on a node-local volume @slow", function () {
+  this.timeout(120_000);
+
+  it("may be evicted while the cluster is paused", async () => {
+    const { sim, wait } = await onLocalVolumes(1);
+    const minAvailable = () => sim.server.find(RESOURCES.podDisruptionBudgets, keyOf("demo-pd"))?.spec?.minAvailable;
+    assert.equal(minAvailable(), 1);
+    sim.spec = { ...sim.spec, mode: "Paused" };
+    await wait(5_000);
+    assert.equal(minAvailable(), 0);
+  });
 });
 
 for (const pdReplicas of [1, 3] as const) {

@@ -111,6 +111,7 @@ export function pdStore(ordinal: number, change: Partial<PdStore> = {}): PdStore
     drainBlocked: "",
     diskLost: false,
     usedBytes: 0,
+    keptBytes: 0,
     evictLeadersMsLeft: 0,
     drainOrigin: change.state === "draining" ? "operator" : "",
     labels: {},
@@ -123,6 +124,7 @@ export function region(regionId: number, ordinals: readonly number[], change: Pa
   return {
     regionId,
     peers: ordinals.map((ordinal) => ({ peerId: regionId * 100 + ordinal, storeId: 10 + ordinal, isVoter: true })),
+    sizeBytes: 0,
     downPeerIds: [],
     reportedMsAgo: 2_000,
     hasQuorum: true,

@@ -30,6 +30,8 @@ export interface ClusterObjects {
    * meanwhile.
    */
   readonly pausedRollout?: Readonly<Partial<Record<Component, PodSettings | undefined>>>;
+  /** Only a quota pauses the rollout, so the settings are valid, and new members get them. */
+  readonly isPausedByQuota?: boolean;
   /** By name. */
   readonly pods: Readonly<Record<Component, ReadonlyMap<string, Pod>>>;
   readonly claims: Readonly<Record<Component, ReadonlyMap<string, PersistentVolumeClaim>>>;

@@ -99,11 +99,11 @@ async function start(
   if (!(await ensureClaims(context, component, name, record))) return;
   const { identity, desired } = objects;
   const image = imageForPods(objects);
-  const fallback = objects.pausedRollout?.[component];
+  const isInitialised = record?.initialised === true;
+  const fallback = objects.isPausedByQuota === true && !isInitialised ? undefined : objects.pausedRollout?.[component];
   const wanted = objects.podSettings[component];
   const podSettings = fallback === undefined ? wanted : withTemplateOf(wanted, fallback);
   const common = { cluster: identity, desired, name, image, podSettings };
-  const isInitialised = record?.initialised === true;
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);
   const { spec } = objects.object;

@@ -33,8 +33,8 @@ import { clusterStatus, storeStatus } from "./status.js";
 import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
-import { syncObjects, syncServices } from "./sync-objects.js";
-import { checkTemplates, pauseRollout } from "./template-check.js";
+import { releaseSolePd, syncObjects, syncServices } from "./sync-objects.js";
+import { checkTemplates, pauseRollout, reportTemplates } from "./template-check.js";
 import { readClocks } from "./times.js";
 import { Writer, abortsReconcile, isNamespaceTerminating } from "./writer.js";
 import { reportMixedImages } from "./cluster-image.js";
@@ -109,7 +109,7 @@ export async function reconcileCluster(
     if (isNamespaceTerminating(error)) return { requeueAfterMs: RESYNC_MS }; // the cluster is about to be deleted
     throw error;
   }
-  const refused = [...retained.refused, ...finalizer.refused, ...templates.map(({ blocked }) => blocked)];
+  const refused = [...retained.refused, ...finalizer.refused, ...reportTemplates(templates, observed)];
   await writeStatus(
     context,
     [...outcome.blocked, ...refused, ...gateway.blocked, ...reportMixedImages(objects)],
@@ -191,9 +191,11 @@ async function applyPlan(context: ReconcileContext): Promise<Outcome> {
   const { deps, reconcilerState, objects, observed, plan: planned } = context;
   const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
   const { state, blocked } = await syncCertificates(syncContext);
-  // The Plan and Paused modes write only the status from here on.
-  if (planned.mode !== "Reconcile")
-    return { failures: 0, blocked: [...planned.blocked, ...blocked], certificates: state };
+  if (planned.mode !== "Reconcile") {
+    const refused = await releaseSolePd(deps.caches, objects, planned, syncContext.writer);
+    // The Plan and Paused modes write only the status from here on.
+    return { failures: 0, blocked: [...planned.blocked, ...blocked, ...refused], certificates: state };
+  }
   const { unpersisted, others } = await syncOwnedObjects(syncContext);
   const pd = () => {
     reconcilerState.isViewOutdated = true;

@@ -122,12 +122,20 @@ function memberRecord(sources: RecordSources, component: Component, name: string
   const claims = claimsOf(objects, component, name);
   const host = hostOf(pod, claims, sources);
   const image = rheaContainer(pod)?.image;
+  const constraints = volumeConstraints(
+    claims,
+    component === "pd" ? objects.desired.pdPod : objects.desired.storePod,
+    caches,
+    pod,
+  );
+  const isReplaced =
+    constraints.nodeConflict?.cause === "excluded" && rheaContainerStatus(pod)?.state?.running !== undefined;
   const process = processState({
     pod,
     clusterUid: objects.identity.uid,
     claims,
     storageClasses: [...caches.storageclasses.store.values()],
-    outdated: objects.pausedRollout === undefined ? outdated(objects, component, pod) : undefined,
+    outdated: isPaused(objects, component, isReplaced) ? undefined : outdated(objects, component, pod),
     times,
     runs,
   });
@@ -138,9 +146,20 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     process,
     directory: directoryOf(claims, volumesOf(objects, component, name).length, process),
     ...(host === undefined ? {} : { host }),
-    ...volumeConstraints(claims, component === "pd" ? objects.desired.pdPod : objects.desired.storePod, caches),
+    ...constraints,
     ...(image === undefined ? {} : { image, version: tagOf(image) }),
   };
+}
+
+/** A quota pauses only restarts. Otherwise a replacement would cancel itself by taking the spare quota. */
+function isPaused(
+  { pausedRollout, isPausedByQuota }: ClusterObjects,
+  component: Component,
+  isReplaced: boolean,
+): boolean {
+  if (pausedRollout === undefined) return false;
+  const awaitsPd = component === "store" && "pd" in pausedRollout;
+  return isPausedByQuota !== true || !isReplaced || awaitsPd;
 }
 
 function outdated(objects: ClusterObjects, component: Component, pod: Pod | undefined): string | undefined {

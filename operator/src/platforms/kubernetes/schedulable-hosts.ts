@@ -53,7 +53,11 @@ export function admits({ nodeSelector = {}, tolerations = [], affinity }: PodSpe
 }
 
 /** The scheduling constraints of the next pod, including those of its template. */
-export function schedulingOf({ nodeSelector, tolerations, template = {} }: DesiredPod): PodSpec {
+export function schedulingOf({
+  nodeSelector,
+  tolerations,
+  template = {},
+}: Pick<DesiredPod, "nodeSelector" | "tolerations" | "template">): PodSpec {
   const spec = { containers: [], nodeSelector: { ...nodeSelector }, tolerations: [...tolerations] };
   try {
     return mergeTemplate({ spec }, template, "podTemplate").spec;

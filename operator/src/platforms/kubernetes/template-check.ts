@@ -1,7 +1,7 @@
 /** Tries changed pod settings in a dry run, so that no pod is deleted for a successor that would be rejected. */
 import { RheaError } from "@rhea/common";
 import { RESOURCES, rheaContainer, type Pod } from "../../kube/index.js";
-import type { Blocked } from "../../plan/index.js";
+import { mustChangeNode, type Blocked, type Observed } from "../../plan/index.js";
 import {
   POD_SETTINGS_ANNOTATION,
   buildPdPod,
@@ -17,7 +17,7 @@ import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import { hasLogVolume } from "./member-volumes.js";
 import { fitsQuotaWithout } from "./quota.js";
-import { isRejection } from "./refusals.js";
+import { failedWrite, isQuotaRefusal, isRejection } from "./refusals.js";
 import { imageForPods } from "./cluster-image.js";
 
 const TIMEOUT_MS = 5_000;
@@ -43,7 +43,13 @@ export function pauseRollout(objects: ClusterObjects, templates: readonly Blocke
   return {
     ...objects,
     pausedRollout: Object.fromEntries(templates.map(({ component, fallback }) => [component, fallback])),
+    isPausedByQuota: templates.every(({ blocked }) => isQuotaRefusal(blocked.reason)),
   };
+}
+
+/** Reports nothing while members change nodes: a replacement takes the spare quota, or reports its own refusal. */
+export function reportTemplates(templates: readonly BlockedTemplate[], { pds, stores }: Observed): readonly Blocked[] {
+  return [...pds, ...stores].some(mustChangeNode) ? [] : templates.map(({ blocked }) => blocked);
 }
 
 async function check(deps: Dependencies, objects: ClusterObjects, component: Component): Promise<BlockedTemplate[]> {
@@ -70,7 +76,7 @@ async function check(deps: Dependencies, objects: ClusterObjects, component: Com
     if (!isTemplateChanged && !isRejection({ code })) return [];
     const subject = isTemplateChanged ? "the changed podTemplate or userIds" : "its successor";
     const reason = `no pod is restarted until ${subject} passes a dry run: ${message}`;
-    const blocked: Blocked = { object: component === "pd" ? "pd" : "stores", reason, isRefusedWrite: true };
+    const blocked = failedWrite(component === "pd" ? "pd" : "stores", reason, code);
     return [{ component, blocked, fallback: isRejection({ code }) ? ready?.podSettings : undefined }];
   }
 }

@@ -7,6 +7,7 @@ import { keyOf, type CallOptions, type KubeObject, type Resource } from "../../k
 import type { Blocked } from "../../plan/index.js";
 import { isForeign, isForeignClaim } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
+import { failedWrite } from "./refusals.js";
 
 /**
  * The result of a deletion. `terminating`: it waits for a grace period or finalizers. `changed`: a precondition failed,
@@ -176,7 +177,7 @@ export async function attempt(object: string, write: () => Promise<unknown>): Pr
   } catch (thrown) {
     const { code, message } = RheaError.from(thrown);
     if (abortsReconcile(thrown) || code === "INTERNAL") throw thrown;
-    return [{ object, reason: `${code}: ${message}`, isRefusedWrite: true }];
+    return [failedWrite(object, `${code}: ${message}`, code)];
   }
 }
 

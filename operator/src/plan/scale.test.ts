@@ -226,12 +226,15 @@ describe("plan of scaling", () => {
     }
   });
 
-  it("starts no store again that is half deleted and not wanted, while another goes first or a dead one is waited for", () => {
+  it("starts no store again that is half deleted and not wanted, while another is withdrawn or a dead one is waited for", () => {
     const bare = record(5, { initialised: false, process: { kind: "stopped" }, directory: "missing" });
     const process = { kind: "pending", sinceMs: NOW - 9_000, cause: "unschedulable", why: "no node" } as const;
     const pending = record(4, { initialised: false, process });
     const [three, dead] = [[record(0), record(1), record(2)], record(3, { directory: "missing", process: KILLED })];
-    assert.deepEqual(actionsOf(observed({ stores: [...three, pending, bare] })), ["delete the data of demo-store-5"]);
+    assert.deepEqual(actionsOf(observed({ stores: [...three, pending, bare] })), [
+      "delete the data of demo-store-4",
+      "delete the data of demo-store-5",
+    ]);
     const actions = actionsOf(observed({ stores: [...three, dead, bare], view: view({ stores: pdFour }) }));
     assert.deepEqual(
       actions.filter((action) => action.includes("store-5")),

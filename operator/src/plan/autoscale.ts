@@ -2,7 +2,7 @@
 import type { DesiredAutoscale } from "../api/resolve.js";
 import { defined } from "../defined.js";
 import { evaluateCapacity } from "./capacity.js";
-import { isMember, type Context } from "./store-health.js";
+import { isMember, type ClassifiedStore, type Context } from "./store-health.js";
 import { outdatedOf } from "./member-state.js";
 import type { AutoscaleState, MemberRecord, Observed } from "./observed.js";
 import { LOW_RATIO, evaluatePressure } from "./pressure.js";
@@ -51,9 +51,7 @@ export function decideScaling(context: Context): Scaling {
   const capacity = evaluateCapacity(context, view, autoscale, peers);
   const floor = Math.max(before - autoscale.maxStep, autoscale.minReplicas, desired.regionReplicas);
   // A missing store is no surplus, so it must not start the scale-in delay.
-  const isComplete =
-    context.stores.filter((store) => isMember(store) && (store.pd !== undefined || isUnstarted(store))).length >=
-    before;
+  const isComplete = context.stores.filter((store) => isMember(store) && !isRegistering(store)).length >= before;
   const fewer = isComplete ? Math.max(floor, capacity.minStores, pressure.minStores) : before;
   const isHigh = pressure.isHigh && reports.length === before && before < autoscale.maxReplicas;
   const state = stateOf(fewer < before ? (lowBefore ?? now) : undefined, isHigh ? (highBefore ?? now) : undefined);
@@ -122,6 +120,10 @@ function blockerOf({ stores, view }: Context, wanted: number): string | undefine
   if (degraded > 0) return `${degraded} of ${view.regions.length} regions are degraded`;
   if (members !== wanted) return `${members} of ${wanted} stores exist`;
   return outdated > 0 ? `${outdated} stores need a restart for changed settings` : undefined;
+}
+
+function isRegistering(store: ClassifiedStore): boolean {
+  return store.pd === undefined && !isUnstarted(store);
 }
 
 function isUnstarted({ record }: { readonly record: MemberRecord }): boolean {

@@ -11,7 +11,7 @@ import { isMember, type Context } from "./store-health.js";
 
 /** Domains that differ by more stores than this show that the scheduler does not put new ones where they would help. */
 const MAX_SKEW = 2;
-/** Disk usage per byte of data, with versions that await compaction. More stores do not reduce the rest, such as logs. */
+/** Disk usage per byte of data, with uncompacted versions. More stores do not reduce the rest, such as logs. */
 const MAX_SPACE_AMPLIFICATION = 1.5;
 
 interface Demand {

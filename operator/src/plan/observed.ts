@@ -84,7 +84,7 @@ export interface MemberRecord {
   readonly host?: Host;
   /** Present if no node that can mount its volumes would accept its next pod. */
   readonly nodeConflict?: { readonly cause: "cordoned" | "excluded"; readonly why: string };
-  /** Its volume is local to one node, or in a zone without an open node, and another node would accept a replacement. */
+  /** Its volume is local to one node, or in a cordoned zone, and another node would accept a replacement. */
   readonly canLeaveNode?: true;
   /** Present while it has no pod because the API server refused that or a claim. */
   readonly refusal?: { readonly why: string; readonly sinceMs: number; readonly isQuota: boolean };

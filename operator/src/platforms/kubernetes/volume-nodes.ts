@@ -43,7 +43,7 @@ export function volumeConstraints(
   };
 }
 
-/** The tolerations that a pod has beyond its settings. Namespace defaults and webhooks give them to its successor too. */
+/** A pod's tolerations beyond its settings. Namespace defaults and webhooks give them to its successor too. */
 function admittedTolerations(pod: Pod | undefined): NonNullable<NonNullable<Pod["spec"]>["tolerations"]> {
   const live = pod?.spec?.tolerations ?? [];
   const { tolerations = "", podTemplate = "" } =

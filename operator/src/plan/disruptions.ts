@@ -14,8 +14,8 @@ export interface Disruptions {
  * sole store or member. Unresponsive pods that are still Ready raise the minimum, because Kubernetes takes about 40 s
  * to notice a dead node. A sole PD member that could not return is not evicted if it can be replaced first.
  */
-export function computeDisruptions(context: Context): Disruptions {
-  return { storesMinAvailable: storesMinAvailable(context), pdMinAvailable: pdMinAvailable(context) };
+export function computeDisruptions({ view, stores, pds }: Context): Disruptions {
+  return { storesMinAvailable: storesMinAvailable({ view, stores }), pdMinAvailable: pdMinAvailable({ view, pds }) };
 }
 
 /** A budget counts ready pods, sidecars included. */
@@ -23,9 +23,8 @@ function countsAsHealthy(member: { readonly record: MemberRecord }): boolean {
   return passesReadiness(member) && !isPodUnready(member.record.process);
 }
 
-function pdMinAvailable({ view, pds, desired }: Context): number {
-  const forSoleVoter =
-    desired.mode === "Reconcile" && pds.some(({ record }) => record.canLeaveNode === true) ? pds.length : 0;
+function pdMinAvailable({ view, pds }: Pick<Context, "view" | "pds">): number {
+  const forSoleVoter = pds.some(({ record }) => record.canLeaveNode === true) ? pds.length : 0;
   if (view === undefined) return pds.length <= 1 ? forSoleVoter : pds.length;
   const voters = view.members.filter(({ isVoter }) => isVoter).length;
   const readyButUnresponsive = pds.filter(

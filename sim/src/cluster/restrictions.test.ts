@@ -63,19 +63,6 @@ describe("a full quota @slow", function () {
   });
 });
 
-describe("a sole PD member on a node-local volume @slow", function () {
-  this.timeout(120_000);
-
-  it("may be evicted while the cluster is paused", async () => {
-    const { sim, wait } = await onLocalVolumes(1);
-    const minAvailable = () => sim.server.find(RESOURCES.podDisruptionBudgets, keyOf("demo-pd"))?.spec?.minAvailable;
-    assert.equal(minAvailable(), 1);
-    sim.spec = { ...sim.spec, mode: "Paused" };
-    await wait(5_000);
-    assert.equal(minAvailable(), 0);
-  });
-});
-
 for (const pdReplicas of [1, 3] as const) {
   describe(`node-local volumes and ${pdReplicas} PD members ${pdReplicas === 1 ? "@slow" : "@long"}`, function () {
     this.timeout(120_000);

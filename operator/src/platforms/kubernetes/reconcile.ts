@@ -33,7 +33,7 @@ import { clusterStatus, storeStatus } from "./status.js";
 import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
-import { releaseSolePd, syncObjects, syncServices } from "./sync-objects.js";
+import { syncObjects, syncServices } from "./sync-objects.js";
 import { checkTemplates, pauseRollout, reportTemplates } from "./template-check.js";
 import { readClocks } from "./times.js";
 import { Writer, abortsReconcile, isNamespaceTerminating } from "./writer.js";
@@ -191,11 +191,9 @@ async function applyPlan(context: ReconcileContext): Promise<Outcome> {
   const { deps, reconcilerState, objects, observed, plan: planned } = context;
   const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
   const { state, blocked } = await syncCertificates(syncContext);
-  if (planned.mode !== "Reconcile") {
-    const refused = await releaseSolePd(deps.caches, objects, planned, syncContext.writer);
-    // The Plan and Paused modes write only the status from here on.
-    return { failures: 0, blocked: [...planned.blocked, ...blocked, ...refused], certificates: state };
-  }
+  // The Plan and Paused modes write only the status from here on.
+  if (planned.mode !== "Reconcile")
+    return { failures: 0, blocked: [...planned.blocked, ...blocked], certificates: state };
   const { unpersisted, others } = await syncOwnedObjects(syncContext);
   const pd = () => {
     reconcilerState.isViewOutdated = true;

@@ -61,18 +61,6 @@ export async function syncObjects(
   ];
 }
 
-/** Lifts the budget of a sole PD member in the Plan and Paused modes, where a drain would wait in vain for its move. */
-export async function releaseSolePd(
-  { poddisruptionbudgets: { store } }: Pick<Caches, "poddisruptionbudgets">,
-  { identity }: ClusterObjects,
-  { disruptions }: Pick<Plan, "disruptions">,
-  writer: Writer,
-): Promise<readonly Blocked[]> {
-  const budget = buildDisruptionBudget(identity, "pd", 0);
-  if (disruptions.pdMinAvailable > 0 || !store.has(objectKey(budget))) return [];
-  return ensureAll(store, RESOURCES.podDisruptionBudgets, [budget], writer);
-}
-
 /** Applies or deletes an object of a cached kind. Returns the rejected write, if any. */
 export async function ensureOrDelete<T extends KubeObject>(
   isWanted: boolean,

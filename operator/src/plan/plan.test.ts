@@ -8,6 +8,7 @@ import {
   actionsOf,
   blockedOf,
   observed,
+  operation,
   pdRecord,
   pdStore,
   record,
@@ -305,6 +306,20 @@ describe("plan of the configuration", () => {
 });
 
 describe("status of a plan", () => {
+  it("stays Ready while PD balances a healthy region", () => {
+    const readyWith = (origin: string, downPeerIds: number[]) => {
+      const { peers } = region(5, [0, 1, 2]);
+      const moving = { peers: [...peers, { peerId: 9, storeId: 13, isVoter: false }], isFullyReplicated: false };
+      const regions = [region(5, [], { ...moving, downPeerIds })];
+      const operations = [operation({ kind: "balance-region", origin })];
+      return conditionOf(observed({ view: view({ regions, operations }) }), "Ready").startsWith("True");
+    };
+    assert.deepEqual(
+      [readyWith("scheduler", []), readyWith("scheduler", [501]), readyWith("checker", [])],
+      [true, false, false],
+    );
+  });
+
   it("counts stores and regions", () => {
     const seen = observed({
       stores: [record(0), record(1), record(2, { process: KILLED })],

@@ -16,6 +16,17 @@ export function spareLearners({ peers, wantedLearners }: PdRegion): number {
   return peers.filter(({ isVoter }) => !isVoter).length - wantedLearners;
 }
 
+/** For the status only. A region that PD is balancing has one peer too many, which is routine and can last long. */
+export function isUnderReplicated(region: PdRegion, { operations }: PdView, replicas: number): boolean {
+  if (spareLearners(region) < 0) return true;
+  if (region.isFullyReplicated) return false;
+  const isBalancing = operations.some(
+    ({ regionId, origin, isRunning }) => isRunning && origin === "scheduler" && regionId === region.regionId,
+  );
+  const voters = region.peers.filter(({ isVoter }) => isVoter).length;
+  return !isBalancing || voters < replicas || region.downPeerIds.length > 0;
+}
+
 /** Checks a region's quorum, counting the peer on `without` as down. */
 export function quorumOf(
   { stores }: Context,

@@ -8,7 +8,7 @@ import { describeDiskFull } from "./disk-space.js";
 import { isMember, type Context, type ClassifiedStore } from "./store-health.js";
 import { pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { earlierOomKill, outdatedOf, passesReadiness } from "./member-state.js";
-import { spareLearners } from "./region-quorum.js";
+import { isUnderReplicated } from "./region-quorum.js";
 import { describeSlowStores } from "./slow-stores.js";
 
 /**
@@ -44,7 +44,7 @@ export function makeStatus(
   const { desired, view, stores, pds } = context;
   const regions = view && {
     total: view.regions.length,
-    underReplicated: view.regions.filter((region) => !region.isFullyReplicated || spareLearners(region) < 0).length,
+    underReplicated: view.regions.filter((region) => isUnderReplicated(region, view, desired.regionReplicas)).length,
     noQuorum: view.regions.filter(({ hasQuorum }) => !hasQuorum).length,
   };
   const leader = view?.members.find(({ isLeader }) => isLeader)?.name;

@@ -18,7 +18,11 @@ const MIN_ROUNDS = 10;
 const MAX_PAUSE_MS = 40;
 
 /** `reshape` is repeated for as long as the program's workers run, and they run until it has finished. */
-async function runProgram({ run }: Program, kv: RheaClient, reshape?: () => Promise<void>): Promise<void> {
+async function runProgram(
+  { run, maxReshapes = Infinity }: Program,
+  kv: RheaClient,
+  reshape?: () => Promise<void>,
+): Promise<void> {
   const random = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1));
   const repeat = async (...steps: Step[]): Promise<void> => {
     const state = { unfinished: steps.length, isReshaping: true, errors: [] as unknown[] };
@@ -30,7 +34,8 @@ async function runProgram({ run }: Program, kv: RheaClient, reshape?: () => Prom
       }
     };
     const keepReshaping = async (): Promise<void> => {
-      if (reshape !== undefined) while (state.errors.length === 0 && state.unfinished > 0) await reshape();
+      for (let count = 0; reshape && count < maxReshapes && state.errors.length === 0 && state.unfinished > 0; count++)
+        await reshape();
       state.isReshaping = false;
     };
     const tasks = [...steps.map(work), keepReshaping()];

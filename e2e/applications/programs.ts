@@ -17,6 +17,8 @@ export interface Scene {
 }
 
 export interface Program {
+  /** How often its regions may be split and merged again. By default there is no limit. */
+  readonly maxReshapes?: number;
   readonly title: string;
   /** Keys that separate what its transactions change together. */
   readonly boundaries: readonly string[];
@@ -193,5 +195,11 @@ export const APPLICATIONS: readonly Program[] = [
   { title: "a bank keeps its total and books each transfer once", boundaries: ["bank/2", "bank/4"], run: bank },
   { title: "a catalog always agrees with its index", boundaries: ["catalog/color/h", "catalog/item/"], run: catalog },
   { title: "a queue delivers each job once, in order", boundaries: ["queue/job/000005", "queue/tail"], run: queue },
-  { title: "a cache shows whole generations, in order", boundaries: ["settings/b", "settings/d"], run: settings },
+  {
+    title: "a cache shows whole generations, in order",
+    boundaries: ["settings/b", "settings/d"],
+    // It replays from its first position, and a region keeps the history of only so many merges.
+    maxReshapes: 8,
+    run: settings,
+  },
 ];

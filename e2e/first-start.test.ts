@@ -28,7 +28,7 @@ describe("a member with TLS that has not heard of a level with roles", () => {
           net: grpcNet({ tls }),
           logger: silentLogger,
           hadData,
-          featureLevel: () => 1,
+          hasRolesLevel: () => false,
           addTo: (server) => server.unary(PdMethods.AllocId, () => Promise.resolve({})),
         },
       );

@@ -9,8 +9,6 @@ import type { Net, RpcServer } from "./net.js";
 
 /** The peer port's default offset from the client port. Not 1, because users put the next store there. */
 export const RAFT_PORT_OFFSET = 1_000;
-/** From this feature level on, all processes authenticate with a role and use the peer port. */
-const ROLES_LEVEL = 3;
 
 /** The configuration keys that stores and PD share. */
 export const MEMBER_CONFIG = {
@@ -86,8 +84,8 @@ export interface MemberPorts {
 export interface MemberServices {
   readonly net: Net;
   readonly logger: Logger;
-  /** The cluster's active feature level. */
-  featureLevel(): number;
+  /** Whether the cluster has reached `ROLES_LEVEL`, from which all processes have a role and use the peer port. */
+  readonly hasRolesLevel: () => boolean;
   /** False at the process's first start. */
   readonly hadData: boolean;
   /**
@@ -107,7 +105,7 @@ export interface MemberServices {
 
 /** Listens. Throws UNAVAILABLE where an address is taken. */
 export async function openMemberPorts(config: PortsConfig, services: MemberServices): Promise<MemberPorts> {
-  const hasRolesLevel = () => services.featureLevel() >= ROLES_LEVEL;
+  const { hasRolesLevel } = services;
   // An upgrade reissues certificates first, so a new process can require roles before it learns the feature level.
   const startsWithRoles = !services.hadData && config["tls.certFile"] !== undefined;
   const hasKey = config.clusterKeyFile !== undefined && config["tls.certFile"] === undefined;

@@ -4,7 +4,7 @@
  */
 import type { ConnectOptions } from "@rhea/client";
 import { RheaError, crc32, tlsFiles, type TlsFiles } from "@rhea/common";
-import { STORE_CONFIG, type FakePd, type InitialRegion } from "@rhea/store";
+import { EMBEDDED_LEVEL, STORE_CONFIG, type FakePd, type InitialRegion } from "@rhea/store";
 import type { Settings } from "./options.js";
 
 /** The address of a node without a port. No connection is ever made to it. */
@@ -14,11 +14,6 @@ const MAX_SPLIT_KEYS = 99;
 const MAX_KEY_BYTES = 4_096;
 /** RheaKV's time for one attempt. */
 const ATTEMPT_MS = 5_000;
-/**
- * Every embedded release supports this feature level, so it is active from the first start, without asking the other
- * nodes.
- */
-const FIRST_FEATURE_LEVEL = 4;
 const ADDRESS = /^(?:[a-z0-9._-]+|\[[0-9a-f:.]+\]):(\d{1,5})$/;
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 
@@ -87,7 +82,7 @@ export function planNode(settings: Settings): NodePlan {
       "changelog.maxBytes": settings["changelog.maxBytes"] ?? STORE_CONFIG["changelog.maxBytes"].default,
     },
     layout,
-    fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: FIRST_FEATURE_LEVEL },
+    fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: EMBEDDED_LEVEL },
     security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),
     client: { clusterId, ...readsOf(settings), ...timeoutOf(settings) },
   };

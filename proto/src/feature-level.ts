@@ -18,6 +18,10 @@ export const SMALL_RESULTS_LEVEL = 2;
 export const SESSION_EXPIRY_LEVEL = 3;
 /** From this level on the bytes that one entry reads and returns are bounded. */
 export const BOUNDED_READS_LEVEL = 3;
+/** From this level on all processes authenticate with a role and use the peer port. */
+export const ROLES_LEVEL = 3;
+/** Every embedded release supports this level, so it is active from the first start, without asking the other nodes. */
+export const EMBEDDED_LEVEL = 4;
 /** From this level on a write may have a TTL. */
 export const TTL_LEVEL = 4;
 /** From this level on keys can be locked with a lease. */

@@ -1,27 +1,30 @@
 /** Decodes a command in a raft log entry the way the feature level that accepted it did. */
 import { Command } from "../gen/rhea.js";
+import { LOCKS_LEVEL, PROCEDURES_LEVEL, TRANSACTIONS_LEVEL, VERSIONS_LEVEL } from "./feature-level.js";
 import { Reader } from "./wire.js";
 
-/** The highest field numbers that a feature level knows: of a command, and of any message in one. */
-const LEVEL_3_FIELDS = { command: 16, inner: 3 };
-const LEVEL_4_FIELDS = { command: 17, inner: 5 };
-const LEVEL_7_FIELDS = { command: 18, inner: 5 };
-const LEVEL_8_FIELDS = { command: 20, inner: 6 };
-/** `Command.txn`, which has more fields at level 8 than the other messages. */
+/** The highest field numbers that are known below a feature level: of a command, and of any message in one. */
+const KNOWN_FIELDS = [
+  { below: LOCKS_LEVEL, command: 16, inner: 3 },
+  { below: PROCEDURES_LEVEL, command: 17, inner: 5 },
+  { below: TRANSACTIONS_LEVEL, command: 18, inner: 5 },
+  { below: VERSIONS_LEVEL, command: 20, inner: 6 },
+] as const;
+type KnownFields = (typeof KNOWN_FIELDS)[number];
+/** `Command.txn`, which has more fields at `TRANSACTIONS_LEVEL` than the other messages. */
 const TXN_STEP = { field: 20, inner: 8 };
 /** A field number that protobuf reserves, so every decoder skips it. */
 const UNUSED_FIELD = 19_000;
 
 /** Skips the fields that an earlier level skipped. */
 class EarlierReader extends Reader {
-  readonly #known: typeof LEVEL_3_FIELDS;
+  readonly #known: KnownFields;
   #depth = 0;
   #isInStep = false;
 
-  constructor(bytes: Uint8Array, featureLevel: number) {
+  constructor(bytes: Uint8Array, known: KnownFields) {
     super(bytes);
-    if (featureLevel > 7) this.#known = LEVEL_8_FIELDS;
-    else this.#known = featureLevel > 4 ? LEVEL_7_FIELDS : featureLevel > 3 ? LEVEL_4_FIELDS : LEVEL_3_FIELDS;
+    this.#known = known;
   }
 
   override enter(): number {
@@ -50,5 +53,6 @@ class EarlierReader extends Reader {
  * fields. `featureLevel`: of the entry. Throws for malformed bytes.
  */
 export function decodeLoggedCommand(bytes: Uint8Array, featureLevel: number): Command {
-  return Command.decode(featureLevel > 8 ? bytes : (new EarlierReader(bytes, featureLevel) as unknown as Uint8Array));
+  const known = KNOWN_FIELDS.find(({ below }) => featureLevel < below);
+  return Command.decode(known === undefined ? bytes : (new EarlierReader(bytes, known) as unknown as Uint8Array));
 }

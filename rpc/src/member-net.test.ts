@@ -38,7 +38,7 @@ describe("a member without TLS", () => {
       net: netOf(key("ours")),
       logger: silentLogger,
       hadData: false,
-      featureLevel: () => level,
+      hasRolesLevel: () => level >= 3,
       addTo: (server) => server.unary(Vote, (_, { caller }) => Promise.resolve(caller?.role ?? "anybody")),
     });
     return ports.advertised;
@@ -90,7 +90,7 @@ describe("a member without TLS", () => {
       net: netOf(key("ours")),
       logger: silentLogger,
       hadData: false,
-      featureLevel: () => level,
+      hasRolesLevel: () => level >= 3,
       addTo: (server) =>
         server.stream(Talk, (stream) =>
           stream.listen({ onMessage: (text) => void stream.send(text), onClose: () => undefined }),

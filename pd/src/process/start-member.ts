@@ -12,6 +12,7 @@ import {
   type MemberPorts,
   type PortsConfig,
 } from "@rhea/common";
+import { ROLES_LEVEL } from "@rhea/proto";
 import { watchIdentity } from "@rhea/raft";
 import type { KvEngine, StoreEnvironment } from "@rhea/store";
 import type { ClusterSettings } from "../cluster/index.js";
@@ -260,7 +261,7 @@ async function serve(
     ...env,
     hadData: identity.isReady,
     guests: await new Records(metadata).guestAuthorities(),
-    featureLevel: () => metadata.featureLevel,
+    hasRolesLevel: () => metadata.featureLevel >= ROLES_LEVEL,
     addTo: (server) => {
       member.serve(server);
       metadata.addServices(server);

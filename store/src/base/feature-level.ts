@@ -3,7 +3,7 @@
  * cluster version.
  */
 import { RheaError } from "@rhea/common";
-import { FEATURE_LEVEL } from "@rhea/proto";
+import { BASE_LEVEL, FEATURE_LEVEL } from "@rhea/proto";
 import { FEATURE_LEVEL_KEY } from "../format/keys.js";
 import { withChecksum, verifyChecksum } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
@@ -14,7 +14,7 @@ import type { Overlay } from "../overlay/overlay.js";
  */
 export function readFeatureLevel(kv: KvEngine): number {
   const record = kv.get(FEATURE_LEVEL_KEY);
-  const level = record === undefined ? 1 : verifyChecksum(record, "feature level").readUInt32LE(0);
+  const level = record === undefined ? BASE_LEVEL : verifyChecksum(record, "feature level").readUInt32LE(0);
   if (level <= FEATURE_LEVEL) return level;
   throw new RheaError(
     "VERSION_UNSUPPORTED",

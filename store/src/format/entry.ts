@@ -1,6 +1,6 @@
 /** The payload of a raft entry: a format version byte, then an EntryPayload. */
 import { RheaError, asBuffer } from "@rhea/common";
-import { EntryPayload, FEATURE_LEVEL, toBytes, type EntryPayloadInit } from "@rhea/proto";
+import { BASE_LEVEL, EntryPayload, FEATURE_LEVEL, toBytes, type EntryPayloadInit } from "@rhea/proto";
 
 /** Entries above feature level 1 get their own format version, because level-1 builds check only this byte. */
 const FIRST_VERSION = 1;
@@ -8,7 +8,7 @@ const LEVELLED_VERSION = 2;
 
 /** Encodes one entry. Every replica applies it under its `featureLevel`. */
 export function encodeEntry(payload: EntryPayloadInit): Buffer {
-  const version = (payload.featureLevel ?? 1) > 1 ? LEVELLED_VERSION : FIRST_VERSION;
+  const version = (payload.featureLevel ?? BASE_LEVEL) > BASE_LEVEL ? LEVELLED_VERSION : FIRST_VERSION;
   return asBuffer(toBytes(EntryPayload, payload, version));
 }
 

@@ -1,6 +1,6 @@
 /** The only port of a store that was rejected or is in recovery mode. */
 import { RheaError, openMemberPorts, type RpcServer } from "@rhea/common";
-import { PdMethods } from "@rhea/proto";
+import { PdMethods, ROLES_LEVEL } from "@rhea/proto";
 import type { Identity } from "@rhea/raft";
 import type { StoreEngineOptions, StoreEnvironment } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
@@ -37,7 +37,7 @@ export async function openRecoveryPort(
     ...env,
     hadData: true,
     hasOnePort: true,
-    featureLevel: () => engine.featureLevel,
+    hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,
     addTo: (server) => {
       engine.addServices(refusing(server, new RheaError("UNAVAILABLE", `store ${config.name} ${why}`)));
       recovery.addTo(server);

@@ -11,7 +11,7 @@ import {
   type Closers,
   type Disk,
 } from "@rhea/common";
-import { FEATURE_LEVEL, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
+import { FEATURE_LEVEL, PdMethods, ROLES_LEVEL, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
   claimIdentity,
@@ -330,7 +330,7 @@ async function openPorts(
       hadData: !claimed.isNew,
       hasOnePort: fakePd !== undefined && listed === undefined,
       isWithoutPd: fakePd !== undefined,
-      featureLevel: () => engine.featureLevel,
+      hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,
       addTo: (server) => {
         engine.addServices(server);
         recovery.addTo(server);

@@ -2,10 +2,10 @@
  * Finds the store that leads a keyspace by asking all stores, so routing works without PD. Cached results are only
  * hints, which the replica checks.
  */
+import { TaskQueue } from "@rhea/common";
 import { KeyspaceMethods, type LocateKeyspaceResponseInit } from "@rhea/proto";
 import type { Host } from "../host.js";
 import type { Links } from "./link.js";
-import { QueryQueue } from "./query-queue.js";
 
 /** A store ID, "absent" if the keyspace provably has no region, or "unknown". */
 export type Location = number | "absent" | "unknown";
@@ -14,6 +14,11 @@ export type Location = number | "absent" | "unknown";
 type Search = "replica" | "leader" | "recheck";
 
 const LOCATE_TIMEOUT_MS = 500;
+/**
+ * Per store. When one is slow, all keyspaces search for their leaders at once, and their queries would keep it slow.
+ * They fail together, so that none waits through several timeouts of an unreachable store.
+ */
+const RECHECKS = { concurrency: 4, failsFast: true } as const;
 const MAX_HINTS = 65_536;
 
 export class Locator {
@@ -23,7 +28,7 @@ export class Locator {
   readonly #hints = new Map<string, number>();
   readonly #searches = new Map<string, Promise<Location>>();
   /** By store ID. */
-  readonly #leaderQueries = new Map<number, QueryQueue>();
+  readonly #leaderQueries = new Map<number, TaskQueue>();
 
   constructor(host: Host, links: Links, locateLocally: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
     this.#host = host;
@@ -104,8 +109,8 @@ export class Locator {
     });
   }
 
-  #queueOf(storeId: number): QueryQueue {
-    const queue = this.#leaderQueries.get(storeId) ?? new QueryQueue();
+  #queueOf(storeId: number): TaskQueue {
+    const queue = this.#leaderQueries.get(storeId) ?? new TaskQueue(RECHECKS);
     this.#leaderQueries.set(storeId, queue);
     return queue;
   }

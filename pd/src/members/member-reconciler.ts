@@ -3,7 +3,7 @@
  * one step at a time to match the member records. Level-triggered, so a new leader continues where the last one
  * stopped.
  */
-import { RheaError, sleep, type Environment } from "@rhea/common";
+import { RheaError, TaskQueue, sleep, type Environment } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
 import type { MemberGroup } from "./member-group.js";
 import { memberToProto, type MemberIdentity, type MemberRecord } from "./member.js";
@@ -42,7 +42,7 @@ export class MemberReconciler {
   /** The last announcement of each member. */
   readonly #announced = new Map<number, MemberWithUuid>();
   readonly #beganMs: number;
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #changes = new TaskQueue();
   #isStepping = false;
   #isClosed = false;
 
@@ -85,7 +85,7 @@ export class MemberReconciler {
    */
   add(request: Omit<MemberWithUuid, "memberId" | "incarnation">): Promise<number> {
     this.#requireLevel(request.name, request.featureLevel);
-    return this.#serialize(async () => {
+    return this.#changes.run(async () => {
       const known = [...this.#records.values()].find(({ uuid }) => uuid === request.uuid);
       if (known !== undefined) {
         requirePresent(known);
@@ -146,7 +146,7 @@ export class MemberReconciler {
   /** Removes a member permanently; resolves when it has left the configuration. Idempotent. */
   async remove(name: string, origin: string): Promise<void> {
     const { clock, scheduler, group, logger } = this.#options;
-    await this.#serialize(async () => {
+    await this.#changes.run(async () => {
       const record = this.#byName(name);
       if (record === undefined || record.state === "removing") return;
       const refusal = removalRefusal(record.memberId, group.progress());
@@ -196,7 +196,7 @@ export class MemberReconciler {
   async #reconcile(): Promise<void> {
     this.#isStepping = true;
     try {
-      await this.#serialize(async () => {
+      await this.#changes.run(async () => {
         await this.#saveAnnouncements();
         for (;;) {
           const { group, self } = this.#options;
@@ -265,13 +265,6 @@ export class MemberReconciler {
       "VERSION_UNSUPPORTED",
       `PD member ${name} speaks feature level ${level}, the cluster is at ${activeLevel}: start a newer version`,
     );
-  }
-
-  /** Serializes changes. */
-  #serialize<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(work);
-    this.#tail = result.catch(() => undefined);
-    return result;
   }
 }
 

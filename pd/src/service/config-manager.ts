@@ -1,4 +1,5 @@
 /** Changes the cluster's settings and pinned learners on PD's leader: persists them and pushes them to the stores. */
+import { TaskQueue } from "@rhea/common";
 import { CLUSTER_SETTINGS } from "@rhea/proto";
 import type { ClusterConfig, StoreLearnersInit } from "@rhea/proto";
 import {
@@ -28,7 +29,7 @@ export class ConfigManager {
   readonly #base: ClusterSettings;
   /** What SetClusterConfig has persisted. It takes precedence over the base. */
   #overrides: ClusterConfig;
-  #lastChange: Promise<void> = Promise.resolve();
+  readonly #changes = new TaskQueue();
 
   constructor(pd: Dependencies, base: ClusterSettings, overrides: ClusterConfig) {
     this.#pd = pd;
@@ -76,7 +77,7 @@ export class ConfigManager {
 
   /** Serializes changes, so that each sees the result of the previous one. */
   #changeConfig(change: (earlier: ClusterConfig) => ClusterConfig): Promise<void> {
-    const done = this.#lastChange.then(async () => {
+    return this.#changes.run(async () => {
       const merged = change(this.#overrides);
       const settings = mergeSettings(this.#base, merged);
       await this.#pd.records.saveConfig(merged);
@@ -85,7 +86,5 @@ export class ConfigManager {
       this.#pd.sessions.broadcastConfig(settingsToProto(settings));
       this.#pd.requestPlanning();
     });
-    this.#lastChange = done.catch(() => undefined);
-    return done;
   }
 }

@@ -2,7 +2,7 @@
  * Admits, lists and removes guests: the other clusters that share this PD with its own (host) cluster. Lives for one
  * term of leadership (docs/internals/pd.md).
  */
-import { RheaError, type Caller } from "@rhea/common";
+import { RheaError, TaskQueue, type Caller } from "@rhea/common";
 import {
   GUESTS_LEVEL,
   type AddGuestRequest,
@@ -30,7 +30,7 @@ export interface GuestsOptions extends GuestOptions {
 export class Guests {
   readonly #options: GuestsOptions;
   readonly #admitted = new Map<number, { readonly record: PdGuestRecord; readonly guest: Guest }>();
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #changes = new TaskQueue();
   /** A guest's record is being written, so members must already support guests. */
   #isAdmitting = false;
   #isClosed = false;
@@ -42,10 +42,12 @@ export class Guests {
       const { clusterId } = record;
       if (!record.removed) void this.#admit(record);
       else
-        this.#serialize(() => options.host.records.purgeGuest(clusterId)).catch((thrown: unknown) => {
-          const { message: error } = RheaError.from(thrown);
-          options.logger.log("warn", "a removed guest's records are left to the next leader", { clusterId, error });
-        });
+        this.#changes
+          .run(() => options.host.records.purgeGuest(clusterId))
+          .catch((thrown: unknown) => {
+            const { message: error } = RheaError.from(thrown);
+            options.logger.log("warn", "a removed guest's records are left to the next leader", { clusterId, error });
+          });
     }
   }
 
@@ -90,7 +92,7 @@ export class Guests {
     const { host, logger, clock } = this.#options;
     const { guestId: clusterId, name, authorities, origin } = request;
     this.#check(request, caller);
-    return this.#serialize(async () => {
+    return this.#changes.run(async () => {
       const known = this.#admitted.get(clusterId);
       if (authorities !== "" && authorities !== known?.record.authorities)
         this.#checkAuthorities(clusterId, authorities);
@@ -124,7 +126,7 @@ export class Guests {
   /** Ends a guest permanently, and deletes its records. Repeating it changes nothing. */
   remove({ guestId: clusterId, force, origin }: RemoveGuestRequest): Promise<void> {
     const { host, logger } = this.#options;
-    return this.#serialize(async () => {
+    return this.#changes.run(async () => {
       const known = this.#admitted.get(clusterId);
       if (known === undefined && !(await host.records.wasGuest(clusterId)))
         throw new RheaError(
@@ -184,13 +186,6 @@ export class Guests {
     }
     if (this.#admitted.size >= MAX_GUESTS)
       throw new RheaError("OPERATION_REFUSED", `PD has ${MAX_GUESTS} guests, and takes no more: use another PD`);
-  }
-
-  /** Serializes changes. */
-  #serialize<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(work);
-    this.#tail = result.catch(() => undefined);
-    return result;
   }
 }
 

@@ -2,7 +2,7 @@
  * Closes a cluster to clients while it is being restored. The state is part of the bootstrap record, so a new cluster
  * can begin closed.
  */
-import { RheaError } from "@rhea/common";
+import { RheaError, TaskQueue } from "@rhea/common";
 import { RAISE_LEVEL, type PdBootstrapRecord, type SetRestoreRequest } from "@rhea/proto";
 import type { Records } from "../metadata/index.js";
 import type { SessionTable } from "./sessions.js";
@@ -24,7 +24,7 @@ interface Dependencies {
 export class RestoreGate {
   readonly #pd: Dependencies;
   #state: RestoreState = { restore: null, restoredFrom: "" };
-  #lastChange: Promise<unknown> = Promise.resolve();
+  readonly #changes = new TaskQueue();
 
   constructor(pd: Dependencies, persisted: RestoreState | undefined) {
     this.#pd = pd;
@@ -43,15 +43,13 @@ export class RestoreGate {
 
   /** Begins or ends a restore, after all earlier requests; durable when it resolves. */
   change(request: SetRestoreRequest, wallMs: number): Promise<void> {
-    const changed = this.#lastChange.then(async () => {
+    return this.#changes.run(async () => {
       const record = await this.#pd.records.readBootstrap();
       if (record === undefined) throw new RheaError("SERVER_BUSY", "the cluster has no store yet: retry");
       const state = nextState(record, request, this.#pd.featureLevel(), wallMs);
       await this.#pd.records.saveBootstrap({ ...record, ...state });
       this.publish(state);
     });
-    this.#lastChange = changed.catch(() => undefined); // its caller has the error
-    return changed;
   }
 }
 

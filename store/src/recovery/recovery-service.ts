@@ -2,7 +2,7 @@
  * The RPCs behind `rheactl recover`, the unsafe recovery after quorum loss. They work while the store serves, was
  * rejected as stale, or is in recovery mode.
  */
-import { RheaError, type RpcServer } from "@rhea/common";
+import { RheaError, TaskQueue, type RpcServer } from "@rhea/common";
 import {
   RecoveryMethods,
   Store,
@@ -54,7 +54,7 @@ export class RecoveryService {
   #rejected: readonly ReplicaReportInit[] | undefined;
   #marker: RecoveryMarker | undefined;
   #isRestarting = false;
-  #lastChange: Promise<unknown> = Promise.resolve();
+  readonly #changes = new TaskQueue();
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
@@ -77,7 +77,7 @@ export class RecoveryService {
 
   /** Resolves when the changes requested so far have ended. */
   async idle(): Promise<void> {
-    await this.#lastChange;
+    await this.#changes.run(() => undefined);
   }
 
   addTo(server: RpcServer): void {
@@ -101,9 +101,7 @@ export class RecoveryService {
 
   /** Runs changes one at a time, since a repeated command may overtake an interrupted one. */
   async #serialized(request: StoreReportRequest, change: () => Promise<void>): Promise<RecoveryAckInit> {
-    const done = this.#lastChange.then(() => this.#check(request)).then(change);
-    this.#lastChange = done.catch(() => undefined); // its caller gets the error
-    await done;
+    await this.#changes.run(() => (this.#check(request), change()));
     return {};
   }
 

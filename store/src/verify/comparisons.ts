@@ -2,7 +2,7 @@
  * Runs replica consistency checks for the regions that this store leads, on a schedule or on request, and serves
  * digests for other leaders' checks.
  */
-import { RheaError, type TimerHandle } from "@rhea/common";
+import { RheaError, TaskQueue, type TimerHandle } from "@rhea/common";
 import { DigestStatus, type DigestRequest, type DigestResponse } from "@rhea/proto";
 import { execute } from "../region/region-handle.js";
 import type { Region } from "../region/region.js";
@@ -44,9 +44,8 @@ export class Comparisons {
   readonly #store: ComparingStore;
   readonly #schedule: CompareSchedule;
   readonly #running = new Map<number, Promise<Comparison>>();
-  readonly #waiting: (() => void)[] = [];
+  readonly #queue = new TaskQueue({ concurrency: MAX_RUNNING });
   readonly #disputes = new Map<number, string>();
-  #active = 0;
   #throttledUntilMs = 0;
   #timer: TimerHandle | undefined;
   #isClosed = false;
@@ -108,7 +107,8 @@ export class Comparisons {
   compare(regionId: number): Promise<Comparison> {
     let running = this.#running.get(regionId);
     if (running === undefined) {
-      running = this.#enqueue(() => compareRegion(this.#store, regionId))
+      running = this.#queue
+        .run(() => compareRegion(this.#store, regionId))
         .then((comparison) => {
           this.#note(comparison);
           return comparison;
@@ -124,22 +124,10 @@ export class Comparisons {
     this.#timer?.cancel();
   }
 
-  async #enqueue<T>(run: () => Promise<T>): Promise<T> {
-    if (this.#active >= MAX_RUNNING) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#active++;
-    try {
-      return await run();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#active--;
-      else next();
-    }
-  }
-
   #poll(): void {
     const { env, intervalMs } = this.#options;
     const nowMs = env.clock.monotonicMs();
-    if (this.#active > 0 || nowMs < this.#throttledUntilMs || this.#options.isBusy()) return;
+    if (!this.#queue.isIdle || nowMs < this.#throttledUntilMs || this.#options.isBusy()) return;
     const led = [...this.#options.regions()].filter(({ isLeader }) => isLeader);
     this.#throttledUntilMs = nowMs + Math.min(DELAY_MS_PER_REGION * led.length, intervalMs / (2 * led.length));
     const regionId = this.#schedule.next(led, nowMs);

@@ -1,11 +1,11 @@
 /** Passes one client stream's admitted commands through the write throttle, to their region or coordinator. */
-import { RheaError } from "@rhea/common";
+import { RheaError, TokenBucket } from "@rhea/common";
 import type { Epoch } from "../format/descriptor.js";
 import { needsSpace } from "../region/commands/table.js";
 import type { Region } from "../region/region.js";
 import type { PendingCommand } from "../region/reply-sink.js";
 import type { ServedEngine } from "./served-engine.js";
-import { ByteBucket } from "./write-throttle.js";
+import { ALLOWANCE } from "./write-throttle.js";
 
 const THROTTLED = new RheaError(
   "SERVER_BUSY",
@@ -15,7 +15,7 @@ const THROTTLED = new RheaError(
 
 export class StreamWriter {
   readonly #engine: ServedEngine;
-  readonly #allowance = new ByteBucket();
+  readonly #allowance = new TokenBucket(ALLOWANCE);
 
   constructor(engine: ServedEngine) {
     this.#engine = engine;

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import { TokenBucket } from "@rhea/common";
 import { Command, CommandKind } from "@rhea/proto";
 import { open, put, type Subject } from "../testing/test-engine.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { StreamWriter } from "./stream-writer.js";
-import { ByteBucket, WriteThrottle } from "./write-throttle.js";
+import { ALLOWANCE, WriteThrottle } from "./write-throttle.js";
 
 const MB = 1_000_000;
 
@@ -122,7 +123,9 @@ describe("a store's write throttle", () => {
     it(`starts when ${name}`, async () => {
       const subject = await open({ limits: { overlayBytes: MB } });
       const admitsBurst = () =>
-        [MB, MB].every((bytes) => subject.engine.writeThrottle.admits(subject.internal, bytes, new ByteBucket()));
+        [MB, MB].every((bytes) =>
+          subject.engine.writeThrottle.admits(subject.internal, bytes, new TokenBucket(ALLOWANCE)),
+        );
       assert.equal(admitsBurst(), true);
       await cause(subject);
       assert.equal(admitsBurst(), false);

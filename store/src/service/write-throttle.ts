@@ -2,7 +2,7 @@
  * Delays the writes of heavy writers while the engine is behind or their region waits for its split, so that other
  * writers notice neither (docs/internals/admission.md).
  */
-import type { Environment } from "@rhea/common";
+import { TokenBucket, type Environment } from "@rhea/common";
 import type { Extent } from "@rhea/proto";
 import type { Region } from "../region/region.js";
 
@@ -11,8 +11,10 @@ const POLL_MS = 10;
 const MAX_DELAY_MS = 350;
 /** A shorter command is never delayed. Even the store's peak rate of them adds little data. */
 const SMALL_BYTES = 512;
-/** What each writer may send without delay, per second and in one burst. */
-const FREE_BYTES = 64 << 10;
+/** What each writer may send without delay: 64 KiB a second, also in one burst. In all buckets, a token is a byte. */
+export const ALLOWANCE = { burst: 64 << 10, msPerToken: 1_000 / (64 << 10) } as const;
+/** It saves up no burst for when throttling starts. */
+const UNLIMITED = { burst: 0, msPerToken: 0 } as const;
 /** Writes get the rate at which they would use up the remaining headroom in `horizonMs`, or the minimum. */
 interface Rate {
   readonly horizonMs: number;
@@ -23,28 +25,6 @@ const ENGINE_RATE: Rate = { horizonMs: 20_000, minBytesPerMs: 300 };
 const REGION_RATE: Rate = { horizonMs: 3_000, minBytesPerMs: 1_000 };
 /** A split that has not come by then is not about to: PD is down or paused, or the limit was lowered. */
 const MAX_SPLIT_WAIT_MS = 30_000;
-
-/** A token bucket of bytes, which may go into debt. */
-export class ByteBucket {
-  #bytes = 0;
-  #filledMs = -Infinity;
-
-  /** Adds what has accrued since the last call, up to `burstMs` worth, and returns whether it is out of debt. */
-  refill(nowMs: number, bytesPerMs: number, burstMs: number): boolean {
-    const filled = Math.min(this.#bytes + (nowMs - this.#filledMs) * bytesPerMs, burstMs * bytesPerMs);
-    this.#bytes = bytesPerMs === Infinity ? 0 : filled;
-    this.#filledMs = nowMs;
-    return this.#bytes >= 0;
-  }
-
-  has(bytes: number): boolean {
-    return this.#bytes >= bytes;
-  }
-
-  take(bytes: number): void {
-    this.#bytes -= bytes;
-  }
-}
 
 type ThrottledRegion = Pick<Region, "descriptor" | "isLeader"> & {
   readonly size: Extent & { readonly isGuess: boolean };
@@ -68,8 +48,8 @@ export class WriteThrottle {
   /** Writes delayed since the start. */
   delayedWrites = 0;
   readonly #options: WriteThrottleOptions;
-  readonly #engine = new ByteBucket();
-  readonly #oversized = new WeakMap<ThrottledRegion, { version: number; sinceMs: number; bucket: ByteBucket }>();
+  readonly #engine = new TokenBucket(UNLIMITED);
+  readonly #oversized = new WeakMap<ThrottledRegion, { version: number; sinceMs: number; bucket: TokenBucket }>();
   /** Oldest first. Invariant: a poll is scheduled unless it is empty. */
   #queue: (ThrottledWrite & { readonly deadlineMs: number })[] = [];
 
@@ -78,11 +58,11 @@ export class WriteThrottle {
   }
 
   /** Whether a write may start now. If not, pass it to {@link WriteThrottle.delay}. Each client has its `allowance`. */
-  admits(region: ThrottledRegion, bytes: number, allowance: ByteBucket): boolean {
+  admits(region: ThrottledRegion, bytes: number, allowance: TokenBucket): boolean {
     if (bytes < SMALL_BYTES) return true;
-    allowance.refill(this.#options.env.clock.monotonicMs(), FREE_BYTES / 1_000, 1_000);
-    if (allowance.has(bytes)) {
-      allowance.take(bytes);
+    const nowMs = this.#options.env.clock.monotonicMs();
+    if (allowance.balance(nowMs) >= bytes) {
+      allowance.take(bytes, nowMs);
       return true;
     }
     const isBehindOthers =
@@ -111,8 +91,12 @@ export class WriteThrottle {
   #tryTake(region: ThrottledRegion, bytes: number): boolean {
     if (!region.isLeader) return true; // it is about to be redirected
     const nowMs = this.#options.env.clock.monotonicMs();
-    const allows = (bucket: ByteBucket, headroomBytes: number, rate: Rate): boolean =>
-      bucket.refill(nowMs, Math.max(rate.minBytesPerMs, headroomBytes / rate.horizonMs), 5 * POLL_MS);
+    const allows = (bucket: TokenBucket, headroomBytes: number, rate: Rate): boolean => {
+      const bytesPerMs = Math.max(rate.minBytesPerMs, headroomBytes / rate.horizonMs);
+      const burst = 5 * POLL_MS * bytesPerMs;
+      bucket.options = bytesPerMs === Infinity ? UNLIMITED : { burst, msPerToken: 1 / bytesPerMs };
+      return bucket.take(0, nowMs) >= 0;
+    };
     if (!allows(this.#engine, this.#options.headroomBytes(), ENGINE_RATE)) return false;
     const { size, descriptor } = region;
     const limit = this.#options.regionLimit();
@@ -122,13 +106,13 @@ export class WriteThrottle {
       const { version } = descriptor.epoch;
       let state = this.#oversized.get(region);
       if (state?.version !== version)
-        this.#oversized.set(region, (state = { version, sinceMs: nowMs, bucket: new ByteBucket() }));
+        this.#oversized.set(region, (state = { version, sinceMs: nowMs, bucket: new TokenBucket(UNLIMITED) }));
       // The headroom ends at twice the limit.
       const headroomBytes = nowMs > state.sinceMs + MAX_SPLIT_WAIT_MS ? Infinity : size.bytes * (2 / fillRatio - 1);
       if (!allows(state.bucket, headroomBytes, REGION_RATE)) return false;
-      state.bucket.take(bytes);
+      state.bucket.take(bytes, nowMs);
     }
-    this.#engine.take(bytes);
+    this.#engine.take(bytes, nowMs);
     return true;
   }
 }

@@ -402,6 +402,31 @@ describe("a hostile tenant @slow", function () {
       assert.ok(stepsWith([compare]) >= stepsWith([]) + 50);
     });
 
+  it("cannot queue more than 16,384 writes", async () => {
+    const rig = await Rig.start();
+    const { proposals } = rig.peer(1).replica;
+    rig.log.isHeld = true;
+    const put = () => rig.at(1).begin("Put", { key: "k" });
+    // One batch is in the log. All at once would exceed the memory budget first.
+    for (let batches = 0; batches < 17; batches++) {
+      times(1_024, put);
+      await rig.time.advance(1);
+    }
+    assert.equal(proposals.pending, 1_024 + 16_384);
+    assert.equal((await put().answer()).error, `8 ${TOO_MANY}`);
+  });
+
+  it("cannot take a third snapshot until one of two has ended", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("Put", { key: "k", value: MEBIBYTE });
+    const unread = times(2, () => rig.at(1).begin("Snapshot", {}, { readMs: Infinity }));
+    await rig.time.until("their first pieces", () => unread.every(({ receivedBytes }) => receivedBytes > 0));
+    assert.equal((await rig.at(1).ask("Snapshot", {})).error, `8 ${TOO_MANY}`);
+    unread[0]!.cancel();
+    await rig.time.advance(10);
+    await rig.at(1).must("Snapshot", {});
+  });
+
   it("cannot pile up renewals on many streams", async () => {
     const rig = await Rig.start();
     const calls = times(540, () => rig.at(1).begin("LeaseKeepAlive", {}, { readMs: Infinity }));

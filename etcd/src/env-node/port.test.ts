@@ -112,6 +112,22 @@ describe("the etcd port", () => {
     assert.deepEqual(await Promise.all(requests.map((request) => ask("Echo", request))), requests);
   });
 
+  it("closes a connection beyond a keyspace's 2,048 @slow", async () => {
+    const portNumber = Number((await open()).split(":")[1]);
+    const sockets: Duplex[] = [];
+    const isServed = () =>
+      new Promise<boolean>((resolve) => {
+        const socket = connect(portNumber, "127.0.0.1").on("error", () => undefined);
+        socket.once("data", () => resolve(true)).once("close", () => resolve(false));
+        socket.write("GET /version HTTP/1.1\r\nHost: a\r\n\r\n");
+        sockets.push(socket);
+      });
+    let served = 0;
+    while (served <= 2_048 && (await isServed())) served++;
+    for (const socket of sockets) socket.destroy();
+    assert.equal(served, 2_048);
+  }).timeout(60_000);
+
   it("tells statuses to the letter", async () => {
     await open();
     const text = "100% ünsicher\n".repeat(20);

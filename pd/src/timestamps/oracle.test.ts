@@ -64,6 +64,16 @@ describe("the oracle of timestamps", () => {
     assert.equal(shared.writes, 2);
   });
 
+  it("rejects a request while 65,536 are queued, and serves those @slow", async () => {
+    const { time, member } = makeGroup();
+    const { oracle, take } = member();
+    const queued = Array.from({ length: 65_536 }, () => oracle.take(1));
+    await assert.rejects(take(), { code: "SERVER_BUSY", message: /requests are waiting/ });
+    await time.finish(Promise.all(queued));
+    await take();
+    assert.equal(oracle.counters.timestamps, 65_537);
+  });
+
   it("confirms the requests of one event-loop iteration by one round, and gives each its own range", async () => {
     const { time, member } = makeGroup();
     const { oracle } = member();

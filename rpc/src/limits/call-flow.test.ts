@@ -63,6 +63,15 @@ describe("the calls of a server", () => {
     assert.ok(chunks.reduce((sum, { buffer }) => sum + buffer.byteLength, 0) <= 2_000);
   });
 
+  it("are at most 2,048 of one owner", async () => {
+    const calls = Array.from({ length: 2_049 }, () => call("a", 0));
+    const outcomes = [...calls.slice(-2), call("b", 0)].map(({ seen }) => seen.cut);
+    assert.deepEqual(outcomes, ["", "SERVER_BUSY", ""]);
+    for (const { stream } of calls) stream.destroy();
+    await settle();
+    assert.equal(call("a", 0).seen.cut, "");
+  });
+
   it("give the same messages wherever the bytes are split, also when they had to wait for capacity", async () => {
     const sizes = fc.array(fc.constantFrom(0, 1, 5, 9_000, 70_000), { maxLength: 6 });
     const cuts = fc.array(fc.oneof(fc.nat(8), fc.nat(80_000)), { maxLength: 20 });

@@ -25,6 +25,34 @@ describe("the call limit", () => {
     assert.deepEqual(passed, ["/fine"]);
   });
 
+  for (const [what, batch, limit] of [
+    ["new calls in one iteration", 600, 512],
+    ["open calls", 128, 3_072],
+  ] as const) {
+    it(`ends the connection of an owner with over ${limit} ${what} @slow`, async () => {
+      const ended: string[] = [];
+      const server = createServer().on("stream", (stream: ServerHttp2Stream) => stream.respond());
+      let calls = 0;
+      limitCalls(
+        server,
+        () => (calls++, "alice"),
+        (_, why) => ended.push(`call ${calls}: ${why}`),
+      );
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+      await once(
+        session.on("error", () => undefined),
+        "remoteSettings",
+      );
+      const call = () =>
+        new Promise((done) => session.request().on("response", done).on("error", done).on("close", done));
+      for (let sent = 0; sent <= limit; sent += batch) await Promise.all(Array.from({ length: batch }, call));
+      session.destroy();
+      server.close();
+      assert.deepEqual(ended, [`call ${limit + 1}: too many calls at once`]);
+    });
+  }
+
   it("forwards a crowd of calls in order, a few in an iteration, and another owner's call before most of them", async () => {
     const passed: string[] = [];
     const seen = { inTurn: 0, most: 0 };

@@ -277,6 +277,19 @@ describe("clients' streams", () => {
     assert.deepEqual([new Set(flood.errors), light.responses], [new Set(["SERVER_BUSY"]), 1]);
   });
 
+  it("wait with 10,000 open operations, and go on when those are answered @slow", async () => {
+    const { subject, ask, pass } = await openStore();
+    const resume = subject.internal.context.writeBatcher.pause();
+    const { wire, send } = ask("a", [...deletes(9_990), ...gets(1, "k")]);
+    await pass(1);
+    send([...deletes(10), ...gets(1, "k")]);
+    await pass(1);
+    assert.equal(wire.responses, 1);
+    resume();
+    await pass(1_000);
+    assert.deepEqual([wire.responses, wire.errors], [10_002, []]);
+  });
+
   it("stop reading from the network with 8 MiB queued", async () => {
     const { wire, send, resume } = await (await openStore()).stalled();
     for (let i = 0; i < 16; i++) {

@@ -97,6 +97,7 @@ function fields(method: AnyMethod, { region, from, to }: Subject, choose: Choose
     kind: choose(["split", "transfer-leader", "add-peer", "replace-peer"]),
     region: alone,
     messages: [raft],
+    ...(method.path === TransactionMethods.Steps.path && { steps: operations }),
     regions: [
       method.path === KvMethods.Operations.path
         ? { regionId, ...epoch, operations }

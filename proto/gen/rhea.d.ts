@@ -773,6 +773,24 @@ export interface TxnStepRequestInit {
   readonly command?: Uint8Array | undefined;
 }
 export declare const TxnStepRequest: MessageCodec<TxnStepRequest, TxnStepRequestInit>;
+export interface TxnSteps {
+  clusterId: number;
+  steps: TxnBatchedStep[];
+}
+export interface TxnStepsInit {
+  readonly clusterId?: number | undefined;
+  readonly steps?: readonly TxnBatchedStepInit[] | undefined;
+}
+export declare const TxnSteps: MessageCodec<TxnSteps, TxnStepsInit>;
+export interface TxnBatchedStep {
+  id: number;
+  command: Uint8Array;
+}
+export interface TxnBatchedStepInit {
+  readonly id?: number | undefined;
+  readonly command?: Uint8Array | undefined;
+}
+export declare const TxnBatchedStep: MessageCodec<TxnBatchedStep, TxnBatchedStepInit>;
 export interface LocateLeaderRequest {
   clusterId: number;
   key: Uint8Array;

@@ -1343,6 +1343,46 @@ function writeTxnStepRequest({ clusterId: $clusterId, command: $command }, w = n
 }
 export const TxnStepRequest = { encode: writeTxnStepRequest, decode: (bytes) => readTxnStepRequest(readerOf(bytes)) };
 
+function readTxnSteps(r) {
+  let $clusterId = 0;
+  let $steps = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: { const end = r.enter(); $steps.push(readTxnBatchedStep(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, steps: $steps };
+}
+function writeTxnSteps({ clusterId: $clusterId, steps: $steps }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($steps != null) for (let i = 0; i < $steps.length; i++) writeTxnBatchedStep($steps[i], w.uint32(18).fork()).ldelim();
+  return w;
+}
+export const TxnSteps = { encode: writeTxnSteps, decode: (bytes) => readTxnSteps(readerOf(bytes)) };
+
+function readTxnBatchedStep(r) {
+  let $id = 0;
+  let $command = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $id = r.uint64(); break;
+      case 18: $command = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { id: $id, command: $command };
+}
+function writeTxnBatchedStep({ id: $id, command: $command }, w = new Writer()) {
+  if ($id != null && $id !== 0) w.uint32(8).uint64($id);
+  if ($command != null && $command.length > 0) w.uint32(18).bytes($command);
+  return w;
+}
+export const TxnBatchedStep = { encode: writeTxnBatchedStep, decode: (bytes) => readTxnBatchedStep(readerOf(bytes)) };
+
 function readLocateLeaderRequest(r) {
   let $clusterId = 0;
   let $key = NO_BYTES;

@@ -56,6 +56,8 @@ export const WEIGHTS_LEVEL = 8;
 export const KEYSPACE_CLIENTS_LEVEL = 8;
 /** From this level on a command can be atomic across regions. */
 export const TRANSACTIONS_LEVEL = 8;
+/** From this level on every store takes the steps of transactions in batches. */
+export const STEP_BATCHES_LEVEL = 10;
 /** From this level on reads can see one instant across regions, and rows can have an expiry group. */
 export const SNAPSHOTS_LEVEL = 9;
 /** From this level on transactions can check versions and locks, name a failed check, and take shared intents. */

@@ -100,6 +100,7 @@ export const LatencyMethods = {
 export const TransactionMethods = {
   ReadLock: method("/rhea.Transactions/ReadLock", "unary", pb.ReadLockRequest, pb.ReadLockResponse, SAME_ROLE),
   Step: method("/rhea.Transactions/Step", "unary", pb.TxnStepRequest, pb.CommandResult, SAME_ROLE),
+  Steps: method("/rhea.Transactions/Steps", "stream", pb.TxnSteps, pb.KvResponses, SAME_ROLE),
   Locate: method("/rhea.Transactions/Locate", "unary", pb.LocateLeaderRequest, pb.LocateLeaderResponse, SAME_ROLE),
 };
 

@@ -2,13 +2,14 @@
  * Faults on the calls that carry the steps of two-phase commit between stores. Random faults seldom hit those few
  * milliseconds.
  */
-import { RheaError, sleep, toLatin1, type Environment, type RpcChannel } from "@rhea/common";
-import { Command, TransactionMethods, TxnOp, TxnStepKind, type TxnStepRequest } from "@rhea/proto";
+import { RheaError, sleep, toLatin1, type Environment } from "@rhea/common";
+import { TxnOp, TxnStepKind, type Command } from "@rhea/proto";
 import { regionsOf } from "../merges/merge-context.js";
 import { attempt } from "../world/admin-faults.js";
 import { mayTakeDown } from "../world/sim-cluster.js";
 import type { SimStore } from "../world/sim-store.js";
 import type { SmallCluster } from "../world/small-cluster.js";
+import { interceptSteps } from "./intercept-steps.js";
 
 const { TXN_PREPARE, TXN_RESOLVE } = TxnStepKind;
 
@@ -33,6 +34,8 @@ export class StepFaults {
   #planned: StepFault | undefined;
   /** By attempt id: how much later all its steps are delivered again. 0: never. */
   readonly #replayDelays = new Map<string, number>();
+  /** By attempt id. A stall outlasts the timeout of a step, so it also holds the responses to its retries. */
+  readonly #stalls = new Map<string, Promise<void>>();
 
   /** From now on some steps are also delayed or duplicated, or lose their response. */
   start(cluster: SmallCluster): void {
@@ -51,16 +54,7 @@ export class StepFaults {
 
   /** Returns a store's environment with these faults in its network. */
   wrap(store: SimStore, env: Environment): Environment {
-    const connect = (address: string): RpcChannel => {
-      const channel = env.net.connect(address);
-      const unary: RpcChannel["unary"] = (method, request, options) => {
-        const send = () => channel.unary(method, request, options);
-        if (method.path !== TransactionMethods.Step.path) return send();
-        return this.#deliver(store, env, Command.decode((request as TxnStepRequest).command), send);
-      };
-      return { address, unary, stream: (method) => channel.stream(method), close: () => channel.close() };
-    };
-    return { ...env, net: { ...env.net, connect } };
+    return { ...env, net: interceptSteps(env.net, (step, send) => this.#deliver(store, env, step, send)) };
   }
 
   async #deliver<T>(
@@ -91,7 +85,8 @@ export class StepFaults {
     const response = await send();
     if (fault === "crashAfterPrepare") await crash(cluster, sender);
     if (fault === "leaderReturns") transferAndReturn(cluster, sender, toLatin1(txn.primaryKey));
-    if (fault === "slowPrepare" || fault === "leaderReturns") await sleep(scheduler, STALL_MS);
+    if (fault === "slowPrepare" || fault === "leaderReturns") this.#stalls.set(txn.id, sleep(scheduler, STALL_MS));
+    if (txn.kind === TXN_PREPARE) await this.#stalls.get(txn.id);
     if (!random.chance(0.03)) return response;
     count("stepResponseLost");
     throw new RheaError("UNAVAILABLE", "the response was lost");

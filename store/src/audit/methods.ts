@@ -70,7 +70,7 @@ export const METHOD_RULES: ReadonlyMap<string, Rule<unknown>> = new Map([
   }),
   ...service(pb.LatencyMethods, { Ping: INTERNAL }),
   ...service(pb.MergeMethods, { Step: INTERNAL, Fates: INTERNAL }),
-  ...service(pb.TransactionMethods, { ReadLock: INTERNAL, Step: INTERNAL, Locate: INTERNAL }),
+  ...service(pb.TransactionMethods, { ReadLock: INTERNAL, Step: INTERNAL, Steps: INTERNAL, Locate: INTERNAL }),
   ...service(pb.VerifyMethods, { Digest: INTERNAL, Procedures: INTERNAL, Compare: fields("regionId") }),
   // The backup agent takes a cut every few seconds.
   ...service(pb.BackupMethods, { Probe: READ, Hold: READ, Release: READ, Read: READ, Close: READ }),

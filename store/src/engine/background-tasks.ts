@@ -73,7 +73,7 @@ export class BackgroundTasks {
     });
     const held = { destroyer: this.destroyer, ranges: table.ranges, regions: table.regions, orphans: table.orphans };
     this.merges = new Merges({ ...parts, ...held, isClosing: store.isClosing });
-    this.transactions = new TransactionCoordinator(options, table.ranges);
+    this.transactions = new TransactionCoordinator(options, table.ranges, parts.level);
     this.space = new DiskSpaceMonitor({
       env: options.env,
       reserveBytes: limits.reserveBytes,

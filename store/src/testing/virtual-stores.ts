@@ -3,7 +3,7 @@
  * Tests only.
  */
 import assert from "node:assert/strict";
-import { RheaError, silentLogger, toLatin1, fromLatin1 } from "@rhea/common";
+import { RheaError, silentLogger, toLatin1, fromLatin1, type Net } from "@rhea/common";
 import { CommandKind, FEATURE_LEVEL, ReadKind, type CommandInit, type CommandResult, type ReadInit } from "@rhea/proto";
 import type { HostLimits } from "@rhea/raft";
 import { TestNet, VirtualTime, createProcessTime, createRandom, createSimDisk, type SimDisk } from "@rhea/testkit";
@@ -22,6 +22,10 @@ const FIRST_STORES = [1, 2, 3];
 export class VirtualStores {
   readonly time = new VirtualTime();
   readonly net = new TestNet(this.time, 1);
+  /** How many calls the stores have made, by path. */
+  readonly unaryCalls = new Map<string, number>();
+  /** The level to which stores are raised when they start. */
+  featureLevel = FEATURE_LEVEL;
   readonly #random;
   readonly #raft: Partial<HostLimits>;
   readonly #disks = new Map<number, SimDisk>();
@@ -49,7 +53,7 @@ export class VirtualStores {
     this.#disks.set(storeId, drive);
     this.#running.set(storeId, { parts: [time, network] });
     const { clock, scheduler } = time;
-    const [disk, net] = [drive.view(time), network.net];
+    const [disk, net] = [drive.view(time), this.#countingCalls(network.net)];
     const voters = FIRST_STORES.map((id) => ({ storeId: id, peerId: 10 + id }));
     const first = { regionId: 1, startKey: fromLatin1(""), endKey: fromLatin1(""), voters };
     const open = async (): Promise<void> => {
@@ -70,13 +74,26 @@ export class VirtualStores {
         knownStores: () => [...this.#disks.keys()].map((id) => ({ storeId: id })),
         onFatal: (error) => this.#fatal.push(error),
       });
-      await engine.raiseFeatureLevel(FEATURE_LEVEL);
+      await engine.raiseFeatureLevel(this.featureLevel);
       const server = net.createServer();
       engine.addServices(server);
       await server.listen(`store-${storeId}:1`);
       this.#running.set(storeId, { parts: [time, network], engine, kv });
     };
     await this.time.finish(open());
+  }
+
+  #countingCalls(net: Net): Net {
+    const connect: Net["connect"] = (address) => {
+      const channel = net.connect(address);
+      const unary = channel.unary.bind(channel);
+      channel.unary = (method, request, options) => {
+        this.unaryCalls.set(method.path, (this.unaryCalls.get(method.path) ?? 0) + 1);
+        return unary(method, request, options);
+      };
+      return channel;
+    };
+    return { ...net, connect };
   }
 
   /** As by a loss of power. */

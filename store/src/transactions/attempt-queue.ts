@@ -8,7 +8,7 @@ import { KeyQueue, type KeyMode, type KeyRequest } from "../region/transactions/
 import { checkOf, isWrite } from "../region/transactions/operations.js";
 
 /** Half a client's default timeout, so that an overloaded queue does not serve only abandoned commands. */
-const MAX_WAIT_MS = 5_000;
+export const MAX_WAIT_MS = 5_000;
 /** An attempt that runs this long may be waiting for an unavailable region, which those behind it may not need. */
 const STALL_MS = 500;
 

@@ -17,6 +17,7 @@ import {
 } from "@rhea/proto";
 import type { KeyValue, TxnRecord, TxnStepInit, TxnValue } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
+import type { ActiveFeatureLevel } from "../base/feature-level.js";
 import type { RangeIndex } from "../base/range-index.js";
 import type { Epoch } from "../format/descriptor.js";
 import { keyOutOfRange, owns } from "../region/commands/command-range.js";
@@ -34,6 +35,7 @@ import {
   remoteOperations,
 } from "../region/transactions/operations.js";
 import { AttemptQueue, type QueuedAttempt } from "./attempt-queue.js";
+import { AttemptWindow } from "./attempt-window.js";
 import { IntentResolver, readRecord, type Attempt } from "./resolver.js";
 import { RunningCommands } from "./running-commands.js";
 import { StepRouter } from "./step-router.js";
@@ -51,12 +53,14 @@ export class TransactionCoordinator {
   readonly #undecided = new Set<string>();
   readonly #running = new RunningCommands();
   readonly #queue: AttemptQueue;
+  readonly #window: AttemptWindow;
   #started = 0;
 
-  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>) {
+  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, level: ActiveFeatureLevel) {
     this.#idPrefix = `${options.storeId}.${options.incarnation}`;
     this.#queue = new AttemptQueue(options.env.scheduler);
-    this.router = new StepRouter(options, ranges, this.#undecided);
+    this.#window = new AttemptWindow(options.env.scheduler);
+    this.router = new StepRouter(options, ranges, this.#undecided, level);
     this.resolver = new IntentResolver(options.env, this.router);
   }
 
@@ -76,17 +80,28 @@ export class TransactionCoordinator {
     const queued = this.#queue.enter(operations, !listsItsWrites(pending.command));
     const waitResult = await queued.waitResult;
     if (waitResult.kind === "timeout") {
-      this.counts.failed++;
-      const message = `region ${region.regionId}: too many transactions are queued for the same keys; retry`;
-      pending.sink.error(pending.id, new RheaError("SERVER_BUSY", message, { details: { regionId: region.regionId } }));
+      this.#refuse(region, pending, "the same keys");
       return;
     }
     let failedEntry: number | undefined;
     if (waitResult.kind === "check failed") failedEntry = waitResult.failedEntry;
     else if (queued.mustWait) failedEntry = await findFailedLocalCheck(region, pending, operations, epoch);
-    // The region may have changed during the wait.
-    if (respondsAtOnce(region, pending, epoch)) queued.leave();
-    else await this.#run(region, pending, queued, failedEntry);
+    const flow = `${pending.user ?? 0} ${this.router.leadersOf(operations).join()}`;
+    const release = await this.#window.acquire(flow, Math.max(operations.length, pending.bytes.length >> 10));
+    try {
+      if (release === undefined) this.#refuse(region, pending, "this store");
+      // The region may have changed during the waits.
+      else if (!respondsAtOnce(region, pending, epoch)) await this.#run(region, pending, queued, failedEntry);
+    } finally {
+      queued.leave();
+      release?.();
+    }
+  }
+
+  #refuse({ regionId }: Region, { id, sink }: PendingCommand, queuedFor: string): void {
+    this.counts.failed++;
+    const message = `region ${regionId}: too many transactions are queued for ${queuedFor}; retry`;
+    sink.error(id, new RheaError("SERVER_BUSY", message, { details: { regionId } }));
   }
 
   /** `failedEntry`: a check that is known to have failed, which makes the prepares unnecessary. */

@@ -128,8 +128,13 @@ export class IntentResolver {
     }
     for (const key of region.intents.records) {
       const record = readRecord(region, key);
-      if (record)
-        yield [`record ${record.id}`, () => this.commit({ id: record.id, primaryKey: fromLatin1(key) }, record)];
+      if (record === undefined) continue;
+      const finish = async (): Promise<void> => {
+        // Repeating a cleanup that is only slow would add to the load that slows it.
+        if (!this.#router.isCleaningUp(record.id))
+          await this.commit({ id: record.id, primaryKey: fromLatin1(key) }, record);
+      };
+      yield [`record ${record.id}`, finish];
     }
   }
 

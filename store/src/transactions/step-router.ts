@@ -13,14 +13,24 @@ import {
   type RpcServer,
   type KeyRange,
 } from "@rhea/common";
-import { Command, CommandKind, CommandResult, TransactionMethods, TxnStepKind, toBytes } from "@rhea/proto";
+import {
+  Command,
+  CommandKind,
+  CommandResult,
+  STEP_BATCHES_LEVEL,
+  TransactionMethods,
+  TxnStepKind,
+  toBytes,
+} from "@rhea/proto";
 import type { KeyValueInit, TxnStepInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
+import type { ActiveFeatureLevel } from "../base/feature-level.js";
 import type { RangeIndex } from "../base/range-index.js";
 import { descriptorToProto } from "../format/descriptor.js";
 import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 import type { Region } from "../region/region.js";
 import { requireCluster } from "../base/protocol.js";
+import { BATCH_BYTES, StepStream, serveSteps } from "./step-stream.js";
 
 /** A step is retried for this long, which covers an election. */
 const RETRY_FOR_MS = 2_000;
@@ -45,11 +55,24 @@ export class StepRouter {
   readonly #ranges: RangeIndex<Region>;
   readonly #undecided: ReadonlySet<string>;
   readonly #calls: StoreCalls;
+  readonly #level: ActiveFeatureLevel;
+  readonly #streams = new Map<number, StepStream>();
+  /** The running searches for a leader, by the start of the region as far as it is known. */
+  readonly #searches = new Map<string, Promise<Route>>();
+  /** The cached routes on which a step has failed. They still tell which keys share a region. */
+  readonly #staleRoutes = new WeakSet<Route>();
+  readonly #cleaningUp = new Set<string>();
   #cache: Route[] = [];
   #isClosed = false;
 
   /** `undecided`: the attempts that this store coordinates and may still commit. */
-  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, undecided: ReadonlySet<string>) {
+  constructor(
+    options: StoreEngineOptions,
+    ranges: RangeIndex<Region>,
+    undecided: ReadonlySet<string>,
+    level: ActiveFeatureLevel,
+  ) {
+    this.#level = level;
     this.#options = options;
     this.#ranges = ranges;
     this.#undecided = undecided;
@@ -59,8 +82,14 @@ export class StepRouter {
   addService(server: RpcServer): void {
     server.unary(TransactionMethods.Step, async ({ clusterId, command }) => {
       requireCluster(clusterId, this.#options);
-      return this.#propose(command).catch((error: unknown) => ({ error: errorToWire(RheaError.from(error)) }));
+      return this.#propose(command).then(
+        (result) => CommandResult.decode(result),
+        (error: unknown) => ({ error: errorToWire(RheaError.from(error)) }),
+      );
     });
+    server.stream(TransactionMethods.Steps, (stream) =>
+      serveSteps(stream, this.#options, (command) => this.#propose(command)),
+    );
     server.unary(TransactionMethods.Locate, async ({ clusterId, key }) => {
       requireCluster(clusterId, this.#options);
       const region = this.#ledRegion(key);
@@ -91,12 +120,35 @@ export class StepRouter {
     const send = async (group: readonly StepEntry[]): Promise<void> => {
       for await (const result of this.inOrder(step, group)) results.push(result);
     };
-    await Promise.all(groups.map(send));
+    const { id = "", kind } = step;
+    const sending = Promise.all(groups.map(send));
+    if (kind === TxnStepKind.TXN_QUERY) await sending;
+    else {
+      this.#cleaningUp.add(id);
+      await sending.finally(() => this.#cleaningUp.delete(id));
+    }
     return results;
+  }
+
+  /** Whether a resolve or forget of this attempt is being delivered. */
+  isCleaningUp(id: string): boolean {
+    return this.#cleaningUp.has(id);
+  }
+
+  /** The stores that lead the regions of entries in key order, ascending. 0 stands for unknown leaders. */
+  leadersOf(entries: readonly StepEntry[]): number[] {
+    const storeIds = new Set<number>();
+    let route: Route | undefined;
+    for (const { key } of entries) {
+      if (route === undefined || !covers(route, key)) route = this.#knownRoute(key);
+      storeIds.add(route?.storeId ?? 0);
+    }
+    return [...storeIds].sort((a, b) => a - b);
   }
 
   close(): void {
     this.#isClosed = true;
+    for (const stream of this.#streams.values()) stream.close();
     this.#calls.close();
   }
 
@@ -107,14 +159,16 @@ export class StepRouter {
     let known = this.#knownRoute(key);
     for (let attempt = 0; !this.#isClosed; attempt++) {
       try {
-        const route = known ?? (await this.#locate(key));
+        const route = (known ??= await this.#locate(key));
         const part = entries.filter((entry) => covers(route, entry.key));
         return { result: await this.#send(route.storeId, step, part), count: part.length };
       } catch (thrown) {
         const error = RheaError.from(thrown);
         if (error.code === "BATCH_TOO_LARGE" || error.code === "DISK_FULL") throw error;
+        // The attempt is only slow, and polling would slow it further. The resolver asks again in a second.
+        if (error.code === "SERVER_BUSY" && step.kind === TxnStepKind.TXN_QUERY) throw error;
+        if (error.code !== "SERVER_BUSY" && known !== undefined) this.#staleRoutes.add(known);
         known = error.code === "SERVER_BUSY" ? this.#knownRoute(key) : undefined;
-        if (known === undefined) this.#cache = this.#cache.filter((route) => !covers(route, key));
         if (clock.monotonicMs() >= deadlineMs) throw error;
       }
       await sleep(scheduler, Math.min(BACKOFF_MS.first * 2 ** attempt, BACKOFF_MS.max));
@@ -125,18 +179,38 @@ export class StepRouter {
   async #send(storeId: number, step: TxnStepInit, entries: readonly StepEntry[]): Promise<CommandResult> {
     const txn = { ...step, tokens: entries.flatMap(({ token }) => token ?? []) };
     const command = toBytes(Command, { kind: CommandKind.CMD_TRANSACTION, entries, txn });
-    const request = { clusterId: this.#options.clusterId, command };
     // Longer than the receiver's timeout, so that its error arrives first.
     const timeoutMs = timeoutFor(command, entries.length) + 250;
-    const result = await (storeId === this.#options.storeId
-      ? this.#propose(command)
-      : this.#calls.tryCall(storeId, (channel) => channel.unary(TransactionMethods.Step, request, { timeoutMs })));
-    if (result === undefined) throw new RheaError("UNAVAILABLE", `store ${storeId} did not respond`);
+    const result = await this.#deliver(storeId, command, timeoutMs);
     if (result.error !== null) throw errorFromWire(result.error);
     return result;
   }
 
-  async #propose(bytes: Uint8Array): Promise<CommandResult> {
+  async #deliver(storeId: number, command: Uint8Array, timeoutMs: number): Promise<CommandResult> {
+    const { clusterId, storeId: ownId } = this.#options;
+    if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", `store ${ownId} is shutting down`);
+    if (storeId === ownId) return CommandResult.decode(await this.#propose(command));
+    if (this.#level.level >= STEP_BATCHES_LEVEL && command.length <= BATCH_BYTES)
+      return CommandResult.decode(await this.#streamTo(storeId).send(command, timeoutMs));
+    const result = await this.#calls.tryCall(storeId, (channel) =>
+      channel.unary(TransactionMethods.Step, { clusterId, command }, { timeoutMs }),
+    );
+    if (result === undefined) throw new RheaError("UNAVAILABLE", `store ${storeId} did not respond`);
+    return result;
+  }
+
+  #streamTo(storeId: number): StepStream {
+    const channel = this.#calls.channelTo(storeId);
+    const known = this.#streams.get(storeId);
+    if (known?.channel === channel && !known.isClosed) return known;
+    known?.close();
+    const stream = new StepStream(channel, this.#options);
+    this.#streams.set(storeId, stream);
+    return stream;
+  }
+
+  /** Returns the encoded CommandResult. */
+  async #propose(bytes: Uint8Array): Promise<Uint8Array> {
     const command = Command.decode(bytes);
     const { kind, txn, entries } = command;
     if (kind !== CommandKind.CMD_TRANSACTION || !txn || txn.kind === TxnStepKind.TXN_COMMIT || !entries[0])
@@ -146,7 +220,7 @@ export class StepRouter {
     // Any other attempt has ended, or is bound to an earlier term or epoch. It cannot commit after the query's entry.
     if (txn.kind === TxnStepKind.TXN_QUERY && this.#undecided.has(txn.id))
       throw new RheaError("SERVER_BUSY", `transaction ${txn.id} is still running`);
-    const encoded = await new Promise<Uint8Array>((resolve, reject) => {
+    return new Promise<Uint8Array>((resolve, reject) => {
       const timer = this.#options.env.scheduler.setTimer(timeoutFor(bytes, entries.length), () =>
         reject(new RheaError("DEADLINE_EXCEEDED", `region ${region.regionId} did not apply the step in time`)),
       );
@@ -158,7 +232,6 @@ export class StepRouter {
       const sink = { command: settle, error: settle, read: () => undefined };
       region.proposals.submit({ id: 0, sink, command, bytes }, undefined);
     });
-    return CommandResult.decode(encoded);
   }
 
   #ledRegion(key: Uint8Array): Region | undefined {
@@ -171,11 +244,26 @@ export class StepRouter {
     const region = this.#ranges.find(text);
     const storeId = region?.leader?.storeId;
     if (region && storeId !== undefined) return { start: region.descriptor.start, end: region.descriptor.end, storeId };
-    return this.#cache.find(({ start, end }) => isInRange(text, start, end));
+    const cached = this.#cachedRoute(text);
+    return cached && !this.#staleRoutes.has(cached) ? cached : undefined;
+  }
+
+  #cachedRoute(key: string): Route | undefined {
+    return this.#cache.find(({ start, end }) => isInRange(key, start, end));
+  }
+
+  /** A leader change fails all steps for a region at once, so they share one search. */
+  async #locate(key: Uint8Array): Promise<Route> {
+    const text = toLatin1(key);
+    const start = (this.#ranges.find(text)?.descriptor ?? this.#cachedRoute(text))?.start ?? text;
+    const search = this.#searches.get(start) ?? this.#search(key).finally(() => this.#searches.delete(start));
+    this.#searches.set(start, search);
+    const route = await search;
+    return covers(route, key) ? route : this.#search(key);
   }
 
   /** Asks all stores which of them leads the key's region. A wrong route is harmless: the step is refused there. */
-  async #locate(key: Uint8Array): Promise<Route> {
+  async #search(key: Uint8Array): Promise<Route> {
     const { clusterId, storeId: ownId } = this.#options;
     const own = this.#ledRegion(key)?.descriptor;
     if (own !== undefined) return { start: own.start, end: own.end, storeId: ownId };

@@ -4,15 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { fromLatin1, silentLogger, sleep, toLatin1, type Disk, type Net } from "@rhea/common";
-import {
-  Command,
-  CommandKind,
-  FEATURE_LEVEL,
-  TransactionMethods,
-  TxnStepKind,
-  type TxnStepRequest,
-  type RegionRouteInit,
-} from "@rhea/proto";
+import { CommandKind, FEATURE_LEVEL, TxnStepKind, type RegionRouteInit } from "@rhea/proto";
 import {
   descriptorToProto,
   openMemoryKv,
@@ -25,6 +17,7 @@ import {
   type StoreEngineOptions,
 } from "@rhea/store";
 import { createRandom, TestDisk, type TestNet, type VirtualTime } from "@rhea/testkit";
+import { interceptSteps } from "../../transactions/intercept-steps.js";
 
 /** Where clients reach a store: at its proxy. */
 export const addressOf = (storeId: number): string => `store-${storeId}:7410`;
@@ -172,21 +165,11 @@ export class Stores {
   }
 
   #delayingResolves(net: Net): Net {
-    const connect: Net["connect"] = (...target) => {
-      const channel = net.connect(...target);
-      const unary = channel.unary.bind(channel);
-      channel.unary = (method, request, options) => {
-        const delayMs = this.#resolvesAtMs - this.#time.nowMs;
-        const isHeld =
-          delayMs > 0 &&
-          method.path === TransactionMethods.Step.path &&
-          Command.decode((request as TxnStepRequest).command).txn?.kind === TxnStepKind.TXN_RESOLVE;
-        const send = () => unary(method, request, options);
-        return isHeld ? sleep(this.#time.scheduler, delayMs).then(send) : send();
-      };
-      return channel;
-    };
-    return { ...net, connect };
+    return interceptSteps(net, ({ txn }, send) => {
+      const delayMs = this.#resolvesAtMs - this.#time.nowMs;
+      const isHeld = delayMs > 0 && txn?.kind === TxnStepKind.TXN_RESOLVE;
+      return isHeld ? sleep(this.#time.scheduler, delayMs).then(send) : send();
+    });
   }
 
   #countingPins(kv: KvEngine): KvEngine {

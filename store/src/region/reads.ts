@@ -120,6 +120,7 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
     region.exclusive.then(() => serve(region, pending), fail.bind(undefined, region, pending));
     return undefined;
   }
+  if (!region.intentWaits.isEmpty) region.intentWaits.onServing(pending);
   try {
     if (isOverdue(region, pending)) throw DEADLINE_PASSED;
     const { stale, maxStalenessMs } = pending.read;
@@ -179,7 +180,10 @@ function withRoutingHints(region: RegionView, { read, epoch }: PendingRead, resu
 }
 
 function waitsForIntents(region: RegionView, pending: PendingRead): boolean {
-  return region.intentWaits.holds(pending, readAccess(pending.read), () => serve(region, pending));
+  // Only the leader can queue new prepares behind a read. On a follower, its keys may never all be free.
+  const redirect = (): RheaError | undefined =>
+    !region.isLeader && region.leader ? notLeaderError(region) : undefined;
+  return region.intentWaits.holds(pending, readAccess(pending.read), () => serve(region, pending), redirect);
 }
 
 function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): void {

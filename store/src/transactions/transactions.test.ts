@@ -236,7 +236,7 @@ describe("cross-region transactions", function () {
     const read = { kind: ReadKind.READ_GET, key: fromLatin1("a") };
     assert.equal((await stores.read(1, { ...read, stale: true })).exists, false);
     assert.equal(await stores.get(1, "b"), undefined);
-    await assert.rejects(stores.time.finish(follower.read(read)), { code: "SERVER_BUSY" });
+    await assert.rejects(stores.time.finish(follower.read(read)), { code: "NOT_LEADER" });
     assert.equal((await stores.read(1, { kind: ReadKind.READ_SCAN })).entries.length, 1);
   });
 

@@ -8,16 +8,20 @@ import { ReadLock } from "../snapshot-reads/read-lock.js";
 import { valueKeysOf } from "../snapshot-reads/recent-writes.js";
 import type { PendingCommand, ReplySink } from "../reply-sink.js";
 import { areInConflict, commandAccess, isBlocked, type Access, type IntentState } from "./conflicts.js";
+import { IntentAges } from "./intent-ages.js";
 import { ProposedSteps } from "./proposed-steps.js";
 
 /** After this long a request fails with SERVER_BUSY, and its sender retries. */
 const MAX_WAIT_MS = 500;
+/** An intent that outlasts a first wait by this much is taken to be stuck, and no wait is extended for it. */
+const STUCK_MS = 2_500;
 /** A command that is sent again within this time after SERVER_BUSY gets its place back. */
 const KEEP_PLACE_MS = 2_000;
 
 interface Replica extends IntentState {
   readonly regionId: number;
   readonly revision: number;
+  readonly isLeader: boolean;
   readonly proposals: { unapplied(): PendingCommand[]; stopLingering(): void };
   readonly context: IntentState["context"] & { readonly env: Pick<Environment, "clock" | "scheduler"> };
 }
@@ -27,9 +31,11 @@ interface Request {
   readonly sink: ReplySink;
   readonly command?: Command;
   readonly user?: number;
+  readonly deadlineMs?: number;
 }
 
 interface Waiter {
+  readonly request: Request;
   readonly arrival: number;
   readonly access: Access;
   readonly retry: () => void;
@@ -48,6 +54,9 @@ function identityOf({ command, user = 0 }: Request): string | undefined {
 export class IntentWaitQueue {
   readonly #replica: Replica;
   readonly #waiters = new Set<Waiter>();
+  /** Reads that were retried, and wait for their turn in the fair queue. Prepares stay behind them. */
+  readonly #retriedReads = new Map<Request, Waiter>();
+  readonly #ages = new IntentAges();
   /** Granted or not, each with its place in the order of arrival. */
   readonly #readLocks = new Map<ReadLock, number>();
   /** Of the commands that timed out, by identity. */
@@ -61,7 +70,7 @@ export class IntentWaitQueue {
   }
 
   get isEmpty(): boolean {
-    return this.#waiters.size + this.#readLocks.size === 0;
+    return this.#waiters.size + this.#retriedReads.size + this.#readLocks.size === 0;
   }
 
   get mayBlockWrites(): boolean {
@@ -114,16 +123,16 @@ export class IntentWaitQueue {
 
   /**
    * Queues the request if it has to wait, and returns whether it does. It is then either retried or answered with an
-   * error.
+   * error. `redirect` may supply that error.
    */
-  holds(request: Request, access: Access, retry: () => void): boolean {
+  holds(request: Request, access: Access, retry: () => void, redirect?: () => RheaError | undefined): boolean {
     if (!this.#mustWait(access, this.#placeOf(request) ?? Infinity)) return false;
-    this.enqueue(request, access, retry);
+    this.enqueue(request, access, retry, redirect);
     return true;
   }
 
   /** Queues the request until the next {@link IntentWaitQueue.wake} at least. */
-  enqueue(request: Request, access: Access, retry: () => void): void {
+  enqueue(request: Request, access: Access, retry: () => void, redirect?: () => RheaError | undefined): void {
     const { clock, scheduler } = this.#replica.context.env;
     const nowMs = clock.monotonicMs();
     const arrival = this.#placeOf(request) ?? ++this.#arrivals;
@@ -131,13 +140,18 @@ export class IntentWaitQueue {
     firstWaits.set(request, { deadlineMs, arrival });
     const timeout = scheduler.setTimer(Math.max(0, deadlineMs - nowMs), () => {
       this.#waiters.delete(waiter);
+      if (this.#mayWaitLonger(request, access)) {
+        firstWaits.set(request, { deadlineMs: clock.monotonicMs() + MAX_WAIT_MS, arrival });
+        this.enqueue(request, access, retry, redirect);
+        return;
+      }
       this.#keepPlace(request, arrival);
       const { regionId } = this.#replica;
       const message = `region ${regionId}: a key is locked by an unfinished transaction; retry`;
-      request.sink.error(request.id, new RheaError("SERVER_BUSY", message, { details: { regionId } }));
+      request.sink.error(request.id, redirect?.() ?? new RheaError("SERVER_BUSY", message, { details: { regionId } }));
       this.wake();
     });
-    const waiter = { arrival, access, retry, timeout };
+    const waiter = { request, arrival, access, retry, timeout };
     this.#waiters.add(waiter);
     this.#replica.proposals.stopLingering();
   }
@@ -152,10 +166,34 @@ export class IntentWaitQueue {
         if (this.#mustWait(waiter.access, waiter.arrival)) continue;
         this.#waiters.delete(waiter);
         waiter.timeout.cancel();
+        if (waiter.access.isRead) this.#keepAheadOfPrepares(waiter);
         waiter.retry();
       }
       this.#grantReadLocks();
     });
+  }
+
+  /** Called when a read gets its turn. */
+  onServing(request: Request): void {
+    this.#retriedReads.get(request)?.timeout.cancel();
+    if (this.#retriedReads.delete(request)) this.wake();
+  }
+
+  /** The timer is for a read that never gets its turn, because its client is gone or takes no responses. */
+  #keepAheadOfPrepares(waiter: Waiter): void {
+    const timeout = this.#replica.context.env.scheduler.setTimer(MAX_WAIT_MS, () => this.onServing(waiter.request));
+    this.#retriedReads.set(waiter.request, { ...waiter, timeout });
+  }
+
+  /**
+   * Failing a read or range deletion releases the prepares behind it, and its retry then waits for those. It would
+   * never succeed beside transactions that take longer than one wait.
+   */
+  #mayWaitLonger({ deadlineMs = Infinity }: Request, access: Access): boolean {
+    const { isLeader, intents, context } = this.#replica;
+    const nowMs = context.env.clock.monotonicMs();
+    if (!isLeader || (!access.isRead && !access.range) || nowMs + MAX_WAIT_MS >= deadlineMs) return false;
+    return (this.#ages.oldestMs(intents, access, nowMs) ?? Infinity) < STUCK_MS;
   }
 
   /** The request's first arrival, if it has waited before. */
@@ -213,7 +251,8 @@ export class IntentWaitQueue {
   /** A prepare queues behind earlier waiters for its keys. Otherwise overlapping transactions could starve a scan. */
   #isBehindWaiter(access: Access, arrival: number): boolean {
     if (access.preparing === undefined) return false;
-    for (const other of this.#waiters) if (other.arrival < arrival && areInConflict(other.access, access)) return true;
+    for (const others of [this.#retriedReads.values(), this.#waiters])
+      for (const other of others) if (other.arrival < arrival && areInConflict(other.access, access)) return true;
     return false;
   }
 }

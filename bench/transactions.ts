@@ -1,14 +1,14 @@
 /**
  * `npm run bench -- transactions [--seconds N]`: the latency and raft entries of a transaction over one, two and three
- * regions, beside a put's; then readers and writers that contend for four keys. Each of the four parts measures for N
- * s.
+ * regions, beside a put's; then independent writers, and readers and writers that contend for four keys. Each of the
+ * five parts measures for N s.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { compareLayouts, readers, writers } from "./kv/contention.js";
+import { compareLayouts, independentWriters, readers, writers } from "./kv/contention.js";
 import { allRoutes, makeRegions } from "./kv/regions.js";
 import { median, spread } from "./kv/results.js";
 import { withCluster } from "./kv/subject.js";
@@ -117,8 +117,9 @@ await withCluster(async ({ client, cluster }) => {
   await reportLatencies(client);
   // Unlike `client`, these have the default timeout.
   const open = (): Promise<RheaClient> => connect({ pd: cluster.status().pd });
-  const clients = await Promise.all([open(), ...Array.from({ length: CLIENTS - 1 }, open)] as const);
+  const clients = await Promise.all([open(), open(), ...Array.from({ length: CLIENTS - 2 }, open)] as const);
   try {
+    await compareLayouts(independentWriters(clients[0], clients[1]), regionPrefixes, seconds);
     for (const load of [readers(clients[0]), writers([clients[0]]), writers(clients)])
       await compareLayouts(load, regionPrefixes, seconds);
   } finally {

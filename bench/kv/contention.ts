@@ -1,4 +1,4 @@
-/** Many callers on four keys: their rate with the keys in four regions, relative to that with the keys in one. */
+/** Many callers with four keys each: their rate with the keys in four regions, relative to that with the keys in one. */
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";
@@ -9,14 +9,16 @@ const CALLERS = 128;
 const PAIRS = 3;
 const RATIO_GOAL = 0.3;
 const PUT_INTERVAL_MS = 50;
+const INDEPENDENT = { callers: 256, ratioGoal: 0.25, scanIntervalMs: 500 } as const;
 
 type Call = (keys: readonly string[]) => Promise<unknown>;
 
 export interface ContendedLoad {
   readonly name: string;
   readonly callers: readonly Call[];
-  /** Runs beside the callers. Only its errors count. */
-  readonly background?: Call;
+  /** Runs beside the callers, with a pause after each call. It does not count for the rate. */
+  readonly background?: { readonly name: string; readonly call: Call; readonly pauseMs: number };
+  readonly ratioGoal?: number;
 }
 
 interface Run {
@@ -24,6 +26,7 @@ interface Run {
   readonly errors: number;
   readonly fewestCalls: number;
   readonly slowestMs: number;
+  readonly slowestBackgroundMs: number;
 }
 
 export function readers(client: RheaClient): ContendedLoad {
@@ -31,7 +34,7 @@ export function readers(client: RheaClient): ContendedLoad {
   return {
     name: `${CALLERS} readers beside a put`,
     callers: Array.from({ length: CALLERS }, () => read),
-    background: ([key = ""]) => client.put(key, "0").finally(() => sleep(PUT_INTERVAL_MS)),
+    background: { name: "put", call: ([key = ""]) => client.put(key, "0"), pauseMs: PUT_INTERVAL_MS },
   };
 }
 
@@ -54,10 +57,25 @@ export function writers(clients: readonly RheaClient[]): ContendedLoad {
   };
 }
 
+/** Each writer puts four keys of its own. The scan's range has a key of every writer. */
+export function independentWriters(client: RheaClient, scanner: RheaClient): ContendedLoad {
+  const write =
+    (n: number): Call =>
+    (keys) =>
+      keys.reduce((txn, key) => txn.put(`${key}/${n}`, "v"), client.atomic()).commit();
+  const scan: Call = ([key = ""]) => scanner.scan({ prefix: `${key}/`, limit: 1 });
+  return {
+    name: `${INDEPENDENT.callers} independent writers beside a scan`,
+    callers: Array.from({ length: INDEPENDENT.callers }, (_, n) => write(n)),
+    background: { name: "scan", call: scan, pauseMs: INDEPENDENT.scanIntervalMs },
+    ratioGoal: INDEPENDENT.ratioGoal,
+  };
+}
+
 /** Starts calls for `seconds`. The rate includes the time that the last of them take. */
 async function run({ callers, background }: ContendedLoad, keys: readonly string[], seconds: number): Promise<Run> {
   const beginMs = performance.now();
-  let [errors, slowestMs] = [0, 0];
+  let [errors, slowestMs, slowestBackgroundMs] = [0, 0, 0];
   const repeat = async (call: Call): Promise<number> => {
     let count = 0;
     for (let startMs = beginMs; startMs < beginMs + seconds * 1_000; startMs = performance.now()) {
@@ -65,15 +83,19 @@ async function run({ callers, background }: ContendedLoad, keys: readonly string
         () => count++,
         () => errors++,
       );
-      if (call !== background) slowestMs = Math.max(slowestMs, performance.now() - startMs);
+      const tookMs = performance.now() - startMs;
+      if (call === background?.call) {
+        slowestBackgroundMs = Math.max(slowestBackgroundMs, tookMs);
+        await sleep(background.pauseMs);
+      } else slowestMs = Math.max(slowestMs, tookMs);
     }
     return count;
   };
-  const beside = background && repeat(background);
+  const beside = background && repeat(background.call);
   const counts = await Promise.all(callers.map(repeat));
   const perSecond = (1_000 * counts.reduce((sum, count) => sum + count)) / (performance.now() - beginMs);
   await beside;
-  return { perSecond, errors, slowestMs, fewestCalls: Math.min(...counts) };
+  return { perSecond, errors, slowestMs, slowestBackgroundMs, fewestCalls: Math.min(...counts) };
 }
 
 /**
@@ -104,6 +126,8 @@ export async function compareLayouts(
     const rates = runs.map(({ perSecond }) => perSecond);
     const slowestMs = Math.max(...runs.map((each) => each.slowestMs));
     say(`    ${name}: ${number(median(rates))} calls/s (${spread(rates)}), slowest call ${number(slowestMs)} ms`);
+    const backgroundMs = Math.max(...runs.map((each) => each.slowestBackgroundMs));
+    if (load.background) say(`        slowest ${load.background.name} ${number(backgroundMs)} ms`);
   }
   const ratios = apart.runs.map(({ perSecond }, pair) => perSecond / (together.runs[pair]?.perSecond ?? NaN));
   const all = [...together.runs, ...apart.runs];
@@ -113,7 +137,7 @@ export async function compareLayouts(
     name: `    relative rate (${spread(ratios)})`,
     unit: "x",
     measured: median(ratios),
-    goal: RATIO_GOAL,
+    goal: load.ratioGoal ?? RATIO_GOAL,
     better: "more",
   });
   row({ name: "    errors", unit: "calls", measured: errors, goal: 0, better: "less" });

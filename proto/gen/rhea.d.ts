@@ -664,24 +664,44 @@ export declare const TxnOp: {
   readonly TXN_DELETE: 8;
   readonly TXN_CHECK_REVISION: 16;
   readonly TXN_CHECK_LOCK: 32;
+  readonly TXN_CHECK_RANGE: 64;
 };
 export type TxnOp = (typeof TxnOp)[keyof typeof TxnOp];
+export interface RangeSummary {
+  keys: number;
+  digest: Uint8Array;
+}
+export interface RangeSummaryInit {
+  readonly keys?: number | undefined;
+  readonly digest?: Uint8Array | undefined;
+}
+export declare const RangeSummary: MessageCodec<RangeSummary, RangeSummaryInit>;
 export interface TxnValue {
   value: Uint8Array | null;
+  revision: number;
 }
 export interface TxnValueInit {
   readonly value?: Uint8Array | null | undefined;
+  readonly revision?: number | undefined;
 }
 export declare const TxnValue: MessageCodec<TxnValue, TxnValueInit>;
 export interface TxnResult {
   values: TxnValue[];
   tokens: number[];
   failedEntry: number | null;
+  revisions: number[];
+  ranges: RangeSummary[];
+  endKey: Uint8Array;
+  putKeys: Uint8Array[];
 }
 export interface TxnResultInit {
   readonly values?: readonly TxnValueInit[] | undefined;
   readonly tokens?: readonly number[] | undefined;
   readonly failedEntry?: number | null | undefined;
+  readonly revisions?: readonly number[] | undefined;
+  readonly ranges?: readonly RangeSummaryInit[] | undefined;
+  readonly endKey?: Uint8Array | undefined;
+  readonly putKeys?: readonly Uint8Array[] | undefined;
 }
 export declare const TxnResult: MessageCodec<TxnResult, TxnResultInit>;
 export declare const TxnStepKind: {
@@ -704,12 +724,14 @@ export interface TxnStep {
   primaryKey: Uint8Array;
   tokens: number[];
   sharesReads: boolean;
+  withRevisions: boolean;
   urgent: boolean;
   values: TxnValue[];
   startKey: Uint8Array;
   term: number;
   failure: TxnFailure;
   failedEntry: number | null;
+  ranges: RangeSummary[];
 }
 export interface TxnStepInit {
   readonly kind?: TxnStepKind | undefined;
@@ -717,12 +739,14 @@ export interface TxnStepInit {
   readonly primaryKey?: Uint8Array | undefined;
   readonly tokens?: readonly number[] | undefined;
   readonly sharesReads?: boolean | undefined;
+  readonly withRevisions?: boolean | undefined;
   readonly urgent?: boolean | undefined;
   readonly values?: readonly TxnValueInit[] | undefined;
   readonly startKey?: Uint8Array | undefined;
   readonly term?: number | undefined;
   readonly failure?: TxnFailure | undefined;
   readonly failedEntry?: number | null | undefined;
+  readonly ranges?: readonly RangeSummaryInit[] | undefined;
 }
 export declare const TxnStep: MessageCodec<TxnStep, TxnStepInit>;
 export interface TxnIntent {
@@ -744,14 +768,32 @@ export interface TxnShare {
   id: string;
   primaryKey: Uint8Array;
   kind: TxnShareKind;
+  range: SharedRange | null;
 }
 export interface TxnShareInit {
   readonly id?: string | undefined;
   readonly primaryKey?: Uint8Array | undefined;
   readonly kind?: TxnShareKind | undefined;
+  readonly range?: SharedRangeInit | null | undefined;
 }
 export declare const TxnShare: MessageCodec<TxnShare, TxnShareInit>;
-export declare const TxnShareKind: { readonly SHARE_VALUE: 0; readonly SHARE_ABSENCE: 1; readonly SHARE_LOCK: 2 };
+export interface SharedRange {
+  endKey: Uint8Array;
+  expiresAt: number;
+  version: number;
+}
+export interface SharedRangeInit {
+  readonly endKey?: Uint8Array | undefined;
+  readonly expiresAt?: number | undefined;
+  readonly version?: number | undefined;
+}
+export declare const SharedRange: MessageCodec<SharedRange, SharedRangeInit>;
+export declare const TxnShareKind: {
+  readonly SHARE_VALUE: 0;
+  readonly SHARE_ABSENCE: 1;
+  readonly SHARE_LOCK: 2;
+  readonly SHARE_RANGE: 3;
+};
 export type TxnShareKind = (typeof TxnShareKind)[keyof typeof TxnShareKind];
 export interface TxnRecord {
   id: string;
@@ -773,24 +815,6 @@ export interface TxnStepRequestInit {
   readonly command?: Uint8Array | undefined;
 }
 export declare const TxnStepRequest: MessageCodec<TxnStepRequest, TxnStepRequestInit>;
-export interface TxnSteps {
-  clusterId: number;
-  steps: TxnBatchedStep[];
-}
-export interface TxnStepsInit {
-  readonly clusterId?: number | undefined;
-  readonly steps?: readonly TxnBatchedStepInit[] | undefined;
-}
-export declare const TxnSteps: MessageCodec<TxnSteps, TxnStepsInit>;
-export interface TxnBatchedStep {
-  id: number;
-  command: Uint8Array;
-}
-export interface TxnBatchedStepInit {
-  readonly id?: number | undefined;
-  readonly command?: Uint8Array | undefined;
-}
-export declare const TxnBatchedStep: MessageCodec<TxnBatchedStep, TxnBatchedStepInit>;
 export interface LocateLeaderRequest {
   clusterId: number;
   key: Uint8Array;
@@ -827,6 +851,7 @@ export interface Command {
   lock: LockCommand | null;
   procedure: ProcedureName | null;
   crossRegion: boolean;
+  withRevisions: boolean;
   txn: TxnStep | null;
 }
 export interface CommandInit {
@@ -849,6 +874,7 @@ export interface CommandInit {
   readonly lock?: LockCommandInit | null | undefined;
   readonly procedure?: ProcedureNameInit | null | undefined;
   readonly crossRegion?: boolean | undefined;
+  readonly withRevisions?: boolean | undefined;
   readonly txn?: TxnStepInit | null | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
@@ -1284,6 +1310,7 @@ export interface ScanCursor {
   lastKey: Uint8Array;
   reverse: boolean;
   forWatch: boolean;
+  summary: RangeSummary | null;
 }
 export interface ScanCursorInit {
   readonly clusterId?: number | undefined;
@@ -1292,8 +1319,22 @@ export interface ScanCursorInit {
   readonly lastKey?: Uint8Array | undefined;
   readonly reverse?: boolean | undefined;
   readonly forWatch?: boolean | undefined;
+  readonly summary?: RangeSummaryInit | null | undefined;
 }
 export declare const ScanCursor: MessageCodec<ScanCursor, ScanCursorInit>;
+export interface RangeToken {
+  clusterId: number;
+  key: Uint8Array;
+  endKey: Uint8Array;
+  summary: RangeSummary | null;
+}
+export interface RangeTokenInit {
+  readonly clusterId?: number | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly endKey?: Uint8Array | undefined;
+  readonly summary?: RangeSummaryInit | null | undefined;
+}
+export declare const RangeToken: MessageCodec<RangeToken, RangeTokenInit>;
 export interface KvOperation {
   id: number;
   command: Uint8Array;

@@ -1150,21 +1150,44 @@ function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $rem
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
 
-export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16,"TXN_CHECK_LOCK":32};
+export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16,"TXN_CHECK_LOCK":32,"TXN_CHECK_RANGE":64};
+
+function readRangeSummary(r) {
+  let $keys = 0;
+  let $digest = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $keys = r.uint64(); break;
+      case 18: $digest = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { keys: $keys, digest: $digest };
+}
+function writeRangeSummary({ keys: $keys, digest: $digest }, w = new Writer()) {
+  if ($keys != null && $keys !== 0) w.uint32(8).uint64($keys);
+  if ($digest != null && $digest.length > 0) w.uint32(18).bytes($digest);
+  return w;
+}
+export const RangeSummary = { encode: writeRangeSummary, decode: (bytes) => readRangeSummary(readerOf(bytes)) };
 
 function readTxnValue(r) {
   let $value = null;
+  let $revision = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $value = r.bytes(); break;
+      case 16: $revision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value };
+  return { value: $value, revision: $revision };
 }
-function writeTxnValue({ value: $value }, w = new Writer()) {
+function writeTxnValue({ value: $value, revision: $revision }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
+  if ($revision != null && $revision !== 0) w.uint32(16).uint64($revision);
   return w;
 }
 export const TxnValue = { encode: writeTxnValue, decode: (bytes) => readTxnValue(readerOf(bytes)) };
@@ -1173,6 +1196,10 @@ function readTxnResult(r) {
   let $values = [];
   let $tokens = [];
   let $failedEntry = null;
+  let $revisions = [];
+  let $ranges = [];
+  let $endKey = NO_BYTES;
+  let $putKeys = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1180,15 +1207,24 @@ function readTxnResult(r) {
       case 16: $tokens.push(r.uint64()); break;
       case 18: { const end = r.enter(); while (r.pos < r.len) $tokens.push(r.uint64()); r.leave(end); break; }
       case 24: $failedEntry = r.uint32(); break;
+      case 32: $revisions.push(r.uint64()); break;
+      case 34: { const end = r.enter(); while (r.pos < r.len) $revisions.push(r.uint64()); r.leave(end); break; }
+      case 42: { const end = r.enter(); $ranges.push(readRangeSummary(r)); r.leave(end); break; }
+      case 50: $endKey = r.bytes(); break;
+      case 58: $putKeys.push(r.bytes()); break;
       default: r.skipField(tag);
     }
   }
-  return { values: $values, tokens: $tokens, failedEntry: $failedEntry };
+  return { values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys };
 }
-function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failedEntry }, w = new Writer()) {
+function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys }, w = new Writer()) {
   if ($values != null) for (let i = 0; i < $values.length; i++) writeTxnValue($values[i], w.uint32(10).fork()).ldelim();
   if ($tokens != null && $tokens.length > 0) { w.uint32(18).fork(); for (const v of $tokens) w.uint64(v); w.ldelim(); }
   if ($failedEntry != null) w.uint32(24).uint32($failedEntry);
+  if ($revisions != null && $revisions.length > 0) { w.uint32(34).fork(); for (const v of $revisions) w.uint64(v); w.ldelim(); }
+  if ($ranges != null) for (let i = 0; i < $ranges.length; i++) writeRangeSummary($ranges[i], w.uint32(42).fork()).ldelim();
+  if ($endKey != null && $endKey.length > 0) w.uint32(50).bytes($endKey);
+  if ($putKeys != null) for (let i = 0; i < $putKeys.length; i++) w.uint32(58).bytes($putKeys[i]);
   return w;
 }
 export const TxnResult = { encode: writeTxnResult, decode: (bytes) => readTxnResult(readerOf(bytes)) };
@@ -1208,6 +1244,8 @@ function readTxnStep(r) {
   let $failure = 0;
   let $failedEntry = null;
   let $sharesReads = false;
+  let $withRevisions = false;
+  let $ranges = [];
   let $urgent = false;
   while (r.pos < r.len) {
     const tag = r.tag();
@@ -1223,13 +1261,15 @@ function readTxnStep(r) {
       case 64: $failure = r.int32(); break;
       case 96: $failedEntry = r.uint32(); break;
       case 104: $sharesReads = r.bool(); break;
+      case 112: $withRevisions = r.bool(); break;
+      case 122: { const end = r.enter(); $ranges.push(readRangeSummary(r)); r.leave(end); break; }
       case 160: $urgent = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, urgent: $urgent, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry };
+  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, withRevisions: $withRevisions, urgent: $urgent, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, ranges: $ranges };
 }
-function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads, urgent: $urgent }, w = new Writer()) {
+function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads, withRevisions: $withRevisions, ranges: $ranges, urgent: $urgent }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(26).bytes($primaryKey);
@@ -1240,6 +1280,8 @@ function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $
   if ($failure != null && $failure !== 0) w.uint32(64).int32($failure);
   if ($failedEntry != null) w.uint32(96).uint32($failedEntry);
   if ($sharesReads != null && $sharesReads !== false) w.uint32(104).bool($sharesReads);
+  if ($withRevisions != null && $withRevisions !== false) w.uint32(112).bool($withRevisions);
+  if ($ranges != null) for (let i = 0; i < $ranges.length; i++) writeRangeSummary($ranges[i], w.uint32(122).fork()).ldelim();
   if ($urgent != null && $urgent !== false) w.uint32(160).bool($urgent);
   return w;
 }
@@ -1278,26 +1320,52 @@ function readTxnShare(r) {
   let $id = "";
   let $primaryKey = NO_BYTES;
   let $kind = 0;
+  let $range = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $id = r.stringVerify(); break;
       case 18: $primaryKey = r.bytes(); break;
       case 24: $kind = r.int32(); break;
+      case 34: { const end = r.enter(); $range = readSharedRange(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { id: $id, primaryKey: $primaryKey, kind: $kind };
+  return { id: $id, primaryKey: $primaryKey, kind: $kind, range: $range };
 }
-function writeTxnShare({ id: $id, primaryKey: $primaryKey, kind: $kind }, w = new Writer()) {
+function writeTxnShare({ id: $id, primaryKey: $primaryKey, kind: $kind, range: $range }, w = new Writer()) {
   if ($id != null && $id !== "") w.uint32(10).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(18).bytes($primaryKey);
   if ($kind != null && $kind !== 0) w.uint32(24).int32($kind);
+  if ($range != null) writeSharedRange($range, w.uint32(34).fork()).ldelim();
   return w;
 }
 export const TxnShare = { encode: writeTxnShare, decode: (bytes) => readTxnShare(readerOf(bytes)) };
 
-export const TxnShareKind = {"SHARE_VALUE":0,"SHARE_ABSENCE":1,"SHARE_LOCK":2};
+function readSharedRange(r) {
+  let $endKey = NO_BYTES;
+  let $expiresAt = 0;
+  let $version = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $endKey = r.bytes(); break;
+      case 16: $expiresAt = r.uint64(); break;
+      case 24: $version = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { endKey: $endKey, expiresAt: $expiresAt, version: $version };
+}
+function writeSharedRange({ endKey: $endKey, expiresAt: $expiresAt, version: $version }, w = new Writer()) {
+  if ($endKey != null && $endKey.length > 0) w.uint32(10).bytes($endKey);
+  if ($expiresAt != null && $expiresAt !== 0) w.uint32(16).uint64($expiresAt);
+  if ($version != null && $version !== 0) w.uint32(24).uint64($version);
+  return w;
+}
+export const SharedRange = { encode: writeSharedRange, decode: (bytes) => readSharedRange(readerOf(bytes)) };
+
+export const TxnShareKind = {"SHARE_VALUE":0,"SHARE_ABSENCE":1,"SHARE_LOCK":2,"SHARE_RANGE":3};
 
 function readTxnRecord(r) {
   let $id = "";
@@ -1342,46 +1410,6 @@ function writeTxnStepRequest({ clusterId: $clusterId, command: $command }, w = n
   return w;
 }
 export const TxnStepRequest = { encode: writeTxnStepRequest, decode: (bytes) => readTxnStepRequest(readerOf(bytes)) };
-
-function readTxnSteps(r) {
-  let $clusterId = 0;
-  let $steps = [];
-  while (r.pos < r.len) {
-    const tag = r.tag();
-    switch (tag) {
-      case 8: $clusterId = r.uint64(); break;
-      case 18: { const end = r.enter(); $steps.push(readTxnBatchedStep(r)); r.leave(end); break; }
-      default: r.skipField(tag);
-    }
-  }
-  return { clusterId: $clusterId, steps: $steps };
-}
-function writeTxnSteps({ clusterId: $clusterId, steps: $steps }, w = new Writer()) {
-  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
-  if ($steps != null) for (let i = 0; i < $steps.length; i++) writeTxnBatchedStep($steps[i], w.uint32(18).fork()).ldelim();
-  return w;
-}
-export const TxnSteps = { encode: writeTxnSteps, decode: (bytes) => readTxnSteps(readerOf(bytes)) };
-
-function readTxnBatchedStep(r) {
-  let $id = 0;
-  let $command = NO_BYTES;
-  while (r.pos < r.len) {
-    const tag = r.tag();
-    switch (tag) {
-      case 8: $id = r.uint64(); break;
-      case 18: $command = r.bytes(); break;
-      default: r.skipField(tag);
-    }
-  }
-  return { id: $id, command: $command };
-}
-function writeTxnBatchedStep({ id: $id, command: $command }, w = new Writer()) {
-  if ($id != null && $id !== 0) w.uint32(8).uint64($id);
-  if ($command != null && $command.length > 0) w.uint32(18).bytes($command);
-  return w;
-}
-export const TxnBatchedStep = { encode: writeTxnBatchedStep, decode: (bytes) => readTxnBatchedStep(readerOf(bytes)) };
 
 function readLocateLeaderRequest(r) {
   let $clusterId = 0;
@@ -1441,6 +1469,7 @@ function readCommand(r) {
   let $procedure = null;
   let $crossRegion = false;
   let $txn = null;
+  let $withRevisions = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1464,12 +1493,13 @@ function readCommand(r) {
       case 146: { const end = r.enter(); $procedure = readProcedureName(r); r.leave(end); break; }
       case 152: $crossRegion = r.bool(); break;
       case 162: { const end = r.enter(); $txn = readTxnStep(r); r.leave(end); break; }
+      case 192: $withRevisions = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1490,6 +1520,7 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($procedure != null) writeProcedureName($procedure, w.uint32(146).fork()).ldelim();
   if ($crossRegion != null && $crossRegion !== false) w.uint32(152).bool($crossRegion);
   if ($txn != null) writeTxnStep($txn, w.uint32(162).fork()).ldelim();
+  if ($withRevisions != null && $withRevisions !== false) w.uint32(192).bool($withRevisions);
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
@@ -2278,6 +2309,7 @@ function readScanCursor(r) {
   let $lastKey = NO_BYTES;
   let $reverse = false;
   let $forWatch = false;
+  let $summary = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2287,21 +2319,49 @@ function readScanCursor(r) {
       case 34: $lastKey = r.bytes(); break;
       case 40: $reverse = r.bool(); break;
       case 48: $forWatch = r.bool(); break;
+      case 58: { const end = r.enter(); $summary = readRangeSummary(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch };
+  return { clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch, summary: $summary };
 }
-function writeScanCursor({ clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch }, w = new Writer()) {
+function writeScanCursor({ clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch, summary: $summary }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bounds != null) for (let i = 0; i < $bounds.length; i++) w.uint32(18).bytes($bounds[i]);
   if ($stamps != null) for (let i = 0; i < $stamps.length; i++) writeReadStamp($stamps[i], w.uint32(26).fork()).ldelim();
   if ($lastKey != null && $lastKey.length > 0) w.uint32(34).bytes($lastKey);
   if ($reverse != null && $reverse !== false) w.uint32(40).bool($reverse);
   if ($forWatch != null && $forWatch !== false) w.uint32(48).bool($forWatch);
+  if ($summary != null) writeRangeSummary($summary, w.uint32(58).fork()).ldelim();
   return w;
 }
 export const ScanCursor = { encode: writeScanCursor, decode: (bytes) => readScanCursor(readerOf(bytes)) };
+
+function readRangeToken(r) {
+  let $clusterId = 0;
+  let $key = NO_BYTES;
+  let $endKey = NO_BYTES;
+  let $summary = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: $key = r.bytes(); break;
+      case 26: $endKey = r.bytes(); break;
+      case 34: { const end = r.enter(); $summary = readRangeSummary(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, key: $key, endKey: $endKey, summary: $summary };
+}
+function writeRangeToken({ clusterId: $clusterId, key: $key, endKey: $endKey, summary: $summary }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
+  if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
+  if ($summary != null) writeRangeSummary($summary, w.uint32(34).fork()).ldelim();
+  return w;
+}
+export const RangeToken = { encode: writeRangeToken, decode: (bytes) => readRangeToken(readerOf(bytes)) };
 
 function readKvOperation(r) {
   let $id = 0;

@@ -62,6 +62,8 @@ export const STEP_BATCHES_LEVEL = 10;
 export const SNAPSHOTS_LEVEL = 9;
 /** From this level on transactions can check versions and locks, name a failed check, and take shared intents. */
 export const VERSIONS_LEVEL = 9;
+/** From this level on transactions can check ranges, and return versions. */
+export const RANGE_CHECKS_LEVEL = 10;
 /** From this level on changelogs record which transaction made a change. */
 export const TRANSACTION_IDS_LEVEL = 9;
 /** Stores that support this level answer round-trip probes. */

@@ -38,6 +38,7 @@ export {
   MERGE_LEVEL,
   PROCEDURES_LEVEL,
   RAISE_LEVEL,
+  RANGE_CHECKS_LEVEL,
   RANGE_TOMBSTONES_LEVEL,
   REPAIRED_ENGINE_LEVEL,
   ROLES_LEVEL,
@@ -80,6 +81,7 @@ export {
 } from "./limits.js";
 export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./logged-command.js";
+export { RangeDigest, highestKeyOf, isRangeCheck, lastKeyBelow } from "./range-check.js";
 export {
   TooManyFields,
   decodeCommand,

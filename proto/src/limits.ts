@@ -94,6 +94,10 @@ export const TRANSACTION_LIMITS = {
   keys: 1_024,
   /** Checks, gets, puts and deletes together. */
   operations: 4_096,
+  /** The ranges that it scans or checks. */
+  ranges: 128,
+  /** The keys in those ranges together, which apply has to read. */
+  rangeKeys: 16_384,
   /** The encoded request: each operation's key and value, and up to 24 bytes more. */
   requestBytes: 8 << 20,
   /** The values that its gets return. Enforced at apply, so changing it takes a feature level. */

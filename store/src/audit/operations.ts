@@ -1,6 +1,6 @@
 /** How each kind of command and read appears in the audit log. A kind without a row does not compile. */
 import type { AuditTarget } from "@rhea/common";
-import { CommandKind, ReadKind, type Command, type Read } from "@rhea/proto";
+import { CommandKind, ReadKind, isRangeCheck, type Command, type Read } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
 import { decodeCut } from "../snapshot-reads/decode-cut.js";
@@ -112,7 +112,10 @@ function keysOf(command: Command): AuditTarget {
     case "key":
       return oneKey(command);
     case "entries":
-      return { keys: command.entries.map(({ key }) => key) };
+      return {
+        keys: command.entries.filter((entry) => !isRangeCheck(entry)).map(({ key }) => key),
+        ranges: command.entries.filter(isRangeCheck).map(({ key, value }) => ({ start: key, end: value })),
+      };
     case "range":
       return range(command);
     case "none":

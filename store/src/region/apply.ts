@@ -28,7 +28,7 @@ import { decodeEntry } from "../format/entry.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
 import { APPLY_MERGE } from "./merge/apply-merge.js";
 import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
-import { APPLIED, type Change, type Decision } from "./commands/decision.js";
+import { APPLIED, type Change, type Decision, type ScannedRanges } from "./commands/decision.js";
 import {
   decide,
   isKeyspaceCommand,
@@ -50,6 +50,8 @@ import { applySplit } from "./split.js";
 import { writeRevision, type Row } from "./write-revision.js";
 import { applyQuarantine, applyVerify } from "./verify/apply-verify.js";
 import { deferOrReject, unlockedRows } from "./transactions/apply-guards.js";
+import { checksRanges } from "./transactions/range-checks.js";
+import { scanRanges } from "./transactions/scan-ranges.js";
 
 /** Limit on the bytes of cached results that one entry returns for duplicate commands. */
 const REPEATED_BYTES = 2 << 20;
@@ -265,7 +267,7 @@ function applyUserCommand(region: Region, entryCommand: EntryCommand, view: Entr
   finish(region, entryCommand, result);
 }
 
-function decideAndCount(region: Region, view: EntryView, entryCommand: EntryCommand): Decision {
+function decideAndCount(region: Region, view: EntryView, entryCommand: EntryCommand, ranges?: ScannedRanges): Decision {
   const { command, pending, featureLevel, procedures } = entryCommand;
   const before = view.viewedBytes;
   const decision = decide(view.get, command, {
@@ -275,6 +277,7 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
     sequenceFloor: region.sequenceFloor,
     featureLevel,
     revisionOf: view.revisionOf,
+    ranges,
   });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
   // Builds at earlier feature levels logged a TTL but ignored it.
@@ -306,8 +309,8 @@ function rowEncoder(region: Region, { command, featureLevel }: EntryCommand, cou
 
 const deletion = (key: string): Row => ({ key, envelope: undefined });
 
-function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
-  return entries.length > ENTRY_KEYS || data.length > LONG_STEP_BYTES;
+function takesLong({ data }: CommittedEntry, command: Command): boolean {
+  return command.entries.length > ENTRY_KEYS || data.length > LONG_STEP_BYTES || checksRanges(command);
 }
 
 /**
@@ -318,6 +321,7 @@ async function applyInSteps(
   entry: CommittedEntry,
   entryCommand: EntryCommand,
   view: EntryView,
+  ranges: ScannedRanges | undefined,
 ): Promise<void> {
   const { env } = region.context;
   if (!view.admits(entryCommand.command, 0)) {
@@ -325,7 +329,7 @@ async function applyInSteps(
     region.advance(entry.index, entry.term);
     return;
   }
-  const { result, changes } = decideAndCount(region, view, entryCommand);
+  const { result, changes } = decideAndCount(region, view, entryCommand, ranges);
   const rowOf = rowEncoder(region, entryCommand, changes.length);
   const rows: Row[] = [];
   for (const change of changes) {
@@ -406,7 +410,9 @@ async function applyStandalone(
     return;
   }
   if (needsOwnEntry(command)) return STANDALONE_HANDLERS[command.kind](region, entry, entryCommand);
-  return withView(region, entry, [entryCommand], (view) => applyInSteps(region, entry, entryCommand, view));
+  const ranges = checksRanges(command) ? await scanRanges(region, command, pending?.sink) : undefined;
+  if (region.state === "destroyed") return abandon([entry], 0, gone(region));
+  return withView(region, entry, [entryCommand], (view) => applyInSteps(region, entry, entryCommand, view, ranges));
 }
 
 type StandaloneHandler = (region: Region, entry: CommittedEntry, entryCommand: EntryCommand) => void | Promise<void>;

@@ -12,6 +12,7 @@ import { prefetchForApply } from "./prefetch.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 import { commandAccess } from "./transactions/conflicts.js";
+import { checksRanges, expectedKeys } from "./transactions/range-checks.js";
 
 /** Milliseconds that a client is asked to wait when the store cannot take more. */
 const BUSY_RETRY_MS = 50;
@@ -323,7 +324,9 @@ function weightOf({ command, bytes }: PendingCommand): number {
   return command.kind === CommandKind.CMD_DELETE_RANGE ? RANGE_WEIGHT : Math.max(keysOf(command), bytes.length >> 10);
 }
 
-function keysOf({ procedure, entries }: Command): number {
+function keysOf(command: Command): number {
+  const { procedure, entries } = command;
+  if (checksRanges(command)) return entries.length + expectedKeys(command);
   return Math.max(procedure === null ? 1 : CALL_KEYS, entries.length);
 }
 
@@ -337,7 +340,8 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   let bytes = 0;
   let sender = 0;
   for (const pending of all.toSorted((a, b) => rankOf(a) - rankOf(b))) {
-    const ownKeys = needsOwnEntry(pending.command) ? Infinity : keysOf(pending.command);
+    const ownKeys =
+      needsOwnEntry(pending.command) || checksRanges(pending.command) ? Infinity : keysOf(pending.command);
     const ownSender = isKeyspaceCommand(pending.command) ? -1 : (pending.user ?? 0);
     if (keys + ownKeys > ENTRY_KEYS || bytes + pending.bytes.length > entryBytes || ownSender !== sender) {
       entries.push([]);

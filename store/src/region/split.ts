@@ -8,6 +8,7 @@ import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.j
 import { whyUnsplittable } from "./keyspace/unsplittable.js";
 import { Region, type StoredRegion } from "./region.js";
 import type { PendingCommand } from "./reply-sink.js";
+import { copyRangeIntents } from "./transactions/split-range-intents.js";
 
 /** Where a split's child starts its log, on every replica: an empty peer, at 0, is always sent a snapshot. */
 export const FIRST_INDEX = 5;
@@ -30,6 +31,8 @@ export async function applySplit(
     return;
   }
   const { context } = parent;
+  const splitKeys = parts.children.map(({ start }) => start);
+  copyRangeIntents(parent, splitKeys);
   parent.watchWaits.wakeAll();
   parent.setDescriptor(parts.parent);
   const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);

@@ -1,6 +1,6 @@
 /** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
 import { isInRange, toLatin1, type KeyRange } from "@rhea/common";
-import { CommandKind, ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
+import { CommandKind, ReadKind, isRangeCheck, type Command, type Grant, type Read } from "@rhea/proto";
 import type { Permissions } from "../base/api.js";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
@@ -15,7 +15,11 @@ export function mayWrite({ readable, writable }: Permissions, command: Command):
   const { from, keys } = ruleOf(command);
   if (from !== "client") return false;
   if (command.kind === CommandKind.CMD_TRANSACTION)
-    return command.entries.every((entry) => hasKey(isWrite(entry) ? writable : readable, entry.key));
+    return command.entries.every((entry) =>
+      isRangeCheck(entry)
+        ? hasRange(readable, { key: entry.key, endKey: entry.value })
+        : hasKey(isWrite(entry) ? writable : readable, entry.key),
+    );
   switch (keys) {
     case "key":
       return hasKey(writable, command.key);

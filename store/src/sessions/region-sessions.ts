@@ -7,7 +7,7 @@
  * outcome for any other part with that seq.
  */
 import { crc32, fromLatin1, toLatin1, overlaps, type KeyRange } from "@rhea/common";
-import { CommandKind, TRANSACTIONS_LEVEL, type Command } from "@rhea/proto";
+import { CommandKind, highestKeyOf, TRANSACTIONS_LEVEL, type Command } from "@rhea/proto";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
 import { shifted, mergeTables } from "./merge-tables.js";
@@ -211,9 +211,9 @@ export class RegionSessions {
     // After a split, the retry of an atomic command goes to the region of its highest key, so each of its keys' tables
     // needs it.
     const isAtomic = maySpanRegions && (kind === CommandKind.CMD_EXECUTE || kind === CommandKind.CMD_TRANSACTION);
-    const keyed = isAtomic || isDivisible(command) ? entries : [entries[0] ?? command];
+    const keyed = isAtomic || isDivisible(command) ? entries : [{ key: (entries[0] ?? command).key }];
     const touched = new Set<Part | undefined>();
-    for (const key of keyed.map((entry) => toLatin1(entry.key)))
+    for (const key of keyed.map((entry) => toLatin1(isAtomic ? highestKeyOf(entry) : entry.key)))
       touched.add(parts.findLast(({ start }, at) => at === 0 || start <= key));
     return parts.filter((part) => touched.has(part));
   }

@@ -2,7 +2,7 @@
  * Determines which keys a command touches and whether they are inside a region's range. Pure, so all replicas agree.
  */
 import { toLatin1, type KeyRange } from "@rhea/common";
-import type { Command } from "@rhea/proto";
+import { highestKeyOf, isRangeCheck, type Command } from "@rhea/proto";
 import { ruleOf } from "./table.js";
 import { localEntries } from "../transactions/operations.js";
 
@@ -15,7 +15,11 @@ export function keyOutOfRange(command: Command, range: KeyRange): Uint8Array | u
     case "key":
       return owns(range, command.key) ? undefined : command.key;
     case "entries":
-      for (const { key } of localEntries(command)) if (!owns(range, key)) return key;
+      for (const entry of localEntries(command)) {
+        if (!owns(range, entry.key)) return entry.key;
+        // A step checks only its region's part of a range.
+        if (isRangeCheck(entry) && command.txn === null && !endsWithin(range, entry.value)) return highestKeyOf(entry);
+      }
       return undefined;
     case "range":
       return boundOutOfRange(command, range);
@@ -36,7 +40,7 @@ export function boundOutOfRange(
 /** The keys of a command, Latin-1: for an error to name the regions that have them now. */
 export function touchedKeys(command: Command): string[] {
   const { entries } = command;
-  return entries.length > 0 ? entries.map(({ key }) => toLatin1(key)) : [toLatin1(command.key)];
+  return entries.length > 0 ? entries.map((entry) => toLatin1(highestKeyOf(entry))) : [toLatin1(command.key)];
 }
 
 /** Whether the key lies in the range. */

@@ -2,7 +2,7 @@
  * The result of evaluating a command (its response and its writes), and helpers that several command kinds share. Pure.
  */
 import { toLatin1 } from "@rhea/common";
-import { LIMITS, type CommandResultInit, type ProcedureCode } from "@rhea/proto";
+import { LIMITS, type CommandResultInit, type KeyValue, type ProcedureCode, type RangeSummary } from "@rhea/proto";
 
 /**
  * Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad
@@ -24,6 +24,19 @@ export interface ApplyContext {
   readonly featureLevel?: number;
   /** The revision that wrote the value which the view has just returned for an engine key. */
   readonly revisionOf?: (key: string) => number | undefined;
+  /** Present if the command checks ranges. */
+  readonly ranges?: ScannedRanges | undefined;
+}
+
+/** The region's parts of the ranges that a command checks. */
+export interface ScannedRanges {
+  /** By entry. `expiresAt`: the earliest expiry of the values; 0: none expires. */
+  readonly parts: ReadonlyMap<KeyValue, RangeSummary & { readonly expiresAt: number }>;
+  /** The values exceed the limit, so `parts` is incomplete. */
+  readonly isTooLarge: boolean;
+  /** The region's end and epoch version. */
+  readonly endKey: Uint8Array;
+  readonly version: number;
 }
 
 /** A write: engine key and new value, undefined to delete. */

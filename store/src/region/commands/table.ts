@@ -11,6 +11,7 @@ import {
   KEYSPACES_LEVEL,
   LIMITS,
   MERGE_LEVEL,
+  RANGE_CHECKS_LEVEL,
   SESSION_EXPIRY_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
   TRANSACTIONS_LEVEL,
@@ -41,6 +42,7 @@ import { EXECUTE_RULE } from "./execute.js";
 import { LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
 import { CROSS_REGION_KINDS, isPut, usesRevision } from "../transactions/operations.js";
+import { checksRanges } from "../transactions/range-checks.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
 
 /** What a kind of command means. */
@@ -282,6 +284,7 @@ export function needsSpace(command: Command): boolean {
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
+  if (checksRanges(command)) return RANGE_CHECKS_LEVEL;
   if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(usesRevision)) return VERSIONS_LEVEL;
   if (command.txn?.sharesReads === true) return VERSIONS_LEVEL;
   if (command.crossRegion) return TRANSACTIONS_LEVEL;
@@ -316,6 +319,7 @@ export function checkCommand(command: Command, bytes: number): void {
   check(command);
   const hasOwnFields = command.split !== null || command.verify !== null || command.quarantine !== null;
   const hasStrayField =
+    (command.withRevisions && command.kind !== CommandKind.CMD_TRANSACTION) ||
     (command.crossRegion && !CROSS_REGION_KINDS.has(command.kind)) ||
     (command.lock !== null && !(command.kind in LOCK_RULES)) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);

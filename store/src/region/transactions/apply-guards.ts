@@ -1,11 +1,11 @@
 /** The checks by which apply respects transactions. They depend only on replicated state. */
-import { RheaError } from "@rhea/common";
+import { RheaError, isInRange } from "@rhea/common";
 import { TxnStepKind, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { DATA } from "../../format/keys.js";
 import type { Region } from "../region.js";
 import type { PendingCommand } from "../reply-sink.js";
-import { commandAccess, isBlocked, isOnValue } from "./conflicts.js";
+import { commandAccess, isBlocked, isOnValue, mayHaveExpired } from "./conflicts.js";
 
 /**
  * Returns true if the command must have no effect in this entry. A commit from another term is rejected. A command that
@@ -33,8 +33,12 @@ export function deferOrReject(
  * The engine keys that the TTL sweep may delete. An intent postpones the expiry of the value that its transaction has
  * read.
  */
-export function unlockedRows({ intents }: Region, keys: readonly string[]): string[] {
+export function unlockedRows(region: Region, keys: readonly string[]): string[] {
+  const { intents } = region;
+  const ranges = [...intents.ranges.values()].flat().filter((intent) => mayHaveExpired(region, intent));
   const isLocked = (key: string): boolean =>
-    intents.holders.has(key) || intents.shares.get(key)?.some(isOnValue) === true;
+    intents.holders.has(key) ||
+    intents.shares.get(key)?.some(isOnValue) === true ||
+    ranges.some(({ start, end }) => isInRange(key, start, end));
   return keys.filter((key) => !key.startsWith(DATA) || !isLocked(key.slice(DATA.length)));
 }

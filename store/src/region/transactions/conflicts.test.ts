@@ -10,6 +10,7 @@ const kind = CommandKind.CMD_TRANSACTION;
 const key = fromLatin1("a");
 const GET = { key, ops: TxnOp.TXN_GET };
 const PUT = { key, ops: TxnOp.TXN_PUT, value: fromLatin1("2") };
+const RANGE = { key: fromLatin1("0"), value: fromLatin1("g"), ops: TxnOp.TXN_CHECK_RANGE, revision: 100 };
 const BUSY = { code: "SERVER_BUSY" };
 
 describe("shared intents @slow", function () {
@@ -96,6 +97,53 @@ describe("shared intents @slow", function () {
     assert.equal((await lock(CommandKind.CMD_LOCK, 2)).applied, true);
   });
 
+  it("on a range block inserts and range deletions there, and nothing else", async () => {
+    for (const id of ["t", "u"]) await prepare(id, [RANGE]);
+    await assert.rejects(prepare("v", [PUT]), BUSY);
+    await assert.rejects(execute({ kind: CommandKind.CMD_PUT, key, value: key }), BUSY);
+    await assert.rejects(execute({ kind: CommandKind.CMD_DELETE_RANGE, key, endKey: fromLatin1("h") }), BUSY);
+    await stores.put(1, "g", "1");
+    assert.equal((await read(ReadKind.READ_SCAN)).entries.length, 1);
+  });
+
+  it("on a range wait for a pending insert, and exclude a procedure", async () => {
+    await prepare("t", [PUT]);
+    await assert.rejects(prepare("u", [RANGE]), BUSY);
+    await resolve("t");
+    await prepare("u", [RANGE]);
+    await assert.rejects(prepare("procedure", [GET], false), BUSY);
+  });
+
+  it("on a range hide the expiry of a value in it", async () => {
+    await stores.put(1, "a", "1", { ttlMs: 1_000 });
+    await prepare("t", [RANGE]);
+    assert.equal((await read(ReadKind.READ_GET)).exists, true);
+    await stores.time.advance(10_000);
+    for (const how of [ReadKind.READ_GET, ReadKind.READ_SCAN]) await assert.rejects(read(how), BUSY);
+    await assert.rejects(prepare("u", [RANGE]), BUSY);
+    assert.notEqual(stores.replica(1, 1).context.overlay.get("da"), undefined);
+    await execute({ kind, entries: [{ key: RANGE.key }], txn: { kind: TxnStepKind.TXN_RESOLVE, id: "t" } });
+    assert.equal((await read(ReadKind.READ_GET)).exists, false);
+  });
+
+  it("on a range cover both sides of a split, also after a restart and a merge", async () => {
+    const put = async (regionId: number, name: string) =>
+      stores.time.finish(
+        (await stores.leader(regionId)).execute({ kind: CommandKind.CMD_PUT, key: fromLatin1(name), value: key }),
+      );
+    await prepare("t", [RANGE]);
+    await stores.split(1, "c", 4);
+    await stores.restart(1, 2);
+    await assert.rejects(put(1, "b"), BUSY);
+    await assert.rejects(put(4, "d"), BUSY);
+    await stores.start(3);
+    await stores.time.until("no intents", () => [1, 4].every((id) => stores.replica(id, 1).intents.isEmpty), 60_000);
+    await prepare("u", [RANGE]);
+    await stores.merge(4, 1);
+    await assert.rejects(put(4, "b"), BUSY);
+    await stores.verify(4);
+  });
+
   it("survive a split and a restart, and go once their attempts are known to have ended", async () => {
     for (const id of ["t", "u"]) await prepare(id);
     await stores.split(1, "0", 4);
@@ -114,7 +162,7 @@ describe("shared intents @slow", function () {
 
 describe("the key of a transaction record", () => {
   const keyOf = (entry: KeyValueInit, end = ""): string =>
-    toLatin1(recordKeyOf(Command.decode(toBytes(Command, { kind, entries: [entry] })), "t", end));
+    toLatin1(recordKeyOf(Command.decode(toBytes(Command, { kind, entries: [entry] })), "t", { start: "", end }));
 
   it("is the attempt's own if the highest key is only read, and there is room in its region", () => {
     assert.deepEqual([keyOf(GET), keyOf(PUT), keyOf(GET, "a\0")], ["a\0t", "a", "a"]);

@@ -1,15 +1,16 @@
 /** Which requests an intent blocks. Pure: every replica decides the same for a command at apply. */
 import { isInRange, toLatin1, overlaps, type KeyRange } from "@rhea/common";
-import { CommandKind, ReadKind, TxnFailure, TxnShareKind, TxnStepKind } from "@rhea/proto";
+import { CommandKind, ReadKind, TxnFailure, TxnShareKind, TxnStepKind, isRangeCheck } from "@rhea/proto";
 import type { Command, Read, TxnShare } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
 import type { KvEngine } from "../../kv/engine.js";
 import { LOCK_RULES } from "../commands/locks.js";
 import { ruleOf } from "../commands/table.js";
-import type { IntentIndex } from "./intent-index.js";
+import type { IntentIndex, RangeIntent } from "./intent-index.js";
 import { MAX_SHARES } from "./intent-row.js";
 import { isLockCheck, isWrite, listsItsWrites, localEntries } from "./operations.js";
+import { checkedRange, checksRanges } from "./range-checks.js";
 
 /** The user keys (Latin-1) whose values a request reads or writes. */
 export interface Access {
@@ -25,6 +26,8 @@ export interface Access {
   readonly sharedKeys?: ReadonlySet<string>;
   /** For a transaction: the distributed locks that it checks. */
   readonly checkedLocks?: ReadonlySet<string>;
+  /** For a transaction: the ranges that it checks, if any. */
+  readonly checkedRanges?: readonly KeyRange[];
   /** The distributed lock that it acquires or releases. A renewal never waits. */
   readonly changedLock?: string;
 }
@@ -32,6 +35,7 @@ export interface Access {
 /** The replicated state of a region that decides whether a request is blocked. */
 export interface IntentState {
   readonly intents: IntentIndex;
+  readonly descriptor: { readonly epoch: { readonly version: number } };
   readonly time: { readonly timestamp: number };
   readonly context: { readonly overlay: Pick<KvEngine, "get"> };
 }
@@ -51,7 +55,8 @@ function ofEntries(command: Command): Access {
   if (command.txn?.kind === TxnStepKind.TXN_PREPARE && !command.txn.sharesReads) return { keys, checkedLocks };
   const sharedKeys = new Set(keys);
   for (const entry of entries) if (isWrite(entry)) sharedKeys.delete(toLatin1(entry.key));
-  return { keys, sharedKeys, checkedLocks };
+  if (!checksRanges(command)) return { keys, sharedKeys, checkedLocks };
+  return { keys, sharedKeys, checkedLocks, checkedRanges: command.entries.filter(isRangeCheck).map(checkedRange) };
 }
 
 export function commandAccess(command: Command): Access {
@@ -102,20 +107,62 @@ const onlyReads = ({ isRead, sharedKeys }: Access, key: string): boolean => isRe
 const changesLockOf = ({ changedLock }: Access, { checkedLocks }: Access): boolean =>
   changedLock !== undefined && checkedLocks?.has(changedLock) === true;
 
+function writesIn(access: Access, range: KeyRange): boolean {
+  if (access.isRead) return false;
+  if (access.range) return overlaps(access.range, range);
+  for (const key of access.keys) if (isInRange(key, range.start, range.end) && !onlyReads(access, key)) return true;
+  return false;
+}
+
+const changesRangeOf = (writer: Access, { checkedRanges }: Access): boolean =>
+  checkedRanges?.some((range) => writesIn(writer, range)) === true;
+
+function readsOrWritesIn({ keys, range, checkedRanges = [] }: Access, other: KeyRange): boolean {
+  for (const key of keys) if (isInRange(key, other.start, other.end)) return true;
+  return (range ? [range] : checkedRanges).some((own) => overlaps(own, other));
+}
+
 /** Whether one of two requests writes something that the other reads or writes. */
 export function areInConflict(a: Access, b: Access): boolean {
   if (a.isRead && b.isRead) return false;
+  if (changesRangeOf(a, b) || changesRangeOf(b, a)) return true;
   if (b.range) return a.range ? overlaps(a.range, b.range) : areInConflict(b, a);
   for (const key of b.keys) if (touches(a, key) && !(onlyReads(a, key) && onlyReads(b, key))) return true;
   return changesLockOf(a, b) || changesLockOf(b, a);
 }
 
 export function isBlocked(state: IntentState, access: Access): boolean {
-  const { holders, shares, records } = state.intents;
+  const { holders, shares, ranges, records } = state.intents;
+  if (ranges.size > 0 && isBlockedByRanges(state, access)) return true;
+  if (access.checkedRanges?.some((range) => isRangeCheckBlocked(state, access, range)) === true) return true;
   if (shares.size > 0 && isBlockedByShares(state, access)) return true;
   if (access.range !== undefined) return touchesAny(access, holders.keys());
   for (const key of access.keys) if (holders.has(key) && holders.get(key) !== access.preparing) return true;
   return access.recordKey !== undefined && records.has(access.recordKey);
+}
+
+function isBlockedByRanges(state: IntentState, access: Access): boolean {
+  const blocks = (intent: RangeIntent): boolean =>
+    intent.share.id !== access.preparing &&
+    (mayHaveExpired(state, intent) ? readsOrWritesIn : writesIn)(access, intent);
+  for (const intents of state.intents.ranges.values()) if (intents.some(blocks)) return true;
+  return false;
+}
+
+/**
+ * Whether a value that the intent's attempt saw may have expired, which nobody must see before that attempt has ended.
+ * After a split or merge the region may have another clock, so then any TTL counts.
+ */
+export function mayHaveExpired({ time, descriptor }: IntentState, { share: { range } }: RangeIntent): boolean {
+  if (range === null || range.expiresAt === 0) return false;
+  return range.expiresAt <= time.timestamp || range.version !== descriptor.epoch.version;
+}
+
+/** A range check waits as a scan does, but not for its own attempt. */
+function isRangeCheckBlocked(state: IntentState, access: Access, range: KeyRange): boolean {
+  const scan: Access = { ...access, range, isRead: true };
+  for (const [key, id] of state.intents.holders) if (id !== access.preparing && touches(scan, key)) return true;
+  return isBlockedByShares(state, scan);
 }
 
 const isOnLock = ({ kind }: TxnShare): boolean => kind === TxnShareKind.SHARE_LOCK;

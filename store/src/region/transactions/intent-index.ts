@@ -2,7 +2,7 @@
  * An in-memory index of a region's intents and transaction records, so that other requests need no engine read to find
  * a conflict.
  */
-import { isInRange, type KeyRange } from "@rhea/common";
+import { isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import { TxnIntent, type TxnShare } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS, namespaceRange } from "../../format/keys.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
@@ -14,12 +14,19 @@ const RECORD_PREFIX = TXN_RECORDS.charCodeAt(0);
 type Intents = Pick<TxnIntent, "id" | "shares">;
 const NO_INTENTS: Intents = { id: "", shares: [] };
 
+/** A shared intent on a range. It covers only keys of its own region, even if it ends beyond. */
+export interface RangeIntent extends KeyRange {
+  readonly share: TxnShare;
+}
+
 /** Invariant: it lists exactly the rows in the region's range. Apply depends on it. Keys are user keys in Latin-1. */
 export class IntentIndex {
   /** The id of the attempt that holds each key exclusively. */
   readonly holders = new Map<string, string>();
   /** The shared intents on each key that has any. */
   readonly shares = new Map<string, readonly TxnShare[]>();
+  /** Those of `shares` that are on ranges, by their first key. */
+  readonly ranges = new Map<string, readonly RangeIntent[]>();
   /** The primary keys that have a transaction record. */
   readonly records = new Set<string>();
 
@@ -43,12 +50,18 @@ export class IntentIndex {
     else this.holders.set(key, id);
     if (shares.length === 0) this.shares.delete(key);
     else this.shares.set(key, shares);
+    const ranges = shares.flatMap((share) =>
+      share.range ? { start: key, end: toLatin1(share.range.endKey), share } : [],
+    );
+    if (ranges.length === 0) this.ranges.delete(key);
+    else this.ranges.set(key, ranges);
   }
 
   /** Adds the part of another index that lies in a range. */
   include(other: IntentIndex, { start, end }: KeyRange): this {
     for (const [key, id] of other.holders) if (isInRange(key, start, end)) this.holders.set(key, id);
     for (const [key, shares] of other.shares) if (isInRange(key, start, end)) this.shares.set(key, shares);
+    for (const [key, ranges] of other.ranges) if (isInRange(key, start, end)) this.ranges.set(key, ranges);
     for (const key of other.records) if (isInRange(key, start, end)) this.records.add(key);
     return this;
   }

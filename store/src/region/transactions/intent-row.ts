@@ -1,5 +1,5 @@
 /** The row that holds all intents on one key: at most one exclusive intent, and any shared ones. Pure. */
-import { TxnIntent, toBytes, type TxnIntentInit, type TxnShare } from "@rhea/proto";
+import { SharedRange, TxnIntent, toBytes, type TxnIntentInit, type TxnShare } from "@rhea/proto";
 
 /** Every step rewrites the row, so further attempts wait. Enforced at apply: changing it takes a feature level. */
 export const MAX_SHARES = 64;
@@ -13,9 +13,15 @@ export function encodeIntentRow(row: IntentRow): Uint8Array | undefined {
   return (row.id ?? "") === "" && row.shares.length === 0 ? undefined : toBytes(TxnIntent, row);
 }
 
+const isSameRange = (a: SharedRange | null, b: SharedRange | null): boolean =>
+  a && b ? Buffer.compare(toBytes(SharedRange, a), toBytes(SharedRange, b)) === 0 : a === b;
+
 /** Returns the same object if it has the share already. */
 export function withShare(row: IntentRow, share: TxnShare): IntentRow {
-  if (row.shares.some(({ id, kind }) => id === share.id && kind === share.kind)) return row;
+  if (
+    row.shares.some(({ id, kind, range }) => id === share.id && kind === share.kind && isSameRange(range, share.range))
+  )
+    return row;
   return { ...row, shares: [...row.shares, share] };
 }
 

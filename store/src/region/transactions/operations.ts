@@ -1,8 +1,9 @@
 /**
  * The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure.
  */
-import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, prefixedLatin1, toLatin1, type KeyRange } from "@rhea/common";
 import { CommandKind, LIMITS, TRANSACTION_LIMITS, TxnOp, TxnResult, VERSIONS_LEVEL, toBytes } from "@rhea/proto";
+import { RANGE_CHECKS_LEVEL, RangeDigest, highestKeyOf, isRangeCheck } from "@rhea/proto";
 import type { Command, KeyValue, TxnValue } from "@rhea/proto";
 import { DATA, LOCKS } from "../../format/keys.js";
 import { decodeLock } from "../../format/lock-record.js";
@@ -16,7 +17,9 @@ import {
   type Decision,
   type View,
 } from "../commands/decision.js";
+import { RANGES_TOO_LARGE, checksRanges, validateRangeChecks } from "./range-checks.js";
 
+/** Of single keys. */
 const CHECKS = TxnOp.TXN_CHECK | TxnOp.TXN_CHECK_REVISION | TxnOp.TXN_CHECK_LOCK;
 const READS = CHECKS | TxnOp.TXN_GET;
 const WRITES = TxnOp.TXN_PUT | TxnOp.TXN_DELETE;
@@ -66,13 +69,15 @@ const VERSIONED_TOO_LARGE: Decision = {
 
 /** The result of operations that read too much. */
 export function tooLarge(operations: readonly KeyValue[]): Decision {
+  if (operations.some(isRangeCheck)) return RANGES_TOO_LARGE;
   return operations.some(isRevisionCheck) ? VERSIONED_TOO_LARGE : RESULT_TOO_LARGE;
 }
 
 /** Validates a client's CMD_TRANSACTION before it is proposed. Throws the caller's error. */
 export function checkTransaction(command: Command): void {
-  const { entries } = command;
-  if (entries.length === 0) throw new RheaError("INVALID_ARGUMENT", "atomic without entries");
+  if (command.entries.length === 0) throw new RheaError("INVALID_ARGUMENT", "atomic without entries");
+  if (checksRanges(command)) validateRangeChecks(command);
+  const entries = command.entries.filter((entry) => !isRangeCheck(entry));
   for (const entry of entries) {
     const { key, value, expect, ops, remove, ttlMs, revision } = entry;
     checkKey(key);
@@ -100,7 +105,7 @@ export function checkOf(entry: KeyValue): KeyValue {
 /** The highest key. Its region coordinates and commits the transaction. */
 export function primaryKeyOf({ entries, key }: Command): Uint8Array {
   let highest = entries[0]?.key ?? key;
-  for (const entry of entries) if (Buffer.compare(entry.key, highest) > 0) highest = entry.key;
+  for (const own of entries.map(highestKeyOf)) if (Buffer.compare(own, highest) > 0) highest = own;
   return highest;
 }
 
@@ -108,11 +113,13 @@ export function primaryKeyOf({ entries, key }: Command): Uint8Array {
 export const listsItsWrites = ({ kind }: Command): boolean => kind === CommandKind.CMD_TRANSACTION;
 
 /**
- * Where an attempt's record goes in the committing region, which ends at `end`. A key holds one record at a time, so
+ * Where an attempt's record goes in the committing region. A key holds one record at a time, so
  * attempts that only read their highest key each take a key of their own right after it.
  */
-export function recordKeyOf(command: Command, attemptId: string, end: string): Uint8Array {
-  const highest = primaryKeyOf(command);
+export function recordKeyOf(command: Command, attemptId: string, { start, end }: KeyRange): Uint8Array {
+  // The region may own only the end of a checked range, and none of the listed keys.
+  let highest: Uint8Array = fromLatin1(start);
+  for (const { key } of command.entries) if (Buffer.compare(key, highest) > 0) highest = key;
   const isWritten = command.entries.some((entry) => isWrite(entry) && Buffer.compare(entry.key, highest) === 0);
   if (isWritten || !listsItsWrites(command)) return highest;
   const own = `${toLatin1(highest)}\0${attemptId}`;
@@ -134,7 +141,9 @@ export function operationsOf({ kind, entries, ttlMs }: Command): readonly KeyVal
 
 /** The operations below the committing region, which begins at `startKey`, in the order in which they are prepared. */
 export function remoteOperations(command: Command, startKey: Uint8Array): KeyValue[] {
-  return inKeyOrder(operationsOf(command).filter(({ key }) => Buffer.compare(key, startKey) < 0));
+  return inKeyOrder(operationsOf(command).filter(({ key }) => Buffer.compare(key, startKey) < 0)).map((entry) =>
+    isRangeCheck(entry) && Buffer.compare(highestKeyOf(entry), startKey) >= 0 ? { ...entry, value: startKey } : entry,
+  );
 }
 
 /** The entries of a command that the region applying it must own: all, except in a commit step. */
@@ -180,14 +189,29 @@ function holds(check: KeyValue, value: Buffer | undefined, { revisionOf }: Apply
   return (isLockCheck(check) ? decodeLock(value).fencingToken : revisionOf?.(dataKey(check))) === check.revision;
 }
 
+/** Adds this region's part of each range to the prepared one, and returns the command's result unless all match. */
+function refusalByRanges(command: Command, context: ApplyContext): Decision | undefined {
+  const { ranges } = context;
+  if (ranges?.isTooLarge === true) return RANGES_TOO_LARGE;
+  const failed = inKeyOrder(command.entries.filter(isRangeCheck)).find((check, at) => {
+    const whole = new RangeDigest().include(command.txn?.ranges[at]).include(ranges?.parts.get(check)).summary();
+    return whole.keys !== check.revision || Buffer.compare(whole.digest, check.expect ?? EMPTY_BYTES) !== 0;
+  });
+  return failed && checkFailed(command, failed, context);
+}
+
 /** The results of the gets, or undefined if they exceed the limit. */
-export function readValues(view: View, operations: readonly KeyValue[]): TxnValue[] | undefined {
+export function readValues(
+  view: View,
+  operations: readonly KeyValue[],
+  revisionOf: ApplyContext["revisionOf"],
+): TxnValue[] | undefined {
   const values: TxnValue[] = [];
   let bytes = 0;
   for (const entry of operations.filter(isGet)) {
     const value = view(dataKey(entry)) ?? null;
     if ((bytes += value?.length ?? 0) > TRANSACTION_LIMITS.resultBytes) return undefined;
-    values.push({ value });
+    values.push({ value, revision: (value && revisionOf?.(dataKey(entry))) ?? 0 });
   }
   return values;
 }
@@ -207,12 +231,22 @@ export function changeOf(key: string, write: KeyValue, nowMs: number): Change {
 export function evaluate(view: View, command: Command, context: ApplyContext): Decision {
   const all = operationsOf(command);
   const local = localEntries(command, all);
-  const refusal = refusalByChecks(view, command, local, context);
+  const refusal = refusalByChecks(view, command, local, context) ?? refusalByRanges(command, context);
   if (refusal !== undefined) return refusal;
-  const values = readValues(view, all);
+  const withRevisions = command.withRevisions && (context.featureLevel ?? 1) >= RANGE_CHECKS_LEVEL;
+  const values = readValues(view, all, withRevisions ? context.revisionOf : undefined);
   if (values === undefined) return tooLarge(all);
+  const writes = lastWrites(local);
+  // The coordinator adds the revisions of other regions' puts, once those are resolved.
+  const revisions = (withRevisions ? all.filter(isPut) : []).map((put) => {
+    const last = writes.get(dataKey(put));
+    return last !== undefined && isPut(last) ? context.revision : 0;
+  });
   return {
-    result: { applied: true, value: values.length === 0 ? null : toBytes(TxnResult, { values }) },
-    changes: [...lastWrites(local)].map(([key, write]) => changeOf(key, write, context.timestamp)),
+    result: {
+      applied: true,
+      value: values.length + revisions.length === 0 ? null : toBytes(TxnResult, { values, revisions }),
+    },
+    changes: [...writes].map(([key, write]) => changeOf(key, write, context.timestamp)),
   };
 }

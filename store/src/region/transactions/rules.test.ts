@@ -17,7 +17,7 @@ describe("transaction commands", () => {
   it("refuse fields that would be ignored", () => {
     const invalid: CommandInit[] = [
       { entries: [] },
-      ...[0, 12, 17, 64].map((ops) => ({ entries: [{ key, ops }] })),
+      ...[0, 12, 17, 64, 66, 128].map((ops) => ({ entries: [{ key, ops }] })),
       ...[{ value: key }, { expect: key }, { ttlMs: 1 }, { remove: true }, { revision: 1 }].map((field) => ({
         entries: [{ key, ops: TxnOp.TXN_GET, ...field }],
       })),
@@ -34,6 +34,21 @@ describe("transaction commands", () => {
     assert.deepEqual(allowed("a", "read", eachOp), eachOp.slice(0, 2));
     assert.deepEqual(allowed("a", "write", [...eachOp, ...eachStep]), eachOp);
     assert.deepEqual(allowed("b", "write", eachOp), []);
+  });
+
+  it("check a range only with a grant for all of it, within the limits, and from feature level 10", async () => {
+    const range = (end: string, revision = 0): CommandInit => ({
+      kind,
+      entries: [{ key, value: bytes(end), ops: TxnOp.TXN_CHECK_RANGE, expect: Buffer.alloc(16), revision }],
+    });
+    const reader = permissionsOf([{ prefix: "a", access: "read" }]);
+    assert.deepEqual(
+      ["b", "c", ""].map((end) => mayWrite(reader, command(range(end)))),
+      [true, false, false],
+    );
+    assert.throws(() => checkCommand(command(range("b", 16_385)), 1), { code: "BATCH_TOO_LARGE" });
+    await refused(execute(await openAtLevel(9), range("b")), "VERSION_UNSUPPORTED");
+    assert.equal((await execute(await openAtLevel(10), range("b"))).applied, true);
   });
 
   it("need disk space only for a put, and never after the prepare", () => {

@@ -29,6 +29,7 @@ import {
   evaluate,
   isGet,
   isLockCheck,
+  isPut,
   isWrite,
   lastWrites,
   localEntries,
@@ -55,18 +56,23 @@ function shareKindOf(view: View, entry: KeyValue): TxnShareKind {
 
 /** Writes all intents or none. A repeated prepare keeps the existing ones, with their tokens. */
 function prepare(view: View, command: Command, context: ApplyContext): Decision {
-  const { revision } = context;
+  const { revision, ranges } = context;
   const { entries } = command;
   const { id, primaryKey, sharesReads } = stepOf(command);
   const refusal = refusalByChecks(view, command, entries, context);
   if (refusal !== undefined) return refusal;
-  const values = readValues(view, entries);
-  if (values === undefined) return tooLarge(entries);
+  const values = readValues(view, entries, context.revisionOf);
+  if (values === undefined || ranges?.isTooLarge === true) return tooLarge(entries);
   const writes = lastWrites(entries);
   const withIntent = (row: IntentRow, entry: KeyValue): IntentRow => {
+    const part = ranges?.parts.get(entry);
+    if (ranges !== undefined && part !== undefined) {
+      const range = { endKey: entry.value, expiresAt: part.expiresAt, version: ranges.version };
+      return withShare(row, { id, primaryKey, kind: TxnShareKind.SHARE_RANGE, range });
+    }
     const last = writes.get(dataKey(entry));
     if (isLockCheck(entry) || (sharesReads && last === undefined))
-      return withShare(row, { id, primaryKey, kind: shareKindOf(view, entry) });
+      return withShare(row, { id, primaryKey, kind: shareKindOf(view, entry), range: null });
     const write = last && { ops: last.ops, value: last.value, ttlMs: last.ttlMs };
     return row.id === id ? row : { id, primaryKey, token: revision, write, shares: row.shares };
   };
@@ -79,7 +85,8 @@ function prepare(view: View, command: Command, context: ApplyContext): Decision 
     return after.id === id ? (after.token ?? revision) : revision;
   });
   const changes = [...changed].map(([key, row]) => ({ key, value: encodeIntentRow(row) }));
-  return { result: { applied: true, value: toBytes(TxnResult, { values, tokens }) }, changes };
+  const result = { values, tokens, ranges: ranges && [...ranges.parts.values()], endKey: ranges?.endKey };
+  return { result: { applied: true, value: toBytes(TxnResult, result) }, changes };
 }
 
 /** The commit point: evaluates the client's command, writes this region's keys, and stores the transaction record. */
@@ -96,12 +103,15 @@ function commit(localView: View, command: Command, context: ApplyContext): Decis
       context,
     );
   const intents = new Map(remote.map((entry, at) => [dataKey(entry), { key: entry.key, token: tokens[at] ?? 0 }]));
-  const remoteValues = new Map(remote.filter(isGet).map((entry, at) => [dataKey(entry), values[at]?.value]));
+  const remoteValues = new Map(remote.filter(isGet).map((entry, at) => [dataKey(entry), values[at]]));
   const view: View = (key) => {
-    const value = intents.has(key) ? remoteValues.get(key) : localView(key);
+    const value = intents.has(key) ? remoteValues.get(key)?.value : localView(key);
     return value ? asBuffer(value) : undefined;
   };
-  const decision = isProcedure ? EXECUTE_RULE.decide(view, command, context) : evaluate(view, command, context);
+  const revisionOf = (key: string): number | undefined => remoteValues.get(key)?.revision ?? context.revisionOf?.(key);
+  const decision = isProcedure
+    ? EXECUTE_RULE.decide(view, command, context)
+    : evaluate(view, command, { ...context, revisionOf });
   const computed = new Map(decision.changes.filter(({ key }) => intents.has(key)).map((one) => [one.key, one]));
   // Committing an intent without a write is the same as aborting it, which needs no record.
   if (decision.result.applied !== true || (computed.size === 0 && !remote.some(isWrite))) return decision;
@@ -126,7 +136,8 @@ function writeOf(change: Change | undefined, nowMs: number): KeyValueInit {
 
 /** Removes the attempt's intents, and applies the writes of those that were committed. */
 function resolve(view: View, command: Command, context: ApplyContext): Decision {
-  const { id, tokens } = stepOf(command);
+  const { id, tokens, withRevisions } = stepOf(command);
+  const putKeys: Uint8Array[] = [];
   const changes: Change[] = [];
   for (const [at, entry] of command.entries.entries()) {
     const intent = decodeIntentRow(view(intentKey(entry)));
@@ -137,8 +148,10 @@ function resolve(view: View, command: Command, context: ApplyContext): Decision 
     if (intent.token !== tokens[at]) continue;
     const write = isWrite(entry) ? entry : intent.write;
     if (write !== null) changes.push(changeOf(dataKey(entry), write, context.timestamp));
+    if (write !== null && isPut(write)) putKeys.push(entry.key);
   }
-  return applied(changes);
+  if (!withRevisions) return applied(changes);
+  return { result: { applied: true, value: toBytes(TxnResult, { putKeys }) }, changes };
 }
 
 /** The attempt's encoded record, if it has one. */

@@ -1,0 +1,25 @@
+/** A range intent is stored under its first key, so a split inside the range must give each child a copy. */
+import { isInRange } from "@rhea/common";
+import { INTENTS } from "../../format/keys.js";
+import { decodeEnvelope, encodeEnvelope } from "../../format/value-envelope.js";
+import type { Region } from "../region.js";
+import { writeRevision } from "../write-revision.js";
+import { decodeIntentRow, encodeIntentRow, withShare, type IntentRow } from "./intent-row.js";
+
+/** Call it just before the split. `splitKeys`: Latin-1. Throws CORRUPTION, with nothing changed. */
+export function copyRangeIntents(parent: Region, splitKeys: readonly string[]): void {
+  const intents = [...parent.intents.ranges.values()].flat();
+  const rows = splitKeys.flatMap((splitKey) => {
+    const divided = intents.filter(({ start, end }) => isInRange(splitKey, start, end));
+    if (divided.length === 0) return [];
+    const key = INTENTS + splitKey;
+    // Intent rows are recent, and the index spares the read of an absent one, so this seldom waits for the disk.
+    const hasRow = parent.intents.holders.has(splitKey) || parent.intents.shares.has(splitKey);
+    const stored = hasRow ? parent.context.overlay.get(key) : undefined;
+    let row: IntentRow = decodeIntentRow(stored && decodeEnvelope(key, stored));
+    for (const { share } of divided) row = withShare(row, share);
+    const value = encodeIntentRow(row);
+    return { key, envelope: value && encodeEnvelope(key, value, parent.revision + 1) };
+  });
+  if (rows.length > 0) writeRevision(parent, rows);
+}

@@ -8,14 +8,13 @@ import {
   Command,
   CommandKind,
   CommandResult,
-  TRANSACTION_LIMITS,
   TxnFailure,
   TxnResult,
   TxnStepKind,
   VERSIONS_LEVEL,
   toBytes,
 } from "@rhea/proto";
-import type { KeyValue, TxnRecord, TxnStepInit, TxnValue } from "@rhea/proto";
+import type { KeyValue, TxnRecord, TxnStepInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { ActiveFeatureLevel } from "../base/feature-level.js";
 import type { RangeIndex } from "../base/range-index.js";
@@ -36,6 +35,8 @@ import {
 } from "../region/transactions/operations.js";
 import { AttemptQueue, type QueuedAttempt } from "./attempt-queue.js";
 import { AttemptWindow } from "./attempt-window.js";
+import { holdResponse } from "./held-response.js";
+import { Preparation } from "./preparation.js";
 import { IntentResolver, readRecord, type Attempt } from "./resolver.js";
 import { RunningCommands } from "./running-commands.js";
 import { StepRouter } from "./step-router.js";
@@ -109,49 +110,38 @@ export class TransactionCoordinator {
     // The commit is valid only in this term and epoch. Afterwards another leader may report the attempt as aborted.
     const [term, { epoch, start, end }] = [region.node?.term ?? 0, region.descriptor];
     const id = `${this.#idPrefix}.${term}.${++this.#started}`;
-    const attempt = { id, primaryKey: recordKeyOf(pending.command, id, end), urgent: queued.mustWait };
+    const attempt = { id, primaryKey: recordKeyOf(pending.command, id, { start, end }), urgent: queued.mustWait };
     const sharesReads = listsItsWrites(pending.command) && region.context.featureLevel >= VERSIONS_LEVEL;
     const startKey = fromLatin1(start);
     const remote = failedEntry === undefined ? remoteOperations(pending.command, startKey) : [];
+    const [preparation, held] = [new Preparation(remote), holdResponse(region, pending, remote)];
+    const prepare = { ...attempt, sharesReads, kind: TxnStepKind.TXN_PREPARE };
     let outcome: Outcome = "no record";
     this.#undecided.add(attempt.id);
     const prepared: TxnStepInit | RheaError =
       failedEntry === undefined
-        ? await this.#prepare({ ...attempt, sharesReads }, remote).catch(prepareFailure)
+        ? await preparation.run((entries) => this.router.inOrder(prepare, entries)).catch(prepareFailure)
         : { failure: TxnFailure.TXN_CHECK_FAILED, failedEntry };
     if (prepared instanceof RheaError) pending.sink.error(pending.id, prepared);
     else {
       if (prepared.failure !== undefined) queued.leave(prepared.failedEntry ?? undefined);
-      outcome = await proposeCommit(region, pending, { ...prepared, ...attempt, startKey, term }, epoch);
+      outcome = await proposeCommit(
+        region,
+        held?.pending ?? pending,
+        { ...prepared, ...attempt, startKey, term },
+        epoch,
+      );
     }
     this.#undecided.delete(attempt.id);
     queued.leave();
     this.counts[prepared instanceof RheaError || outcome === "unknown" ? "failed" : "completed"]++;
     if (remote.length === 0) return;
-    const keys = new Set(remote.map(({ key }) => toLatin1(key)));
+    if (typeof outcome === "string") held?.release();
+    const { continuationKeys } = preparation;
+    const keys = new Set([...remote.map(({ key }) => toLatin1(key)), ...continuationKeys]);
     if (outcome === "no record") await this.resolver.abort(attempt, keys);
     else if (outcome === "unknown") await this.resolver.recover(attempt, keys);
-    else await this.resolver.commit(attempt, outcome);
-  }
-
-  /**
-   * Returns the commit step's input. A failed check is committed too: the session table must give all retries one
-   * result.
-   */
-  async #prepare(attempt: Attempt & TxnStepInit, operations: readonly KeyValue[]): Promise<TxnStepInit> {
-    const tokens: number[] = [];
-    const values: TxnValue[] = [];
-    let bytes = 0;
-    for await (const result of this.router.inOrder({ ...attempt, kind: TxnStepKind.TXN_PREPARE }, operations)) {
-      const part = TxnResult.decode(result.value ?? EMPTY_BYTES);
-      const failedEntry = part.failedEntry === null ? null : tokens.length + part.failedEntry;
-      if (!result.applied) return { failure: TxnFailure.TXN_CHECK_FAILED, failedEntry };
-      tokens.push(...part.tokens);
-      values.push(...part.values);
-      for (const { value } of part.values) bytes += value?.length ?? 0;
-      if (bytes > TRANSACTION_LIMITS.resultBytes) return { failure: TxnFailure.TXN_RESULT_TOO_LARGE };
-    }
-    return { tokens, values };
+    else await this.resolver.commit(attempt, outcome, continuationKeys, held?.release).finally(held?.release);
   }
 }
 

@@ -3,9 +3,10 @@
  * has left behind.
  */
 import { RheaError, fromLatin1, toLatin1, type Environment } from "@rhea/common";
-import { TxnIntent, TxnRecord, TxnStepKind } from "@rhea/proto";
+import { TxnIntent, TxnRecord, TxnStepKind, type CommandResult } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
+import { inKeyOrder } from "../region/commands/decision.js";
 import type { Region } from "../region/region.js";
 import type { StepEntry, StepRouter } from "./step-router.js";
 
@@ -31,8 +32,14 @@ export function readRecord(region: Region, key: string): TxnRecord | undefined {
   return row && TxnRecord.decode(row);
 }
 
-const committedEntries = ({ entries, tokens }: TxnRecord): StepEntry[] =>
-  entries.map((entry, at) => ({ ...entry, token: tokens[at] ?? 0 }));
+/** Adds those of `otherKeys` that the record lacks: they have range intents, which write nothing. */
+function committedEntries({ entries, tokens }: TxnRecord, otherKeys?: ReadonlySet<string>): StepEntry[] {
+  const listed = entries.map((entry, at) => ({ ...entry, token: tokens[at] ?? 0 }));
+  if (otherKeys === undefined || otherKeys.size === 0) return listed;
+  const unlisted = new Set(otherKeys);
+  for (const { key } of entries) unlisted.delete(toLatin1(key));
+  return inKeyOrder([...listed, ...[...unlisted].map((key) => ({ key: fromLatin1(key), token: 0 }))]);
+}
 
 export class IntentResolver {
   /** In the regions led here, as of the last tick. */
@@ -50,9 +57,15 @@ export class IntentResolver {
 
   /**
    * Resolves all intents of a committed attempt. Only then may its record go, because a missing record means aborted.
+   * `onResolved` gets the regions' results, which then name the keys that they put.
    */
-  async commit(attempt: Attempt, record: TxnRecord): Promise<void> {
-    await this.#resolve(attempt, committedEntries(record));
+  async commit(
+    attempt: Attempt,
+    record: TxnRecord,
+    otherKeys?: ReadonlySet<string>,
+    onResolved?: (results: readonly CommandResult[]) => void,
+  ): Promise<void> {
+    await this.#resolve(attempt, committedEntries(record, otherKeys), onResolved);
     await this.#router.inParallel({ ...attempt, kind: TxnStepKind.TXN_FORGET }, [{ key: attempt.primaryKey }]);
   }
 
@@ -69,7 +82,7 @@ export class IntentResolver {
     const query = { ...attempt, kind: TxnStepKind.TXN_QUERY };
     const [result] = await this.#router.inParallel(query, [{ key: attempt.primaryKey }]);
     if (!result?.value) return this.abort(attempt, keys);
-    const entries = committedEntries(TxnRecord.decode(result.value)).filter(({ key }) => keys.has(toLatin1(key)));
+    const entries = committedEntries(TxnRecord.decode(result.value), keys).filter(({ key }) => keys.has(toLatin1(key)));
     return this.#resolve(attempt, entries);
   }
 
@@ -138,7 +151,14 @@ export class IntentResolver {
     }
   }
 
-  async #resolve({ id, urgent }: Attempt, entries: readonly StepEntry[]): Promise<void> {
-    await this.#router.inParallel({ id, urgent, kind: TxnStepKind.TXN_RESOLVE }, entries);
+  async #resolve(
+    { id, urgent }: Attempt,
+    entries: readonly StepEntry[],
+    onResolved?: (results: readonly CommandResult[]) => void,
+  ): Promise<void> {
+    const withRevisions = onResolved !== undefined;
+    const step = { id, urgent: withRevisions || urgent, withRevisions, kind: TxnStepKind.TXN_RESOLVE };
+    const results = await this.#router.inParallel(step, entries);
+    onResolved?.(results);
   }
 }

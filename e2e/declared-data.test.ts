@@ -156,6 +156,17 @@ describe("declared data", function () {
     );
   });
 
+  it("rheactl continues a scan with a transaction, and with a watch of previous values", async () => {
+    await kv.put("list/a", "old");
+    const versionOf = async () => (await kv.getEntry("list/a"))!.version;
+    const listed = await rheactl("scan --prefix list/ --for-watch --previous --for-transaction");
+    const [, position = "", token = ""] = /^0 list\/a\told\n(\S+)\t(\S+)\n$/.exec(listed) ?? assert.fail(listed);
+    const [before, txn] = [await versionOf(), `txn range ${token} get list/a put list/a new --with-version`];
+    assert.equal(await rheactl(txn), `0 list/a\t${before}\told\nlist/a\t${await versionOf()}\n`);
+    assert.match(await rheactl(txn), /^1 .*check 1, of "list\/"/);
+    assert.match(await rheactl(`watch --from ${position} --previous --limit 1`), /^0 .*old/s);
+  });
+
   it("rheactl writes on the condition of a version or a lock", async () => {
     await kv.put("if/a", "1");
     const { version } = (await kv.getEntry("if/a"))!;

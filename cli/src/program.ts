@@ -8,7 +8,7 @@ import { createProgram, fail, outputOption, runProgram } from "./command-line.js
 import { cancelDrain, cancelOperation, drain, merge, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
 import { lazy, optionalNumber, type CommandContext, type Runner } from "./commands/context.js";
-import { append, del, execute, get, put, scan, seq, ttl } from "./commands/data.js";
+import { append, del, execute, get, put, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
 import { skipStaleDiskCheck } from "./commands/skip-stale-disk-check.js";
 import { dropRetained, exportRetained, extendRetention, listRetained } from "./commands/retained-data.js";
@@ -16,6 +16,7 @@ import { lock } from "./commands/lock.js";
 import { addGuest, listGuests, removeGuest } from "./commands/guests.js";
 import { rebuild } from "./commands/rebuild.js";
 import { timestamp } from "./commands/timestamp.js";
+import { scanWithTokens } from "./commands/scan-tokens.js";
 import { TXN_OPERATIONS, txn } from "./commands/txn.js";
 import { verify } from "./commands/verify.js";
 import { watch } from "./commands/watch.js";
@@ -170,7 +171,10 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--keys-only", "print keys only")
     .option("--base64", "print keys and values in base64")
     .option("--no-consistent", "read each page as it is then, instead of all keys at one instant")
-    .action(run(scan));
+    .option("--for-watch", "end with a line that has a position for watch --from")
+    .option("--previous", "with --for-watch: that watch can print previous values")
+    .option("--for-transaction", "end with a line that has a token for txn range")
+    .action(run(scanWithTokens));
   program
     .command("seq <key>")
     .description("take numbers from a sequence")
@@ -199,6 +203,7 @@ function addTxnCommand(program: Command, run: Runner): void {
     .description(`run operations atomically: ${TXN_OPERATIONS}; exit code 1 if a check fails`)
     .option("--base64", "values are given and printed in base64; keys are not")
     .option("--ttl <time>", "the keys that it puts expire after this time; default: never")
+    .option("--with-version", "also print the versions that it read and wrote")
     .action(run(txn));
 }
 

@@ -24,7 +24,14 @@ export type { ScanPage, ScanPageCalls, ScanPageOptions } from "./snapshots/scan-
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
 export type { RaiseCalls, RaiseOptions } from "./calls/raise.js";
 export type { AtomicCalls, FailedCheck, LockGrant, Transaction, TransactionResult } from "./calls/atomic.js";
-export type { InteractiveTransaction, TransactionCallback } from "./transactions/callback-run.js";
+export type { CommitOptions, TransactionVersions } from "./calls/atomic.js";
+export type {
+  InteractiveTransaction,
+  PendingEntry,
+  TransactionCallback,
+  TransactionScanOptions,
+} from "./transactions/callback-run.js";
+export { rangeOfToken } from "./transactions/range-check.js";
 export type { TransactionCalls } from "./transactions/transaction-calls.js";
 export { TRANSACTION_LIMITS } from "@rhea/proto";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";

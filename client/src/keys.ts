@@ -106,19 +106,6 @@ export function encodeRange(range: KeyRange): { start: string; end: string } {
 }
 
 /**
- * Returns the greatest key below `end` (Latin-1; empty: the end of the keyspace). No region can start between the two,
- * because a region starts at a key and keys have at most 4,096 bytes: the region that holds it is the last one below
- * `end`.
- */
-export function lastKeyBelow(end: string): string {
-  if (end === "") return "\xff".repeat(LIMITS.keyBytes);
-  const last = end.charCodeAt(end.length - 1);
-  const head = end.slice(0, -1);
-  if (last === 0) return head;
-  return (head + String.fromCharCode(last - 1)).padEnd(LIMITS.keyBytes, "\xff");
-}
-
-/**
  * Returns the smallest valid key above `key` (Latin-1), or undefined if there is none. A key of maximum length cannot
  * be extended, so its successor is the end of its prefix.
  */

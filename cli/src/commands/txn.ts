@@ -1,4 +1,5 @@
 /** `txn OPERATION...`: checks, reads and writes keys of any regions atomically. */
+import type { TransactionResult } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { jsonBytes, keyText } from "../output.js";
 import { decodeBase64, printText, type CommandContext } from "./context.js";
@@ -6,12 +7,13 @@ import type { BytesOptions } from "./data.js";
 import { durationMs } from "./duration.js";
 
 export const TXN_OPERATIONS =
-  "check KEY VALUE, absent KEY, version KEY VERSION, locked NAME TOKEN, get KEY, put KEY VALUE, del KEY";
+  "check KEY VALUE, absent KEY, version KEY VERSION, locked NAME TOKEN, range TOKEN, get KEY, put KEY VALUE, del KEY";
 
 type Operation =
   | { readonly verb: "check" | "put"; readonly key: string; readonly value: Buffer }
   | { readonly verb: "version"; readonly key: string; readonly version: string }
   | { readonly verb: "locked"; readonly key: string; readonly fencingToken: number }
+  | { readonly verb: "range"; readonly token: string }
   | { readonly verb: "absent" | "get" | "del"; readonly key: string };
 
 function parseOperations(words: readonly string[], isBase64: boolean): Operation[] {
@@ -36,6 +38,7 @@ function parseOperations(words: readonly string[], isBase64: boolean): Operation
       if (!/^\d+$/.test(token)) throw invalid(`${JSON.stringify(token)} is not a fencing token`);
       operations.push({ verb, key, fencingToken: Number(token) });
     } else if (verb === "version") operations.push({ verb, key: take("key"), version: take("version") });
+    else if (verb === "range") operations.push({ verb, token: take("token") });
     else if (verb === "absent" || verb === "get" || verb === "del") operations.push({ verb, key: take("key") });
     else throw invalid(`${JSON.stringify(verb)} is not an operation`);
   }
@@ -46,7 +49,7 @@ function parseOperations(words: readonly string[], isBase64: boolean): Operation
 export async function txn(
   context: CommandContext,
   words: readonly string[],
-  options: BytesOptions & { readonly ttl?: string },
+  options: BytesOptions & { readonly ttl?: string; readonly withVersion?: boolean },
 ): Promise<void> {
   const isBase64 = options.base64 === true;
   const operations = parseOperations(words, isBase64);
@@ -55,6 +58,10 @@ export async function txn(
     throw new RheaError("INVALID_ARGUMENT", "txn: --ttl is given, but there is no put");
   const transaction = (await context.client()).atomic();
   for (const operation of operations) {
+    if (operation.verb === "range") {
+      transaction.checkRange(operation.token);
+      continue;
+    }
     const { verb, key } = operation;
     if (verb === "put") transaction.put(key, operation.value, { ttlMs });
     else if (verb === "del") transaction.delete(key);
@@ -63,26 +70,37 @@ export async function txn(
     else if (verb === "locked") transaction.checkLock(operation);
     else transaction.check(key, verb === "check" ? operation.value : undefined);
   }
-  const result = await transaction.commit();
+  const result = await transaction.commit({ versions: options.withVersion });
   if (!result.ok) {
     const { failedCheck } = result;
     const which = failedCheck ? `: check ${failedCheck.index + 1}, of ${JSON.stringify(String(failedCheck.key))}` : "";
     throw new RheaError("OPERATION_REFUSED", `txn: a check failed, so nothing was written${which}`);
   }
-  const read = operations
-    .filter(({ verb }) => verb === "get")
-    .map(({ key }, index) => ({ key, value: result.values[index] }));
-  const show = (value: Buffer) => (isBase64 ? value.toString("base64") : keyText(value));
-  await printText(
-    context,
-    {
-      values: read.map(({ key, value }) => ({
-        key,
-        ...(value === undefined ? { value: null } : jsonBytes("value", value, isBase64)),
-      })),
-    },
-    read
-      .map(({ key, value }) => `${keyText(Buffer.from(key))}${value === undefined ? "" : `\t${show(value)}`}\n`)
-      .join(""),
-  );
+  await printResult(context, operations, result, isBase64);
+}
+
+/** With versions, a get is `key TAB version TAB value`, and `key TAB version` follows for each put. */
+function printResult(
+  context: CommandContext,
+  operations: readonly Operation[],
+  { values, versions }: TransactionResult,
+  isBase64: boolean,
+): Promise<void> {
+  const keysOf = (verb: "get" | "put"): string[] => operations.flatMap((one) => (one.verb === verb ? one.key : []));
+  const gets = keysOf("get").map((key, at) => ({ key, version: versions?.gets[at], value: values[at] }));
+  const puts = versions && keysOf("put").map((key, at) => ({ key, version: versions.puts[at] }));
+  const line = ({ key, version, value }: { key: string; version: string | undefined; value?: Buffer | undefined }) => {
+    const fields = [
+      keyText(Buffer.from(key)),
+      version,
+      value && (isBase64 ? value.toString("base64") : keyText(value)),
+    ];
+    return `${fields.filter((field) => field !== undefined).join("\t")}\n`;
+  };
+  const shown = gets.map(({ key, version, value }) => ({
+    key,
+    ...(value === undefined ? { value: null } : jsonBytes("value", value, isBase64)),
+    version,
+  }));
+  return printText(context, { values: shown, puts }, [...gets, ...(puts ?? [])].map(line).join(""));
 }

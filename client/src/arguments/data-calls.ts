@@ -113,6 +113,7 @@ const read = asyncCall({ key, options: options.READ });
 export const TRANSACTION_CALLS = {
   check: syncCall({ key, value }),
   checkLock: syncCall({ lock: LOCK_GRANT }),
+  checkRange: syncCall({ rangeToken: unchecked }),
   get: syncCall({ key }),
   put: syncCall({ key, value, options: options.TRANSACTION_PUT }),
   delete: syncCall({ key }),
@@ -130,7 +131,11 @@ export const SNAPSHOT_CALLS = {
 export const INTERACTIVE_CALLS = {
   get: asyncCall({ key }),
   multiGet: asyncCall({ keys: arrayOf(bytes) }),
+  getEntry: asyncCall({ key }),
+  scan: asyncCall({ options: options.ofTransaction(options.SCAN) }),
+  reverseScan: asyncCall({ options: options.ofTransaction(options.REVERSE_SCAN) }),
   put: syncCall({ key, value, options: options.INTERACTIVE_PUT }),
+  putEntry: syncCall({ key, value, options: options.INTERACTIVE_PUT }),
   delete: TRANSACTION_CALLS.delete,
   checkLock: TRANSACTION_CALLS.checkLock,
 };

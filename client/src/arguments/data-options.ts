@@ -82,6 +82,7 @@ const SCANS: readonly UnsupportedOption[] = [
     advice: "use returnValue: false",
     when: (value, { returnValue }) => value === false && returnValue !== false,
   },
+  { names: "forTransaction", advice: "use scanPage, or tx.scan in a transaction" },
   { names: "offset skip", advice: "use start to continue from a key", when: Boolean },
   { names: "inclusive includeEnd endInclusive", advice: 'end is exclusive; append "\\0" to include it' },
 ];
@@ -157,7 +158,7 @@ export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
   { ...PREVIOUS, advice: "add a get to the transaction" },
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal to commit" },
 ]);
-export const COMMIT = shape(CALL_FIELDS, [
+export const COMMIT = shape({ versions: SCAN_FIELDS.versions, ...CALL_FIELDS }, [
   DRY_RUN,
   ...AS_CHECKS,
   { names: TTL_NAMES, advice: "pass ttlMs to each put" },
@@ -169,6 +170,21 @@ export const INTERACTIVE_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
   ...AS_READS,
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal to transaction" },
 ]);
+const TRANSACTION_READ_MODE = shape({}, [
+  {
+    names: "readFrom readOnlySafe maxStalenessMs consistent",
+    advice: "a transaction always reads one instant from the leaders",
+    when: () => true,
+  },
+  { names: "timeoutMs signal", advice: "pass timeoutMs and signal to transaction" },
+]);
+/** The options of a client's scan, for the same scan in a transaction. */
+export const ofTransaction =
+  (check: Check): Check =>
+  (value, path) => {
+    check(value, path);
+    TRANSACTION_READ_MODE(value, path);
+  };
 export const TRANSACTION = shape(CALL_FIELDS, [
   DRY_RUN,
   ...AS_READS,
@@ -227,6 +243,8 @@ export const SCAN_PAGE = shape(
     reverse: boolean,
     consistent: boolean,
     forWatch: [boolean, "watch"],
+    previous: boolean,
+    forTransaction: [boolean, "forTxn rangeToken"],
     ...CALL_FIELDS,
   },
   [
@@ -250,11 +268,16 @@ export const ofSnapshot =
     SNAPSHOT_READ_MODE(value, path);
   };
 export const SNAPSHOT = ofSnapshot(
-  shape({ ...RANGE_FIELDS, forWatch: [boolean, "watch"], maxAgeMs: [unchecked, TTL_NAMES], ...CALL_FIELDS }, [
-    ...READS,
-    OTHER_RANGE,
-    { names: `limit ${LIMIT_ALIASES} versions`, advice: "pass it to the snapshot's scan" },
-  ]),
+  shape(
+    {
+      ...RANGE_FIELDS,
+      forWatch: [boolean, "watch"],
+      previous: boolean,
+      maxAgeMs: [unchecked, TTL_NAMES],
+      ...CALL_FIELDS,
+    },
+    [...READS, OTHER_RANGE, { names: `limit ${LIMIT_ALIASES} versions`, advice: "pass it to the snapshot's scan" }],
+  ),
 );
 
 /** Only adds suggestions: `planWatch` refuses every unknown option. */

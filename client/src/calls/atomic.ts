@@ -2,23 +2,26 @@
  * `atomic`: builds a transaction and sends it as one command. The stores coordinate it, so a client that dies blocks
  * nothing.
  */
-import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
-import { TRANSACTION_LIMITS, TxnOp, TxnResult } from "@rhea/proto";
+import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import { TRANSACTION_LIMITS, TxnOp, TxnResult, isRangeCheck } from "@rhea/proto";
 import { isObject } from "../arguments/checks.js";
 import { TRANSACTION_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { ReadCall } from "../snapshots/read-call.js";
-import type { VersionCondition } from "../version.js";
+import { checkRangeLimits, tokenCheck } from "../transactions/range-check.js";
+import type { Version, VersionCondition } from "../version.js";
 import type { CallContext } from "./call-context.js";
 import { evaluateByRead, isPlainRead, type Evaluation } from "./read-only-transaction.js";
 import {
   deleteOf,
   isWrite,
+  keyCountOf,
   putOf,
   sendTransaction,
   versionCheck,
+  versionIn,
   type TransactionEntry,
 } from "./transaction-command.js";
 
@@ -32,7 +35,22 @@ export interface LockGrant {
 export interface FailedCheck {
   /** Its position among the transaction's checks, in call order, from 0. */
   readonly index: number;
+  /** For a range: its start. */
   readonly key: Buffer;
+}
+
+/** The options of {@link Transaction.commit}. */
+export interface CommitOptions extends CallOptions {
+  /** Default false. True: the result has `versions`. Across regions, that takes one more raft commit. */
+  readonly versions?: boolean | undefined;
+}
+
+/** The versions that a transaction read and wrote, in call order. Below feature level 10 any may be undefined. */
+export interface TransactionVersions {
+  /** Undefined for an absent key. */
+  readonly gets: (Version | undefined)[];
+  /** Undefined if the key was deleted again, or a failure interrupted a commit across regions after it took effect. */
+  readonly puts: (Version | undefined)[];
 }
 
 /** The outcome of {@link Transaction.commit}. */
@@ -41,6 +59,8 @@ export interface TransactionResult {
   readonly ok: boolean;
   /** One for each `get`, in call order; undefined for an absent key. Empty unless `ok`. */
   readonly values: (Buffer | undefined)[];
+  /** If `ok`, with the option `versions`. */
+  readonly versions?: TransactionVersions;
   /** Unless `ok`, from feature level 9: a check that failed. */
   readonly failedCheck?: FailedCheck;
 }
@@ -58,6 +78,11 @@ export interface Transaction {
    * the check and the commit. Needs feature level 9, and a read grant.
    */
   checkLock(lock: LockGrant): Transaction;
+  /**
+   * Requires a range to have the same keys and versions as when `scanPage` with `forTransaction` gave this token. Needs
+   * feature level 10, and a read grant for the range.
+   */
+  checkRange(rangeToken: string): Transaction;
   /** Adds the key's value to the result. Needs only a read grant. */
   get(key: Key): Transaction;
   /** Without `ttlMs` the key never expires. */
@@ -67,7 +92,7 @@ export interface Transaction {
    * Applies all operations or none, at most once for each call. Rejects with BATCH_TOO_LARGE beyond
    * {@link TRANSACTION_LIMITS}, which changes nothing, and otherwise as any write does.
    */
-  commit(options?: CallOptions): Promise<TransactionResult>;
+  commit(options?: CommitOptions): Promise<TransactionResult>;
 }
 
 /** The client's call for transactions. */
@@ -88,35 +113,47 @@ function checkLimit(what: "keys" | "operations", count: number): void {
 async function commit(
   ctx: CallContext,
   entries: readonly TransactionEntry[],
-  options?: CallOptions,
+  options?: CommitOptions,
 ): Promise<TransactionResult> {
-  if (entries.length === 0) return { ok: true, values: [] };
-  const keys = [...new Set(entries.map(({ key }) => toLatin1(key)))];
-  checkLimit("keys", keys.length);
+  checkLimit("keys", keyCountOf(entries));
+  checkRangeLimits(entries.filter(isRangeCheck));
   checkLimit("operations", entries.length);
   const result = await evaluate(ctx, entries, options);
   if (!result.ok) return refusal(entries, result.failed);
-  return { ok: true, values: result.values.map((value) => (value === null ? undefined : detach(value))) };
+  const values = result.values.map(({ value }) => (value === null ? undefined : detach(value)));
+  if (options?.versions !== true) return { ok: true, values };
+  const gets = result.values.map(({ revision }) => versionIn(ctx, revision));
+  const puts = entries
+    .filter(({ ops }) => ops === TxnOp.TXN_PUT)
+    .map((_, at) => versionIn(ctx, result.revisions?.[at]));
+  return { ok: true, values, versions: { gets, puts } };
 }
 
-function evaluate(ctx: CallContext, entries: readonly TransactionEntry[], options?: CallOptions): Promise<Evaluation> {
+function evaluate(
+  ctx: CallContext,
+  entries: readonly TransactionEntry[],
+  options?: CommitOptions,
+): Promise<Evaluation> {
+  if (entries.length === 0) return Promise.resolve({ ok: true, values: [] });
   if (!isPlainRead(entries)) return evaluateInLog(ctx, entries, options);
   return ReadCall.run(
     ctx,
     "atomic",
     options,
-    async (call) => (await evaluateByRead(ctx, entries, call.options)) ?? evaluateInLog(ctx, entries, call.options),
+    async (call) =>
+      (await evaluateByRead(ctx, entries, call.options)) ??
+      evaluateInLog(ctx, entries, { ...options, ...call.options }),
   );
 }
 
 async function evaluateInLog(
   ctx: CallContext,
   entries: readonly TransactionEntry[],
-  options?: CallOptions,
+  options?: CommitOptions,
 ): Promise<Evaluation> {
-  const result = await sendTransaction(ctx, "atomic", entries, options);
-  const { values, failedEntry } = TxnResult.decode(result.value ?? EMPTY_BYTES);
-  if (result.applied) return { ok: true, values: values.map(({ value }) => value) };
+  const result = await sendTransaction(ctx, "atomic", entries, options, options?.versions === true);
+  const { values, revisions, failedEntry } = TxnResult.decode(result.value ?? EMPTY_BYTES);
+  if (result.applied) return { ok: true, values, revisions };
   return { ok: false, failed: failedEntry === null ? undefined : entries[failedEntry] };
 }
 
@@ -142,6 +179,7 @@ function begin(ctx: CallContext): Transaction {
       check: (key, value) => add(checkOf(encodeKey(key), value)),
       checkLock: ({ key, fencingToken }) =>
         add({ ops: TxnOp.TXN_CHECK_LOCK, key: encodeKey(key), revision: fencingToken }),
+      checkRange: (rangeToken) => add(tokenCheck(rangeToken)),
       get: (key) => add({ ops: TxnOp.TXN_GET, key: encodeKey(key) }),
       put: (key, value, options) => add(putOf(key, value, options)),
       delete: (key) => add(deleteOf(key)),

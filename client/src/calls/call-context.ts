@@ -83,6 +83,7 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
     step: body.step,
     ttlMs: body.ttlMs,
     crossRegion: body.crossRegion,
+    withRevisions: body.withRevisions,
   };
   setCommand(operation, init);
 }

@@ -2,7 +2,7 @@
  * Evaluates a transaction without writes in the client, on a consistent read. That takes no log entry and no intent.
  */
 import { toLatin1 } from "@rhea/common";
-import { TRANSACTION_LIMITS, TxnOp, type KeyValue } from "@rhea/proto";
+import { TRANSACTION_LIMITS, TxnOp, isRangeCheck, type KeyValue, type TxnValue } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { readRows } from "../snapshots/read-rows.js";
 import type { CallContext } from "./call-context.js";
@@ -13,13 +13,17 @@ const ENTRY_BYTES = 24;
 /** Beyond this the stores evaluate the transaction, rather than send all its values. */
 const MAX_READ_BYTES = 4 * TRANSACTION_LIMITS.resultBytes;
 
+const ABSENT: TxnValue = { value: null, revision: 0 };
+
+/** `revisions`: of the puts. */
 export type Evaluation =
-  | { readonly ok: true; readonly values: readonly (Uint8Array | null)[] }
+  | { readonly ok: true; readonly values: readonly TxnValue[]; readonly revisions?: readonly number[] }
   | { readonly ok: false; readonly failed: TransactionEntry | undefined };
 
 /** Whether the entries need only the values of keys, and are surely within the limit of a request. */
 export function isPlainRead(entries: readonly TransactionEntry[]): boolean {
-  if (entries.some((entry) => isWrite(entry) || entry.ops === TxnOp.TXN_CHECK_LOCK)) return false;
+  if (entries.some((entry) => isWrite(entry) || isRangeCheck(entry) || entry.ops === TxnOp.TXN_CHECK_LOCK))
+    return false;
   const bytes = entries.reduce((sum, { key, expect }) => sum + key.length + (expect?.length ?? 0) + ENTRY_BYTES, 0);
   return bytes <= TRANSACTION_LIMITS.requestBytes;
 }
@@ -45,8 +49,8 @@ export async function evaluateByRead(
   // Stores also report the lowest key.
   const [failed] = failures.sort((a, b) => a.key.compare(b.key));
   if (failed !== undefined) return { ok: false, failed };
-  const values = entries.filter(({ ops }) => ops === TxnOp.TXN_GET).map((entry) => rowOf(entry)?.value ?? null);
-  const bytes = values.reduce((sum, value) => sum + (value?.length ?? 0), 0);
+  const values = entries.filter(({ ops }) => ops === TxnOp.TXN_GET).map((entry) => rowOf(entry) ?? ABSENT);
+  const bytes = values.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
   return bytes > TRANSACTION_LIMITS.resultBytes ? undefined : { ok: true, values };
 }
 

@@ -1,7 +1,15 @@
 /** Reads a range page by page, from the regions' current state or from a cut. */
 import { RheaError, fromLatin1, toLatin1, intersection } from "@rhea/common";
-import { ReadKind, SnapshotStep, VERSIONS_LEVEL, needsLevel, type KeyValue, type ReadInit } from "@rhea/proto";
-import { keyAfter, lastKeyBelow, type Range } from "../keys.js";
+import {
+  ReadKind,
+  SnapshotStep,
+  VERSIONS_LEVEL,
+  lastKeyBelow,
+  needsLevel,
+  type KeyValue,
+  type ReadInit,
+} from "@rhea/proto";
+import { keyAfter, type Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
 import { partAt, partOf, sendTo, type Part } from "../snapshots/parts.js";
 import { readPinned } from "../snapshots/pins.js";

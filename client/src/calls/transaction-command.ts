@@ -1,9 +1,18 @@
 /** Sends checks, gets, puts and deletes as one CMD_TRANSACTION. */
 import { RheaError, toLatin1 } from "@rhea/common";
-import { CommandKind, TxnOp, type CommandResult, type KeyValueInit } from "@rhea/proto";
+import {
+  CommandKind,
+  RANGE_CHECKS_LEVEL,
+  RangeDigest,
+  TxnOp,
+  highestKeyOf,
+  isRangeCheck,
+  needsLevel,
+} from "@rhea/proto";
+import type { CommandResult, KeyValueInit } from "@rhea/proto";
 import { encodeKey, encodeValue, quoteKey, type Key, type Value } from "../keys.js";
 import { ttlOf, type CallOptions, type WriteOptions } from "../options.js";
-import { parseVersion, versionsUnsupported, type ParsedVersion } from "../version.js";
+import { encodeVersion, parseVersion, versionsUnsupported, type ParsedVersion, type Version } from "../version.js";
 import { crossRegionOperation } from "./atomic-command.js";
 import { submit, type CallContext, type CommandBody } from "./call-context.js";
 
@@ -12,11 +21,15 @@ export type TransactionEntry = KeyValueInit & {
   readonly key: Buffer;
   readonly ops: TxnOp;
   readonly version?: ParsedVersion;
+  /** For the check of a range token: the cluster that issued it. */
+  readonly clusterId?: number;
 };
 
 /** No value has this revision. */
 const NO_REVISION = 0;
-/** How a build of feature level 8 refuses the checks that came later. */
+/** No range has this digest. */
+const NO_DIGEST = Buffer.alloc(RangeDigest.BYTES, 0xff);
+/** How a build of feature level 8 or 9 refuses the checks that came later. */
 const UNKNOWN_OPS = "is not a set of TxnOp";
 
 export const isWrite = ({ ops }: TransactionEntry): boolean => ops === TxnOp.TXN_PUT || ops === TxnOp.TXN_DELETE;
@@ -38,21 +51,45 @@ export function revisionIn({ cluster }: CallContext, { clusterId, revision }: Pa
   return clusterId === cluster.clusterId ? revision : NO_REVISION;
 }
 
+/** The version for a revision in a transaction's result, if it has one. */
+export function versionIn({ cluster }: CallContext, revision = NO_REVISION): Version | undefined {
+  return revision === NO_REVISION ? undefined : encodeVersion(cluster.clusterId, revision);
+}
+
+/** The number of distinct keys, apart from ranges. */
+export function keyCountOf(entries: readonly TransactionEntry[]): number {
+  return new Set(entries.filter((entry) => !isRangeCheck(entry)).map(({ key }) => toLatin1(key))).size;
+}
+
+function toWire(ctx: CallContext, entry: TransactionEntry): KeyValueInit {
+  if (entry.version) return { ...entry, revision: revisionIn(ctx, entry.version) };
+  const { clusterId = ctx.cluster.clusterId } = entry;
+  return clusterId === ctx.cluster.clusterId ? entry : { ...entry, expect: NO_DIGEST };
+}
+
+function unsupported(entries: readonly TransactionEntry[], cause: RheaError): RheaError {
+  if (!entries.some(isRangeCheck)) return versionsUnsupported(cause);
+  return new RheaError("VERSION_UNSUPPORTED", needsLevel("checking a range", RANGE_CHECKS_LEVEL), { cause });
+}
+
 /** `name`: of the call, for error messages. */
 export function sendTransaction(
   ctx: CallContext,
   name: string,
   entries: readonly TransactionEntry[],
   options: CallOptions | undefined,
+  withRevisions = false,
 ): Promise<CommandResult> {
   const command = (): CommandBody => ({
     kind: CommandKind.CMD_TRANSACTION,
-    entries: entries.map((entry) => (entry.version ? { ...entry, revision: revisionIn(ctx, entry.version) } : entry)),
+    entries: entries.map((entry) => toWire(ctx, entry)),
+    withRevisions,
   });
-  const call = { name, keys: entries.map(({ key }) => toLatin1(key)), command, isReadOnly: !entries.some(isWrite) };
+  const keys = entries.map((entry) => toLatin1(highestKeyOf(entry)));
+  const call = { name, keys, command, isReadOnly: !entries.some(isWrite) };
   return new Promise((resolve, reject) => {
     const fail = (error: RheaError): void =>
-      reject(error.message.includes(UNKNOWN_OPS) ? versionsUnsupported(error) : error);
+      reject(error.message.includes(UNKNOWN_OPS) ? unsupported(entries, error) : error);
     submit(ctx, crossRegionOperation(ctx, call, { resolve, reject: fail }), options);
   });
 }

@@ -1,6 +1,6 @@
 /** The state of a paged scan as a token. It grants nothing: pins belong to a user, and stores check every read. */
 import { RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
-import { ScanCursor } from "@rhea/proto";
+import { ScanCursor, type RangeSummary } from "@rhea/proto";
 import type { Range } from "../keys.js";
 import type { Route } from "../routing/route.js";
 import { decodeToken, encodeToken } from "../token.js";
@@ -12,6 +12,8 @@ export interface PagedScan extends Range {
   readonly parts: readonly Part[];
   readonly reverse: boolean;
   readonly forWatch: boolean;
+  /** Of the earlier pages; null unless they give range tokens. */
+  readonly summary: RangeSummary | null;
 }
 
 export interface Cursor extends PagedScan {
@@ -22,10 +24,10 @@ export interface Cursor extends PagedScan {
 /** A store finds a pin by its ID, whichever region the request names. */
 const NO_REGION: Route = { regionId: 0, start: "", end: "", confVer: 0, version: 0, replicas: [] };
 
-export function encodeCursor({ start, end, parts, lastKey, clusterId, reverse, forWatch }: Cursor): string {
+export function encodeCursor({ start, end, parts, lastKey, clusterId, reverse, forWatch, summary }: Cursor): string {
   const bounds = [start, ...parts.slice(1).map((part) => part.start), end].map(fromLatin1);
   const stamps = parts.map(({ stamp }) => stamp);
-  const cursor = { clusterId, bounds, stamps, lastKey: fromLatin1(lastKey), reverse, forWatch };
+  const cursor = { clusterId, bounds, stamps, lastKey: fromLatin1(lastKey), reverse, forWatch, summary };
   return encodeToken("c", ScanCursor.encode(cursor).finish());
 }
 
@@ -37,7 +39,7 @@ export function decodeCursor(text: unknown): Cursor {
 }
 
 function fromWire(wire: ScanCursor): Cursor | undefined {
-  const { stamps, clusterId, reverse, forWatch } = wire;
+  const { stamps, clusterId, reverse, forWatch, summary } = wire;
   const bounds = wire.bounds.map(toLatin1);
   const [start = "", end = "", lastKey] = [bounds[0], bounds.at(-1), toLatin1(wire.lastKey)];
   const parts = stamps.map((stamp, at): Part => ({
@@ -51,5 +53,5 @@ function fromWire(wire: ScanCursor): Cursor | undefined {
   const isOrdered = parts.every((part, at) => (part.end === "" ? at === parts.length - 1 : part.start < part.end));
   const isValid =
     isOrdered && bounds.length === Math.max(1, parts.length) + 1 && lastKey !== "" && isInRange(lastKey, start, end);
-  return isValid ? { start, end, parts, lastKey, clusterId, reverse, forWatch } : undefined;
+  return isValid ? { start, end, parts, lastKey, clusterId, reverse, forWatch, summary } : undefined;
 }

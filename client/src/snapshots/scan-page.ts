@@ -2,11 +2,14 @@
  * `scanPage`: a scan in pages that needs no state in the client. The cursor names the pins, and each page renews them.
  */
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { RangeDigest } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import { entryOf, planScan, type Entry, type ScanPlan } from "../calls/scan-options.js";
 import { MAX_BUF_SIZE, readCurrentPage, readPageAt, restAfter, type Page } from "../calls/scan-pages.js";
 import type { Range } from "../keys.js";
 import { integerOption } from "../option-range.js";
+import { encodeRangeToken, rangeUpTo, summarize } from "../transactions/range-check.js";
+import { requireRangeChecks } from "../transactions/range-scan.js";
 import { encodePosition } from "../watch/position.js";
 import { decodeCursor, encodeCursor, type Cursor, type PagedScan } from "./cursor.js";
 import { positionOf, takeCut } from "./cut.js";
@@ -21,7 +24,7 @@ const PAGE_BYTES = 4 << 20;
 /** How long a last page can be asked for again, in case it was lost on its way to the reader. */
 const RELEASE_DELAY_MS = 5_000;
 
-/** With a cursor, the range, `reverse`, `consistent` and `forWatch` must be absent or as for the first page. */
+/** With a cursor, the range, `reverse`, `consistent`, `forWatch` and `forTransaction` must be absent or as for the first page. */
 export interface ScanPageOptions extends SnapshotScanOptions {
   /** Entries at most: 1 to 10,000, default 1,000. A page also ends once it has 4 MiB. */
   readonly limit?: number | undefined;
@@ -33,6 +36,10 @@ export interface ScanPageOptions extends SnapshotScanOptions {
   readonly consistent?: boolean | undefined;
   /** Default false. True: each page has a `position`. */
   readonly forWatch?: boolean | undefined;
+  /** Default false. True, with `forWatch` on the first page: that watch can ask for `previous` values. */
+  readonly previous?: boolean | undefined;
+  /** Default false. True: each page has a `rangeToken`, and each entry its `version`. Needs feature level 10. */
+  readonly forTransaction?: boolean | undefined;
 }
 
 /** The result of `scanPage`. */
@@ -42,6 +49,11 @@ export interface ScanPage {
   readonly cursor?: string;
   /** With `forWatch`: a watch with this `from` reports exactly the changes after the pages. */
   readonly position?: string;
+  /**
+   * With `forTransaction`: for `atomic().checkRange`. It covers this page and those before it, and so on the last page
+   * the whole range.
+   */
+  readonly rangeToken?: string;
 }
 
 /** The client's call for paging across processes. */
@@ -50,43 +62,58 @@ export interface ScanPageCalls {
   scanPage(options?: ScanPageOptions): Promise<ScanPage>;
 }
 
+/** `last`: the key of the last entry, if another page follows. */
+function pageOf({ cluster: { clusterId } }: CallContext, scan: PagedScan, entries: Entry[], last?: Buffer): ScanPage {
+  const summary = scan.summary && summarize(entries, scan.summary);
+  return {
+    entries,
+    ...(scan.forWatch && { position: encodePosition(positionOf(scan.parts), clusterId) }),
+    ...(summary && { rangeToken: encodeRangeToken(clusterId, rangeUpTo(scan, scan.reverse, last), summary) }),
+    ...(last && { cursor: encodeCursor({ ...scan, summary, clusterId, lastKey: toLatin1(last) }) }),
+  };
+}
+
 async function readPage(call: ReadCall, plan: ScanPlan, scan: PagedScan, from: Range | undefined): Promise<ScanPage> {
-  const { cluster } = call.ctx;
   const { parts } = scan;
+  const withVersions = plan.withVersions || scan.summary !== null;
   const entries: Entry[] = [];
-  const page = { entries, ...(scan.forWatch && { position: encodePosition(positionOf(parts), cluster.clusterId) }) };
   const groups = new ExpiryGroups();
   let bytes = 0;
   for (let range = from; range !== undefined;) {
     // One more row tells whether another page follows.
-    const request = { ...plan, ...range, isReverse: scan.reverse, limit: plan.limit - entries.length + 1 };
+    const request = {
+      ...plan,
+      ...range,
+      withVersions,
+      isReverse: scan.reverse,
+      limit: plan.limit - entries.length + 1,
+    };
     const read: Page = await (parts.length > 0
       ? readPageAt(call, parts, request)
       : readCurrentPage(call, request, false));
     for (const row of read.rows.filter(groups.isVisible)) {
       const last = entries.at(-1);
       if (last !== undefined && (entries.length === plan.limit || bytes >= PAGE_BYTES))
-        return {
-          ...page,
-          cursor: encodeCursor({ ...scan, clusterId: cluster.clusterId, lastKey: toLatin1(last.key) }),
-        };
+        return pageOf(call.ctx, scan, entries, last.key);
       entries.push(entryOf(call.ctx, row));
       bytes += row.key.length + row.value.length;
     }
     range = read.rest;
   }
-  return page;
+  return pageOf(call.ctx, scan, entries);
 }
 
 async function firstPage(call: ReadCall, plan: ScanPlan, options: ScanPageOptions): Promise<ScanPage> {
   const { consistent = true, forWatch = false, reverse = false } = options;
   if (forWatch && !consistent) throw new RheaError("INVALID_ARGUMENT", "option forWatch needs consistent pages");
   const range = { start: plan.start, end: plan.end };
-  if (forWatch) await startRecording(call, range);
+  const summary = options.forTransaction === true ? new RangeDigest().summary() : null;
+  if (summary !== null) await requireRangeChecks(call, plan);
+  await startRecording(call, range, options);
   const parts = consistent ? await takeCut(call, range, true) : [];
   let page: ScanPage | undefined;
   try {
-    page = await readPage(call, plan, { ...range, parts, reverse, forWatch }, range);
+    page = await readPage(call, plan, { ...range, parts, reverse, forWatch, summary }, range);
     return page;
   } finally {
     if (page?.cursor === undefined) void releasePins(call.ctx, parts);
@@ -95,11 +122,13 @@ async function firstPage(call: ReadCall, plan: ScanPlan, options: ScanPageOption
 
 function requireSameScan(cursor: Cursor, plan: ScanPlan, options: ScanPageOptions): void {
   const hasRange = (options.prefix ?? options.start ?? options.end) !== undefined;
-  const fixed = { ...cursor, consistent: cursor.parts.length > 0 };
+  const fixed = { ...cursor, consistent: cursor.parts.length > 0, forTransaction: cursor.summary !== null };
   const changed =
     hasRange && (plan.start !== cursor.start || plan.end !== cursor.end)
       ? "the range"
-      : (["reverse", "consistent", "forWatch"] as const).find((name) => options[name] === !fixed[name]);
+      : (["reverse", "consistent", "forWatch", "forTransaction"] as const).find(
+          (name) => options[name] === !fixed[name],
+        );
   if (changed !== undefined)
     throw new RheaError("INVALID_ARGUMENT", `option cursor: ${changed} must be as for the first page, or left out`);
 }

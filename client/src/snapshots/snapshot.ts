@@ -24,6 +24,8 @@ export interface SnapshotOptions extends KeyRange, CallOptions {
    * {@link Snapshot.position}.
    */
   readonly forWatch?: boolean | undefined;
+  /** Default false. True, with `forWatch`: that watch can ask for `previous` values. */
+  readonly previous?: boolean | undefined;
   /** The snapshot closes itself after this long. Default 300,000 (five minutes); Infinity: never. */
   readonly maxAgeMs?: number | undefined;
 }
@@ -60,9 +62,15 @@ export interface SnapshotCalls {
   snapshot(options?: SnapshotOptions): Promise<Snapshot>;
 }
 
-/** The regions of the range record their changes from now on. */
-export async function startRecording({ ctx, options: { signal, timeoutMs } }: ReadCall, range: Range): Promise<void> {
-  const requests = new PageRequests(ctx, false);
+/** With `forWatch`, the regions of the range record their changes from now on. */
+export async function startRecording(
+  { ctx, options: { signal, timeoutMs } }: ReadCall,
+  range: Range,
+  { forWatch, previous }: Pick<SnapshotOptions, "forWatch" | "previous">,
+): Promise<void> {
+  if (previous === true && forWatch !== true) throw new RheaError("INVALID_ARGUMENT", "option previous needs forWatch");
+  if (forWatch !== true) return;
+  const requests = new PageRequests(ctx, previous === true);
   const cancel = (): void => requests.close();
   if (signal?.aborted === true) cancel();
   signal?.addEventListener("abort", cancel);
@@ -80,7 +88,7 @@ export function pinRange(ctx: CallContext, options: SnapshotOptions): Promise<Pi
     const maxAgeMs =
       given === Infinity ? given : integerOption(given, "maxAgeMs", DEFAULT_MAX_AGE_MS, 1, Number.MAX_SAFE_INTEGER);
     ctx.sender.requireCapacity(1);
-    if (options.forWatch === true) await startRecording(call, range);
+    await startRecording(call, range, options);
     return PinnedRange.open(call, range, maxAgeMs);
   });
 }

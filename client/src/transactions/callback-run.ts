@@ -1,15 +1,34 @@
 /** One run of a transaction's callback: gives it `tx`, buffers its writes, and commits them if its reads still hold. */
-import { EMPTY_BYTES, RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
 import { TxnOp, TxnResult } from "@rhea/proto";
 import { INTERACTIVE_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import type { LockGrant } from "../calls/atomic.js";
 import type { CallContext } from "../calls/call-context.js";
-import { deleteOf, putOf, sendTransaction, type TransactionEntry } from "../calls/transaction-command.js";
-import { encodeKey, quoteKey, type Key, type Value } from "../keys.js";
+import { entryOf, planScan, type Entry, type ScanOptions } from "../calls/scan-options.js";
+import {
+  deleteOf,
+  keyCountOf,
+  putOf,
+  sendTransaction,
+  versionIn,
+  type TransactionEntry,
+} from "../calls/transaction-command.js";
+import { encodeKey, quoteKey, type Key, type KeyRange, type Value } from "../keys.js";
 import type { CallOptions } from "../options.js";
+import type { Version } from "../version.js";
 import type { Deadline } from "./deadline.js";
+import { entryOfPut } from "./range-scan.js";
 import { checkKeyCount, type ReadSet } from "./read-set.js";
+
+/** What to scan in a transaction; by default all keys. */
+export type TransactionScanOptions = KeyRange & Pick<ScanOptions, "limit" | "returnValue">;
+
+/** A put whose version is known after the commit. */
+export interface PendingEntry {
+  /** Set once `transaction` has resolved, with the exceptions of `TransactionVersions.puts`. */
+  readonly version: Version | undefined;
+}
 
 /** What the callback of `transaction` reads and writes with. It is valid until the callback returns. */
 export interface InteractiveTransaction {
@@ -17,8 +36,20 @@ export interface InteractiveTransaction {
   get(key: Key): Promise<Buffer | undefined>;
   /** As `get`, in the order of `keys`. */
   multiGet(keys: readonly Key[]): Promise<(Buffer | undefined)[]>;
+  /** As `get`, with the key's version and TTL. The callback's own writes have no version yet. */
+  getEntry(key: Key): Promise<Entry | undefined>;
+  /**
+   * The entries of a range in key order, as `getEntry` returns them. The callback runs again if a key is added, written
+   * or removed there before the commit. A scan that reaches its `limit` guards the range only up to its last entry.
+   * Rejects with BATCH_TOO_LARGE beyond `TRANSACTION_LIMITS`. Needs feature level 10.
+   */
+  scan(options?: TransactionScanOptions): Promise<Entry[]>;
+  /** As `scan`, greatest key first. */
+  reverseScan(options?: TransactionScanOptions): Promise<Entry[]>;
   /** Writes the key at the commit. Without `ttlMs` it never expires. */
   put(key: Key, value: Value, options?: { readonly ttlMs?: number | undefined }): void;
+  /** As `put`. Return the result from the callback, to learn the version that the commit gave the key. */
+  putEntry(key: Key, value: Value, options?: { readonly ttlMs?: number | undefined }): PendingEntry;
   /** Deletes the key at the commit. */
   delete(key: Key): void;
   /** Requires the lock to be held at the commit. Otherwise the transaction rejects with LOCK_LOST, without a retry. */
@@ -34,12 +65,16 @@ export type RunResult<T> = { readonly value: T } | { readonly conflict: string }
 export class CallbackRun {
   /** The last write of each key (Latin-1). */
   readonly writes = new Map<string, TransactionEntry>();
+  readonly #ctx: CallContext;
   readonly #reads: ReadSet;
+  /** What `putEntry` has returned, by key (Latin-1). */
+  readonly #pendingEntries = new Map<string, { version: Version | undefined }>();
   readonly #lockChecks: TransactionEntry[] = [];
   #pendingReads = 0;
   #hasEnded = false;
 
-  constructor(reads: ReadSet) {
+  constructor(ctx: CallContext, reads: ReadSet) {
+    this.#ctx = ctx;
     this.#reads = reads;
   }
 
@@ -55,28 +90,37 @@ export class CallbackRun {
   }
 
   /** Returns the key of a conflict, if there was one. A run that only read took effect at its last read. */
-  async commit(ctx: CallContext, options: CallOptions): Promise<string | undefined> {
+  async commit(options: CallOptions): Promise<string | undefined> {
     if (this.writes.size + this.#lockChecks.length === 0) return undefined;
-    const checks = [...this.#reads.seen].map(([key, revision]) => ({
-      key: fromLatin1(key),
-      ops: revision === undefined ? TxnOp.TXN_CHECK : TxnOp.TXN_CHECK_REVISION,
-      revision,
-    }));
-    const entries = [...checks, ...this.#lockChecks, ...this.writes.values()];
-    checkKeyCount(new Set(entries.map(({ key }) => toLatin1(key))).size);
-    const { applied, value } = await sendTransaction(ctx, "transaction", entries, options);
-    if (applied) return undefined;
+    const entries = [...this.#reads.checks(), ...this.#lockChecks, ...this.writes.values()];
+    checkKeyCount(keyCountOf(entries));
+    const result = await sendTransaction(this.#ctx, "transaction", entries, options, this.#pendingEntries.size > 0);
+    const { failedEntry, revisions } = TxnResult.decode(result.value ?? EMPTY_BYTES);
+    if (revisions.length > 0) this.#setVersions(revisions);
+    if (result.applied) return undefined;
     // A store that has not yet learned of feature level 9 names no check.
-    const failed = entries[TxnResult.decode(value ?? EMPTY_BYTES).failedEntry ?? 0];
-    if (failed?.ops !== TxnOp.TXN_CHECK_LOCK) return toLatin1(failed?.key ?? EMPTY_BYTES);
+    const failed = entries[failedEntry ?? 0];
+    if (failed?.ops !== TxnOp.TXN_CHECK_LOCK) return this.#reads.keyOf(failed);
     const message = `transaction: lock ${quoteKey(failed.key)} is no longer held, so nothing was written`;
     throw new RheaError("LOCK_LOST", message, { details: { maybeApplied: false } });
   }
 
+  #setVersions(revisions: readonly number[]): void {
+    const puts = [...this.writes].filter(([, { ops }]) => ops === TxnOp.TXN_PUT);
+    for (const [at, [key]] of puts.entries()) {
+      const pending = this.#pendingEntries.get(key);
+      if (pending !== undefined) pending.version = versionIn(this.#ctx, revisions[at]);
+    }
+  }
+
   #createHandle(): InteractiveTransaction {
     const calls: InteractiveTransaction = {
-      get: (key) => handled(this.#read([key]).then(([value]) => value)),
-      multiGet: (keys) => handled(this.#read(keys)),
+      get: (key) => handled(this.#read([key]).then(([entry]) => entry?.value)),
+      multiGet: (keys) => handled(this.#read(keys).then((entries) => entries.map((entry) => entry?.value))),
+      getEntry: (key) => handled(this.#read([key]).then(([entry]) => entry)),
+      scan: (options) => handled(this.#scan(options, false)),
+      reverseScan: (options) => handled(this.#scan(options, true)),
+      putEntry: (key, value, options) => this.#putEntry(putOf(key, value, options)),
       put: (key, value, options) => this.#write(putOf(key, value, options)),
       delete: (key) => this.#write(deleteOf(key)),
       checkLock: ({ key, fencingToken }) => {
@@ -87,16 +131,33 @@ export class CallbackRun {
     return withChecks(calls, INTERACTIVE_CALLS);
   }
 
-  async #read(given: readonly Key[]): Promise<(Buffer | undefined)[]> {
+  async #read(given: readonly Key[]): Promise<(Entry | undefined)[]> {
     this.#requireRunning();
     const keys = given.map((key) => toLatin1(encodeKey(key)));
     const own = keys.map((key) => this.writes.get(key));
     this.#pendingReads++;
     const stored = await this.#reads.read(keys.filter((_, at) => !own[at])).finally(() => this.#pendingReads--);
     return keys.map((key, at) => {
-      const value = own[at]?.value ?? stored.get(key);
-      return value && Buffer.from(value);
+      const [write, row] = [own[at], stored.get(key)];
+      if (write !== undefined) return write.ops === TxnOp.TXN_PUT ? entryOfPut(write) : undefined;
+      // A later read returns the same row, and the caller may modify its buffers.
+      return row && entryOf(this.#ctx, { ...row, key: Buffer.from(row.key), value: Buffer.from(row.value) });
     });
+  }
+
+  async #scan(options: TransactionScanOptions | undefined, isReverse: boolean): Promise<Entry[]> {
+    this.#requireRunning();
+    const plan = planScan(this.#ctx, { ...options, readFrom: "leader" }, isReverse);
+    this.#pendingReads++;
+    return this.#reads.scan(plan, new Map(this.writes)).finally(() => this.#pendingReads--);
+  }
+
+  #putEntry(put: TransactionEntry): PendingEntry {
+    this.#write(put);
+    const key = toLatin1(put.key);
+    const pending = this.#pendingEntries.get(key) ?? { version: undefined };
+    this.#pendingEntries.set(key, pending);
+    return pending;
   }
 
   #write(entry: TransactionEntry): void {

@@ -1,21 +1,35 @@
 /**
  * What one run of a transaction's callback has read. Stores keep no old versions, so every read of a new key reads the
- * earlier keys again, at the same instant. If one has changed, the run ends before it sees the new key. Keys are
- * Latin-1.
+ * earlier keys again, at the same instant. If one has changed, the run ends before it sees the new key. Once it has
+ * scanned, the stores confirm each further read instead, by a transaction of checks. Keys are Latin-1.
  */
-import { RheaError, fromLatin1 } from "@rhea/common";
-import { SNAPSHOTS_LEVEL, TRANSACTION_LIMITS, needsLevel, type KeyValue } from "@rhea/proto";
+import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { SNAPSHOTS_LEVEL, TRANSACTION_LIMITS, TxnOp, TxnResult, needsLevel, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
-import { quoteKey } from "../keys.js";
+import type { Entry, ScanPlan } from "../calls/scan-options.js";
+import { sendTransaction, type TransactionEntry } from "../calls/transaction-command.js";
+import { quoteKey, type Range } from "../keys.js";
+import { ReadCall } from "../snapshots/read-call.js";
 import { readRows } from "../snapshots/read-rows.js";
 import type { Deadline } from "./deadline.js";
+import { checkRangeLimits, firstKeyIn } from "./range-check.js";
+import { scanWithWrites } from "./range-scan.js";
 import { findReserved } from "./reservations.js";
 
 /** Above this size, a second round trip that compares revisions is cheaper than fetching the values again. */
 const REFETCH_BYTES = 64 << 10;
 
 /** Undefined: the key is absent. */
-type Rows = Map<string, Pick<KeyValue, "value" | "revision"> | undefined>;
+type Rows = Map<string, KeyValue | undefined>;
+
+function keyCheck(key: string, revision: number | undefined): TransactionEntry {
+  return { key: fromLatin1(key), ops: revision === undefined ? TxnOp.TXN_CHECK : TxnOp.TXN_CHECK_REVISION, revision };
+}
+
+const isSameRangeCheck = (a: TransactionEntry, b: TransactionEntry): boolean =>
+  (["key", "value", "expect"] as const).every(
+    (field) => Buffer.compare(a[field] ?? EMPTY_BYTES, b[field] ?? EMPTY_BYTES) === 0,
+  );
 
 /** Throws BATCH_TOO_LARGE. */
 export function checkKeyCount(count: number): void {
@@ -27,6 +41,11 @@ export function checkKeyCount(count: number): void {
 export class ReadSet {
   /** The revision of each key that the callback has seen; undefined for an absent one. */
   readonly seen = new Map<string, number | undefined>();
+  /**
+   * The check of each scan, with the range that was asked for. That range's first key stands for the scan in conflicts
+   * and reservations, because the part that a limited scan reads differs from run to run.
+   */
+  readonly scans = new Map<TransactionEntry, Range>();
   /** A key that changed after the callback saw it. */
   changedKey: string | undefined;
   /** The keys for which transactions were queued when they were fetched. */
@@ -56,23 +75,89 @@ export class ReadSet {
   }
 
   /** Rejects with CONDITION_FAILED once `changedKey` is set. */
-  async read(keys: readonly string[]): Promise<Map<string, Uint8Array | undefined>> {
+  async read(keys: readonly string[]): Promise<Rows> {
     for (const key of keys) this.#requested.add(key);
     checkKeyCount(this.#requested.size);
     const missing = keys.filter((key) => !this.#rows.has(key));
     if (missing.length > 0 && this.changedKey === undefined) await this.#scheduleFetch(missing);
-    if (this.changedKey !== undefined) {
-      const key = quoteKey(fromLatin1(this.changedKey));
-      throw new RheaError("CONDITION_FAILED", `transaction: key ${key} has changed, so the callback will run again`);
-    }
+    this.#requireUnchanged();
     for (const key of keys) this.seen.set(key, this.#rows.get(key)?.revision);
-    return new Map(keys.map((key) => [key, this.#rows.get(key)?.value]));
+    return new Map(keys.map((key) => [key, this.#rows.get(key)]));
   }
 
-  /** One fetch runs at a time, and concurrent reads share it. */
+  /** `writes`: the callback's so far. Rejects with CONDITION_FAILED once `changedKey` is set. */
+  scan(plan: ScanPlan, writes: ReadonlyMap<string, TransactionEntry>): Promise<Entry[]> {
+    const entries = this.#lastFetch.then(() => this.#scan(plan, writes));
+    this.#lastFetch = Promise.allSettled([entries]);
+    return entries;
+  }
+
+  /** The checks that all that the callback has seen still holds. */
+  checks(): TransactionEntry[] {
+    return [...this.seen].map(([key, revision]) => keyCheck(key, revision)).concat([...this.scans.keys()]);
+  }
+
+  /** The keys that were seen, and those that stand for scans. */
+  keys(): string[] {
+    return [...this.scans.values()].map(firstKeyIn).concat([...this.seen.keys()]);
+  }
+
+  /** The key that stands for a failed check. */
+  keyOf(check: TransactionEntry | undefined): string {
+    const range = check && this.scans.get(check);
+    return range ? firstKeyIn(range) : toLatin1(check?.key ?? EMPTY_BYTES);
+  }
+
+  /** The written keys, and those that stand for the scans in whose ranges they lie. */
+  affectedBy(written: readonly string[]): Set<string> {
+    const ranges = [...this.scans.values()].filter(({ start, end }) =>
+      written.some((key) => isInRange(key, start, end)),
+    );
+    return new Set([...written, ...ranges.map(firstKeyIn)]);
+  }
+
+  #requireUnchanged(): void {
+    if (this.changedKey === undefined) return;
+    const key = quoteKey(fromLatin1(this.changedKey));
+    throw new RheaError("CONDITION_FAILED", `transaction: key ${key} has changed, so the callback will run again`);
+  }
+
+  async #scan(plan: ScanPlan, writes: ReadonlyMap<string, TransactionEntry>): Promise<Entry[]> {
+    this.#requireUnchanged();
+    // The keys of the previous run would count towards the limit of a transaction, and cause needless conflicts.
+    for (const known of [this.#rows, this.#missing])
+      for (const key of known.keys()) if (!this.#requested.has(key)) known.delete(key);
+    const options = this.#deadline.remaining();
+    const [{ entries, check }, reservedKeys] = await Promise.all([
+      ReadCall.run(this.#ctx, "transaction", options, (call) => scanWithWrites(call, plan, writes)),
+      findReserved(this.#ctx, [firstKeyIn(plan)], options),
+    ]);
+    this.reservedKeys = [...this.reservedKeys, ...reservedKeys];
+    const earlier = [...this.scans.keys()];
+    if (earlier.some((other) => isSameRangeCheck(other, check))) return entries;
+    checkRangeLimits([...earlier, check]);
+    const failed = earlier.length + this.#rows.size > 0 ? await this.#findChanged(this.#rows, check) : undefined;
+    this.scans.set(check, plan);
+    if (failed !== undefined) this.changedKey ??= this.keyOf(failed);
+    this.#requireUnchanged();
+    return entries;
+  }
+
+  /**
+   * Returns a check that fails, unless the rows and all scans hold at one instant. Reading them again one by one would
+   * miss a key that came and went in between.
+   */
+  async #findChanged(rows: Rows, ...more: TransactionEntry[]): Promise<TransactionEntry | undefined> {
+    const checks = [...rows].map(([key, row]) => keyCheck(key, row?.revision)).concat([...this.scans.keys()], more);
+    const { applied, value } = await sendTransaction(this.#ctx, "transaction", checks, this.#deadline.remaining());
+    return applied ? undefined : checks[TxnResult.decode(value ?? EMPTY_BYTES).failedEntry ?? 0];
+  }
+
+  /** One fetch or scan runs at a time, and concurrent reads share a fetch. */
   #scheduleFetch(keys: readonly string[]): Promise<void> {
     for (const key of keys) this.#missing.add(key);
-    this.#nextFetch ??= this.#lastFetch.then(() => this.#fetch());
+    if (this.#nextFetch !== undefined) return this.#nextFetch;
+    this.#nextFetch = this.#lastFetch.then(() => this.#fetch());
     this.#lastFetch = Promise.allSettled([this.#nextFetch]);
     return this.#nextFetch;
   }
@@ -84,6 +169,8 @@ export class ReadSet {
     if (missing.length === 0) return;
     const reserved = findReserved(this.#ctx, missing, this.#deadline.remaining());
     const [rows, reservedKeys] = await Promise.all([this.#rowsWith(missing), reserved]);
+    const failed = this.scans.size > 0 ? await this.#findChanged(rows) : undefined;
+    if (failed !== undefined) this.changedKey ??= this.keyOf(failed);
     this.#rows = rows;
     this.reservedKeys = [...this.reservedKeys, ...reservedKeys];
     this.changedKey ??= [...this.seen].find(([key, revision]) => rows.get(key)?.revision !== revision)?.[0];

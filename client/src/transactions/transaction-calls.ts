@@ -17,7 +17,7 @@ const BACKOFF_MS = { first: 2, max: 200 } as const;
 export interface TransactionCalls {
   /**
    * Runs `callback` as one strictly serializable transaction on keys of any regions, and resolves with its result. If a
-   * key that it read changes before the commit, it runs again; conflicting transactions take turns, oldest first. If it
+   * key or range that it read changes before the commit, it runs again; conflicting transactions take turns, oldest first. If it
    * throws, nothing is written and the call rejects with that error. `timeoutMs` and `signal` cover all runs. A commit
    * with an unknown outcome rejects with `details.maybeApplied`, and is not run again. Needs feature level 9.
    */
@@ -39,16 +39,17 @@ async function runUntilCommitted<T>(
   let [retries, mostKeysSeen] = [0, 0];
   for (;;) {
     const beganMs = ctx.clock.monotonicMs();
-    const run = new CallbackRun(reads);
-    const isWritten = (key: string): boolean => run.writes.has(key);
+    const run = new CallbackRun(ctx, reads);
     const result = await run.call(callback, deadline);
+    const written = reads.affectedBy([...run.writes.keys()]);
+    const isWritten = (key: string): boolean => written.has(key);
     let conflict: string | undefined;
     if ("value" in result) {
       // Without this, the last winner would keep overtaking the queue.
       if (!reservations.hasExclusive) conflict = reads.reservedKeys.find(isWritten);
-      conflict ??= await run.commit(ctx, deadline.remaining());
+      conflict ??= await run.commit(deadline.remaining());
       if (conflict === undefined) return result.value;
-    } else if (reads.seen.size > mostKeysSeen) {
+    } else if (reads.scans.size === 0 && reads.seen.size > mostKeysSeen) {
       // The rows that showed the conflict are consistent, and take the next run at least one read further.
       mostKeysSeen = reads.seen.size;
       reads = reads.next("reuse");
@@ -57,8 +58,8 @@ async function runUntilCommitted<T>(
 
     deadline.note = `, in retry ${++retries} after a conflict on key ${quoteKey(fromLatin1(conflict))}`;
     const runMs = ctx.clock.monotonicMs() - beganMs;
-    const { seen } = reads;
-    const keys = [conflict, ...reservations.keys.filter((key) => seen.has(key)), ...[...seen.keys()].filter(isWritten)];
+    const seen = reads.keys();
+    const keys = [conflict, ...reservations.keys.filter((key) => seen.includes(key)), ...seen.filter(isWritten)];
     if (retries > RETRIES_WITHOUT_BACKOFF) {
       await reservations.release();
       await deadline.sleep(backoffMs(rng, retries - RETRIES_WITHOUT_BACKOFF - 1, BACKOFF_MS.first, BACKOFF_MS.max));

@@ -1,7 +1,7 @@
 /** Lists a range in pages. The stores hold the snapshot, so any gateway can serve the next page. */
+import { TRANSACTION_LIMITS } from "@rhea/client";
 import { Type } from "@sinclair/typebox";
 import { resumable } from "../http/connections.js";
-import { invalid } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
 import { KEY_FIELDS, RANGE_QUERY, TTL_LEFT, bytesFields, bytesToJson, flag, rangeOf, text } from "./fields.js";
 
@@ -20,6 +20,7 @@ const PAGE = Type.Object(
     entries: Type.Array(ENTRY, { description: "In the order of their keys' bytes." }),
     cursor: text("Present if another page follows."),
     position: text("With forWatch: a watch from here reports exactly the changes after the list."),
+    rangeToken: text("With forTransaction: for a transaction's check. It covers this page and those before it."),
   },
   { title: "Page" },
 );
@@ -48,19 +49,16 @@ export const LIST = defineRoute({
     ),
     forWatch: flag("Adds a position to the response."),
     previous: flag("With forWatch: a watch from the position can ask for previous values."),
+    forTransaction: flag("Adds a rangeToken to the response."),
   },
   responses: {
     200: { description: "One page.", body: PAGE },
     410: { description: "The cursor has expired. Start with the first page." },
+    413: { description: `With forTransaction: the pages have more than ${TRANSACTION_LIMITS.rangeKeys} keys.` },
   },
   keys: ({ query }) => [rangeOf(query)],
-  async handle({ kv, query: { keysOnly = false, previous = false, ...query } }) {
-    if (previous && query.cursor === undefined) {
-      if (query.forWatch !== true) throw invalid("parameter previous needs forWatch=true");
-      // Regions record previous values once a watch has asked for them, and go on after it closes.
-      (await kv.watch({ range: rangeOf({ prefix: "", ...query }), previous })).close();
-    }
-    const { entries, cursor, position } = await kv.scanPage({
+  async handle({ kv, query: { keysOnly = false, ...query } }) {
+    const { entries, cursor, position, rangeToken } = await kv.scanPage({
       ...query,
       ...rangeOf(query),
       returnValue: !keysOnly,
@@ -75,6 +73,7 @@ export const LIST = defineRoute({
       })),
       cursor: cursor && resumable(cursor),
       position: position && resumable(position),
+      rangeToken,
     };
   },
 });

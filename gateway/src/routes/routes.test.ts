@@ -116,8 +116,11 @@ describe("the HTTP API @slow", function () {
       deletes: [{ key: "a" }],
       puts: [{ keyBase64: "eg==", valueBase64: "/w==" }],
     };
-    assert.deepEqual((await api.transact(body)).json.gets, [
-      { key: "a", value: "1" },
+    const { json } = await api.transact(body);
+    const version = (await api.send("GET /v1/kv/z")).etag.slice(1, -1);
+    assert.deepEqual(json.puts, [{ keyBase64: "eg==", version }]);
+    assert.deepEqual(json.gets, [
+      { key: "a", value: "1", version: etag.slice(1, -1) },
       { key: "z", absent: true },
     ]);
     const again = await api.transact(body);
@@ -125,7 +128,7 @@ describe("the HTTP API @slow", function () {
     const read = await api.transact({ checks: [{ key: "z", valueBase64: "/w==" }], gets: body.gets });
     assert.deepEqual(read.json.gets, [
       { key: "a", absent: true },
-      { key: "z", valueBase64: "/w==" },
+      { key: "z", valueBase64: "/w==", version },
     ]);
   });
 

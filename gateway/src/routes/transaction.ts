@@ -1,5 +1,5 @@
 /** A transaction of checks, gets, deletes and puts, on keys of any regions. */
-import type { Transaction } from "@rhea/client";
+import { rangeOfToken, type KeyRange, type Transaction } from "@rhea/client";
 import { Type, type Static, type TProperties } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
@@ -15,18 +15,21 @@ import {
 } from "./fields.js";
 import { versionOf } from "./preconditions.js";
 
-/** Each operation has a key, and exactly one field of each of `choices`. */
+/** Each operation has exactly one field of each of `choices`. */
 function operations<Fields extends TProperties>(
   title: string,
   description: string,
   fields: Fields,
   ...choices: object[]
 ) {
-  const allOf = [KEY_FIELDS, ...choices].map(exactlyOne);
+  const allOf = choices.map(exactlyOne);
   const item = Type.Object({ ...KEY_FIELDS, ...fields }, { title, additionalProperties: false, allOf });
   return Type.Optional(Type.Array(item, { description }));
 }
 
+const RANGE_TOKEN = {
+  rangeToken: text("Without a key: the range of a list with forTransaction still has the same keys and versions."),
+};
 const CONDITIONS = {
   version: text("The key has this version."),
   ...bytesFields("value", "The key has this value."),
@@ -38,24 +41,48 @@ const CONDITIONS = {
       description: "The lock of this name is still held with this token.",
     }),
   ),
+  ...RANGE_TOKEN,
 };
 const VALUE_FIELDS = bytesFields("value", "The value.");
 
 const REQUEST = Type.Object(
   {
-    checks: operations("Check", "All must hold. Each has a key and exactly one condition.", CONDITIONS, CONDITIONS),
-    gets: operations("Get", "They see the state before the writes.", {}),
-    deletes: operations("Delete", "Applied before the puts.", {}),
-    puts: operations("Put", "The last put of a key wins.", { ...VALUE_FIELDS, ttlMs: TTL }, VALUE_FIELDS),
+    checks: operations(
+      "Check",
+      "All must hold. Each has a key and exactly one condition, or only a rangeToken.",
+      CONDITIONS,
+      { ...KEY_FIELDS, ...RANGE_TOKEN },
+      CONDITIONS,
+    ),
+    gets: operations("Get", "They see the state before the writes.", {}, KEY_FIELDS),
+    deletes: operations("Delete", "Applied before the puts.", {}, KEY_FIELDS),
+    puts: operations("Put", "The last put of a key wins.", { ...VALUE_FIELDS, ttlMs: TTL }, KEY_FIELDS, VALUE_FIELDS),
   },
   { title: "Transaction", additionalProperties: false },
 );
 
 const RESULT = Type.Object(
   {
-    gets: Type.Array(Type.Object({ ...KEY_FIELDS, ...VALUE_FIELDS, absent: CONDITIONS.absent }), {
-      description: "In the order of the request.",
-    }),
+    gets: Type.Array(
+      Type.Object({
+        ...KEY_FIELDS,
+        ...VALUE_FIELDS,
+        version: text("The version that was read."),
+        absent: CONDITIONS.absent,
+      }),
+      {
+        description: "In the order of the request.",
+      },
+    ),
+    puts: Type.Array(
+      Type.Object({
+        ...KEY_FIELDS,
+        version: text(
+          "The version that was written. It can be missing if a failure interrupted a commit across regions.",
+        ),
+      }),
+      { description: "In the order of the request." },
+    ),
   },
   { title: "TransactionResult" },
 );
@@ -64,9 +91,15 @@ type Request = Required<Static<typeof REQUEST>>;
 
 const keyOf = (operation: Request["gets"][number]): Buffer => bytesFromJson("key", operation);
 
+function targetsOf(operation: Request["checks"][number]): (Buffer | KeyRange)[] {
+  const target = operation.rangeToken === undefined ? keyOf(operation) : rangeOfToken(operation.rangeToken);
+  return target === undefined ? [] : [target];
+}
+
 function addCheck(transaction: Transaction, check: Request["checks"][number]): void {
-  const [key, { version, absent, fencingToken }] = [keyOf(check), check];
-  if (fencingToken !== undefined) transaction.checkLock({ key, fencingToken });
+  const [key, { version, absent, fencingToken, rangeToken }] = [keyOf(check), check];
+  if (rangeToken !== undefined) transaction.checkRange(rangeToken);
+  else if (fencingToken !== undefined) transaction.checkLock({ key, fencingToken });
   // An ETag will do too.
   else if (version !== undefined) transaction.check(key, { version: versionOf(version) });
   else transaction.check(key, absent ? undefined : bytesFromJson("value", check));
@@ -86,7 +119,7 @@ export const TRANSACTION = defineRoute({
     412: { description: "The check at the index failedCheck does not hold. Nothing was changed." },
   },
   keys: ({ body: { checks = [], gets = [], deletes = [], puts = [] } }) =>
-    [...puts, ...deletes, ...checks, ...gets].map(keyOf),
+    [...puts, ...deletes, ...checks, ...gets].flatMap(targetsOf),
   writtenKeys: ({ body: { deletes = [], puts = [] } }) => [...puts, ...deletes].map(keyOf),
   async handle({ kv, body }) {
     const { checks = [], gets = [], deletes = [], puts = [] } = body;
@@ -97,7 +130,7 @@ export const TRANSACTION = defineRoute({
     for (const get of gets) transaction.get(keyOf(get));
     for (const deletion of deletes) transaction.delete(keyOf(deletion));
     for (const put of puts) transaction.put(keyOf(put), bytesFromJson("value", put), { ttlMs: put.ttlMs });
-    const { ok, values, failedCheck } = await transaction.commit();
+    const { ok, values, versions, failedCheck } = await transaction.commit({ versions: true });
     if (!ok) {
       const which = failedCheck === undefined ? "a check" : `checks[${failedCheck.index}]`;
       throw new Problem("CONDITION_FAILED", `${which} does not hold, so nothing was written`, {
@@ -105,7 +138,12 @@ export const TRANSACTION = defineRoute({
       });
     }
     return {
-      gets: gets.map((get, at) => ({ ...get, ...(values[at] ? bytesToJson("value", values[at]) : { absent: true }) })),
+      gets: gets.map((get, at) => ({
+        ...get,
+        ...(values[at] ? bytesToJson("value", values[at]) : { absent: true }),
+        version: versions?.gets[at],
+      })),
+      puts: puts.map(({ key, keyBase64 }, at) => ({ key, keyBase64, version: versions?.puts[at] })),
     };
   },
 });

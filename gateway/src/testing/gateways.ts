@@ -18,9 +18,9 @@ import { startGateway, type Gateway } from "../process/start-gateway.js";
 type Row = Readonly<Record<string, string | number | undefined>>;
 
 /** The members of any response that tests read. */
-type Json = Record<"code" | "detail" | "position" | "handle", string> &
+type Json = Record<"code" | "detail" | "position" | "rangeToken" | "handle", string> &
   Record<"fencingToken" | "validMs" | "failedCheck", number> &
-  Record<"entries" | "changes" | "gets", Row[]> & { cursor?: string; maybeApplied: boolean };
+  Record<"entries" | "changes" | "gets" | "puts", Row[]> & { cursor?: string; maybeApplied: boolean };
 
 class TestGateway {
   readonly running: Gateway;

@@ -1,0 +1,50 @@
+/** One `tx.scan`: the stored entries under the callback's own writes, and the check that guards them. */
+import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
+import { RANGE_CHECKS_LEVEL, ReadKind, TRANSACTION_LIMITS, TxnOp, needsLevel } from "@rhea/proto";
+import type { CallContext } from "../calls/call-context.js";
+import type { Entry, ScanPlan } from "../calls/scan-options.js";
+import type { TransactionEntry } from "../calls/transaction-command.js";
+import { scanAtOneInstant } from "../snapshots/consistent-scan.js";
+import type { ReadCall } from "../snapshots/read-call.js";
+import { firstKeyIn, rangeCheck, rangeUpTo, summarize } from "./range-check.js";
+
+/** The clients whose cluster is known to check ranges. A feature level never falls. */
+const withRangeChecks = new WeakSet<CallContext>();
+
+/** Stores refuse a range check too, but the client would retry that until its timeout. Throws VERSION_UNSUPPORTED. */
+export async function requireRangeChecks(call: ReadCall, plan: ScanPlan): Promise<void> {
+  if (withRangeChecks.has(call.ctx)) return;
+  const routeKey = firstKeyIn(plan);
+  const read = { kind: ReadKind.READ_CONTAINS_KEY, key: fromLatin1(routeKey), withFeatureLevel: true };
+  const { result } = await call.send({ routeKey, read });
+  if (result.featureLevel < RANGE_CHECKS_LEVEL)
+    throw new RheaError("VERSION_UNSUPPORTED", needsLevel("reading a range for a transaction", RANGE_CHECKS_LEVEL));
+  withRangeChecks.add(call.ctx);
+}
+
+/** A buffered put, as a read returns it. It has no version yet. */
+export function entryOfPut({ key, value, ttlMs }: TransactionEntry): Entry {
+  return { key: Buffer.from(key), value: Buffer.from(value ?? EMPTY_BYTES), ...(ttlMs ? { ttlMs } : {}) };
+}
+
+/** `writes`: the callback's, by key (Latin-1). Throws BATCH_TOO_LARGE, VERSION_UNSUPPORTED. */
+export async function scanWithWrites(
+  call: ReadCall,
+  plan: ScanPlan,
+  writes: ReadonlyMap<string, TransactionEntry>,
+): Promise<{ readonly entries: Entry[]; readonly check: TransactionEntry }> {
+  await requireRangeChecks(call, plan);
+  const own = [...writes].filter(([key]) => isInRange(key, plan.start, plan.end)).map(([, write]) => write);
+  const puts = own.filter(({ ops }) => ops === TxnOp.TXN_PUT);
+  // Each delete may hide a stored entry.
+  const limit = Math.min(plan.limit + own.length - puts.length, TRANSACTION_LIMITS.rangeKeys + 1);
+  const stored = await scanAtOneInstant(call, { ...plan, limit, withVersions: true }, true);
+  const entries = stored
+    .filter(({ key }) => !writes.has(toLatin1(key)))
+    .concat(puts.map((put) => entryOfPut(plan.isKeysOnly ? { ...put, value: EMPTY_BYTES } : put)))
+    .sort((a, b) => (plan.isReverse ? b.key.compare(a.key) : a.key.compare(b.key)))
+    .slice(0, plan.limit);
+  const read = rangeUpTo(plan, plan.isReverse, entries.length === plan.limit ? entries.at(-1)?.key : undefined);
+  const summary = summarize(stored.filter(({ key }) => isInRange(toLatin1(key), read.start, read.end)));
+  return { entries, check: rangeCheck(read, summary) };
+}

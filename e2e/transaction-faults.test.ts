@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Admin } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import {
+  RANGE_COMMANDS,
   SNAPSHOT_COMMANDS,
   TRANSACTION_COMMANDS,
   TRANSACTION_PROCEDURE,
@@ -107,7 +108,8 @@ describe("transactions on processes that are killed", function () {
     const outcomes: Record<string, number> = {};
     const stop = new AbortController();
     const callers = Array.from({ length: CALLERS }, async (_, i) => {
-      const commands = i < READERS ? SNAPSHOT_COMMANDS : [...TRANSACTION_COMMANDS, ...VERSION_COMMANDS];
+      const commands =
+        i < READERS ? SNAPSHOT_COMMANDS : [...TRANSACTION_COMMANDS, ...VERSION_COMMANDS, ...RANGE_COMMANDS];
       const caller = { name: `c${i}`, client: i % 2 === 0 ? main.client : hasty };
       while (!stop.signal.aborted) {
         const { keys, outcome } = await workload.call(caller, commands);

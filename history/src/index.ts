@@ -21,4 +21,9 @@ export { MIX_COMMANDS, Mix } from "./mix/mix.js";
 export type { Called, MixCaller } from "./mix/mix.js";
 export type { MixClient } from "./mix/client.js";
 export { TRANSACTION_COMMANDS, TRANSACTION_PROCEDURE, TransactionWorkload } from "./transactions/workload.js";
-export { SNAPSHOT_COMMANDS, VERSION_COMMANDS, type TransactionCommand } from "./transactions/workload.js";
+export {
+  RANGE_COMMANDS,
+  SNAPSHOT_COMMANDS,
+  VERSION_COMMANDS,
+  type TransactionCommand,
+} from "./transactions/workload.js";

@@ -8,6 +8,7 @@ import type { Bytes } from "../models/register.js";
 
 interface Builder {
   check(key: string, value: string | { readonly version: string | null } | undefined): Builder;
+  checkRange(rangeToken: string): Builder;
   put(key: string, value: string): Builder;
   delete(key: string): Builder;
   get(key: string): Builder;
@@ -20,7 +21,14 @@ interface Snapshot {
   close(): Promise<void>;
 }
 
-interface Interactive {
+export type ScanRange = KeyRange & { readonly limit?: number };
+
+export interface Scanner<Range extends ScanRange = ScanRange> {
+  scan(range: Range): Promise<readonly Entry[]>;
+  reverseScan(range: Range): Promise<readonly Entry[]>;
+}
+
+interface Interactive extends Scanner {
   get(key: string): Promise<Bytes | undefined>;
   put(key: string, value: string): unknown;
 }
@@ -34,6 +42,9 @@ export interface TransactionClient extends MixClient {
   atomic(): Builder;
   transaction<T>(callback: (tx: Interactive) => Promise<T>): Promise<T>;
   getEntry(key: string): Promise<{ readonly value: Bytes; readonly version: string } | undefined>;
+  scanPage(
+    options: KeyRange & { readonly forTransaction: true },
+  ): Promise<{ readonly entries: readonly Entry[]; readonly rangeToken?: string }>;
   snapshot(range: KeyRange): Promise<Snapshot>;
   cache(options: KeyRange & { onChange(): void; onError(error: Error): void }): Promise<Cache>;
 }

@@ -1,7 +1,7 @@
 /** Reads of a range, in the ways that must each see one instant. */
 import type { KeyRange } from "@rhea/common";
 import type { Entry } from "../mix/client.js";
-import type { TransactionClient } from "./client.js";
+import type { ScanRange, Scanner, TransactionClient } from "./client.js";
 
 /** What a read saw: a key within the bounds that has no row was absent. */
 export interface Observation extends KeyRange {
@@ -13,9 +13,9 @@ export function rowsOf(entries: readonly Entry[]): Map<string, string> {
 }
 
 /** A scan that reaches its limit says nothing about the keys beyond its last. */
-export async function observeScan(
-  client: TransactionClient,
-  range: Parameters<TransactionClient["scan"]>[0],
+export async function observeScan<Range extends ScanRange>(
+  client: Scanner<Range>,
+  range: Range,
   isReverse: boolean,
 ): Promise<Observation> {
   const entries = await (isReverse ? client.reverseScan(range) : client.scan(range));

@@ -2,7 +2,7 @@
  * A random workload of list appends and bank transfers, through transactions and single-key calls. Callers supply
  * clients, concurrency and faults.
  */
-import { RheaError, type Clock, type KeyRange } from "@rhea/common";
+import { RheaError, isInRange, type Clock, type KeyRange } from "@rhea/common";
 import { createHistory, type History } from "../record.js";
 import { checkBank } from "./bank.js";
 import { commit, type Cache, type TransactionClient, type Values } from "./client.js";
@@ -40,7 +40,10 @@ export const TRANSACTION_COMMANDS = [
 export const SNAPSHOT_COMMANDS = ["multiGet", "fullScan", "limitedScan", "snapshot"] as const;
 /** Writes that depend on versions. They need feature level 9. */
 export const VERSION_COMMANDS = ["versionAppend", "interactiveAppend"] as const;
+/** Writes that depend on ranges. They need feature level 10. */
+export const RANGE_COMMANDS = ["scanAppend", "tokenTransfer"] as const;
 export type TransactionCommand = (
+  | typeof RANGE_COMMANDS
   | typeof TRANSACTION_COMMANDS
   | typeof SNAPSHOT_COMMANDS
   | typeof VERSION_COMMANDS
@@ -53,6 +56,8 @@ const OPENING_BALANCE = 5;
  * keys.
  */
 const APPENDS_PER_GENERATION = 60;
+/** A transaction's scan is recorded for this many of the newest lists, or the history would grow quadratically. */
+const SCANNED_LISTS = 64;
 /** No fault explains these errors. */
 const UNEXPECTED_CODES = ["INVALID_ARGUMENT", "INTERNAL", "PROCEDURE_NOT_FOUND"];
 
@@ -62,6 +67,8 @@ interface Options {
   readonly clock: Clock;
   /** Returns a whole number in [0, bound). */
   readonly choose: (bound: number) => number;
+  /** Default 60. With fewer, more of the appends insert a key. */
+  readonly appendsPerGeneration?: number | undefined;
   /** Text to store after a list's element, to make values large. It has no comma and begins with no digit. */
   readonly paddingOf?: (element: number) => string;
 }
@@ -195,7 +202,7 @@ export class TransactionWorkload {
   }
 
   get #generation(): number {
-    return Math.floor(this.#lastElement / APPENDS_PER_GENERATION);
+    return Math.floor(this.#lastElement / (this.#options.appendsPerGeneration ?? APPENDS_PER_GENERATION));
   }
 
   #listsOfGeneration(generation: number): string[] {
@@ -239,6 +246,10 @@ export class TransactionWorkload {
         return this.#record(caller, { gets: keys, writes: keys }, (element) => execute(client, keys, { element }));
       case "interactiveAppend":
         return this.#appendInteractively(caller, keys);
+      case "scanAppend":
+        return this.#appendAfterScan(caller, keys);
+      case "tokenTransfer":
+        return this.#transferAfterLists(caller, keys);
       case "atomicAppend":
       case "compareAndAppend":
       case "versionAppend":
@@ -372,6 +383,35 @@ export class TransactionWorkload {
         return before;
       }),
     );
+  }
+
+  /** Scans from the lowest key to the highest, and appends to one of them. A list that the scan lacks was absent. */
+  #appendAfterScan(caller: Caller, keys: readonly string[]): Promise<boolean> {
+    const { choose } = this.#options;
+    const [[key = ""], sorted, isReverse] = [keys, keys.toSorted(), choose(2) === 0];
+    const limited = choose(3) === 0 && { limit: 1 + choose(3 * (this.#generation + 2)) };
+    const range = { start: sorted[0] ?? "", end: `${sorted.at(-1) ?? ""}\0`, ...limited };
+    const gets = [key];
+    return this.#record(caller, { gets, writes: [key] }, async (element) => {
+      const [{ start, end, rows }, before] = await caller.client.transaction(async (tx) => {
+        const seen = await observeScan(tx, range, isReverse);
+        const list = isInRange(key, seen.start, seen.end) ? seen.rows.get(key) : (await tx.get(key))?.toString();
+        tx.put(key, appended(list, element));
+        return [seen, list] as const;
+      });
+      gets.push(...[...this.#listKeys].slice(-SCANNED_LISTS).filter((other) => isInRange(other, start, end)));
+      return gets.map((one) => (one === key ? before : rows.get(one)));
+    });
+  }
+
+  /** Empties an account into another. Only range tokens guard them, against inserts and deletes too. */
+  async #transferAfterLists({ client }: Caller, [from = "", to = ""]: readonly string[]): Promise<boolean> {
+    const list = (key: string) => client.scanPage({ start: key.slice(0, -1), end: `${key}~`, forTransaction: true });
+    const pages = await Promise.all([list(from), list(to)]);
+    const sum = pages.reduce((total, { entries }) => total + Number(entries[0]?.value.toString() ?? 0), 0);
+    const transaction = client.atomic().delete(from).put(to, String(sum));
+    for (const { rangeToken = "" } of pages) transaction.checkRange(rangeToken);
+    return (await transaction.commit()).ok;
   }
 
   /** An account that becomes empty is deleted. */

@@ -1,6 +1,6 @@
 /**
- * Runs many transaction simulations in this process: `transaction-campaign.ts FROM COUNT STEP [short]`, a line of JSON
- * per simulation on standard output.
+ * Runs many transaction simulations in this process: `transaction-campaign.ts FROM COUNT STEP [short|ranges]`, a line
+ * of JSON per simulation on standard output.
  */
 import { runCampaign } from "../env-node/campaign-program.js";
 import { runTransactionSimulation, TRANSACTION_PROFILES } from "../transactions/transaction-simulation.js";

@@ -5,6 +5,24 @@ import { SNAPSHOT_MUTANTS } from "./snapshot-mutants.js";
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   ...SNAPSHOT_MUTANTS,
   {
+    name: "rangeCheckAdmitsInserts",
+    file: "store/src/region/transactions/operations.ts",
+    find: "whole.keys !== check.revision ||",
+    replace: "whole.keys <= check.revision &&",
+    breaks: "a transaction commits although a phantom has appeared in its range",
+    profile: "ranges",
+    caughtWithin: 30,
+  },
+  {
+    name: "writesIgnoreRangeIntents",
+    file: "store/src/region/transactions/conflicts.ts",
+    find: "if (ranges.size > 0 && isBlockedByRanges(state, access)) return true;",
+    replace: "",
+    breaks: "a phantom enters a range between its prepare and the commit",
+    profile: "ranges",
+    caughtWithin: 100,
+  },
+  {
     name: "resolveIgnoresToken",
     file: "store/src/region/transactions/rules.ts",
     find: "if (intent.token !== tokens[at]) continue;",
@@ -47,8 +65,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: "recordForgottenEarly",
     file: "store/src/transactions/resolver.ts",
-    find: "await this.#resolve(attempt, committedEntries(record));",
-    replace: "this.#resolve(attempt, committedEntries(record)).catch(this.onFailure);",
+    find: "await this.#resolve(attempt, committedEntries(record, otherKeys), onResolved);",
+    replace: "this.#resolve(attempt, committedEntries(record, otherKeys), onResolved).catch(this.onFailure);",
     breaks: "a transaction record is deleted before its intents are resolved",
     caughtWithin: 100,
   },

@@ -13,6 +13,7 @@ export interface ClientOptions {
   /** For each client, the commands that it chooses from. */
   readonly commands: readonly (readonly TransactionCommand[])[];
   readonly maxPauseMs: number;
+  readonly appendsPerGeneration?: number;
 }
 
 interface Caller {
@@ -43,6 +44,7 @@ export class TransactionClients {
       prefixes: PREFIXES,
       clock: this.auditor.env.clock,
       choose: cluster.random.int,
+      appendsPerGeneration: options.appendsPerGeneration,
     });
   }
 

@@ -6,6 +6,7 @@
 import { materializePoint, listPoints, resolvePoint, type Repository } from "@rhea/backup";
 import { InvariantError } from "@rhea/common";
 import {
+  RANGE_COMMANDS,
   SNAPSHOT_COMMANDS,
   TRANSACTION_COMMANDS,
   TRANSACTION_PROCEDURE,
@@ -52,21 +53,30 @@ const CLUSTER_FAULTS = [
 
 const WRITES = [...TRANSACTION_COMMANDS, ...VERSION_COMMANDS];
 const FULL_CLIENTS: ClientOptions = {
-  commands: [...Array.from({ length: 6 }, () => WRITES), SNAPSHOT_COMMANDS],
+  commands: [...Array.from({ length: 6 }, () => [...WRITES, ...RANGE_COMMANDS]), SNAPSHOT_COMMANDS],
   maxPauseMs: 120,
 };
 const SHORT_CLIENTS: ClientOptions = {
   commands: [WRITES, ["atomicTransfer", ...VERSION_COMMANDS], ["merge"], SNAPSHOT_COMMANDS, SNAPSHOT_COMMANDS],
   maxPauseMs: 50,
 };
+const RANGE_CLIENTS: ClientOptions = {
+  commands: [["scanAppend"], RANGE_COMMANDS, RANGE_COMMANDS, ["merge", "merge", "atomicTransfer"]],
+  maxPauseMs: 50,
+  appendsPerGeneration: 8,
+};
+const CLIENTS = { full: FULL_CLIENTS, short: SHORT_CLIENTS, ranges: RANGE_CLIENTS };
 
-/** `short`: mostly consistent reads, through one fault and one split or merge, without backups. */
-export const TRANSACTION_PROFILES = ["short"] as const;
+/**
+ * Both have one fault and one split or merge, and no backups. `short`: mostly consistent reads. `ranges`: transactions
+ * that read ranges, while keys are inserted and deleted there.
+ */
+export const TRANSACTION_PROFILES = ["short", "ranges"] as const;
 export type TransactionProfile = (typeof TRANSACTION_PROFILES)[number];
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runTransactionSimulation(seed: number, profile?: TransactionProfile): Promise<SimulationReport> {
-  const isShort = profile === "short";
+  const isShort = profile !== undefined;
   const readLocks = new ReadLockFaults();
   const steps = new StepFaults();
   const procedures = compileProcedures([{ file: "update.mjs", text: TRANSACTION_PROCEDURE }]);
@@ -78,7 +88,7 @@ export async function runTransactionSimulation(seed: number, profile?: Transacti
     overrides: (store, { env }) => ({ env: steps.wrap(store, readLocks.wrap(env)) }),
   });
   const { queue, random, violations, until, counts } = cluster;
-  const clients = new TransactionClients(cluster, isShort ? SHORT_CLIENTS : FULL_CLIENTS);
+  const clients = new TransactionClients(cluster, CLIENTS[profile ?? "full"]);
   const { workload, auditor } = clients;
   await until("the accounts were not opened", () => workload.openAccounts(auditor).then(() => ""));
   for (const key of BOUNDARIES) await splitAt(cluster, key);

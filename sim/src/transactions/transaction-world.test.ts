@@ -1,6 +1,6 @@
 /** `TRANSACTION_SEEDS=100-199` runs other seeds of the simulation. */
 import assert from "node:assert/strict";
-import { SNAPSHOT_COMMANDS, TRANSACTION_COMMANDS, VERSION_COMMANDS } from "@rhea/history";
+import { RANGE_COMMANDS, SNAPSHOT_COMMANDS, TRANSACTION_COMMANDS, VERSION_COMMANDS } from "@rhea/history";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { STEP_FAULTS } from "./step-faults.js";
 import { runTransactionSimulation, type TransactionProfile } from "./transaction-simulation.js";
@@ -13,6 +13,7 @@ const COMMANDS = [...TRANSACTION_COMMANDS, ...SNAPSHOT_COMMANDS, ...VERSION_COMM
 /** A campaign in which one of these never happens tests less than it says. */
 const SOMETIMES = [
   ...COMMANDS,
+  ...RANGE_COMMANDS,
   ...Object.keys(STEP_FAULTS),
   ...["split", "regionMerge", "move", "transfer", "crash", "partition", "clientKilled", "responsesBlocked"],
   ...["stepReplayed", "stepResponseLost", "oneRegionCommit", "checkFailed", "PROCEDURE_FAILED"],
@@ -48,6 +49,15 @@ describe("transaction simulations", function () {
   it("show reads and caches one instant in short worlds @long", async () => {
     const sometimes = [...COMMANDS, "kill", "partition", "readLockInKeyOrder", "readLockLost"];
     await runSeeds("short", sometimes, { split: 0.4, regionMerge: 0.4, lockedCut: 2, cacheSample: 2 });
+  });
+
+  it("admit no phantom into the ranges that transactions read @long", async () => {
+    await runSeeds("ranges", ["kill", "crash", "partition"], {
+      split: 0.4,
+      regionMerge: 0.4,
+      scanAppend: 3,
+      tokenTransfer: 1,
+    });
   });
 
   it("replay exactly from their seed", async () => {

@@ -14,6 +14,7 @@ export interface ClientOptions {
   readonly commands: readonly (readonly TransactionCommand[])[];
   readonly maxPauseMs: number;
   readonly appendsPerGeneration?: number;
+  readonly withoutCache?: true;
 }
 
 interface Caller {
@@ -28,7 +29,8 @@ export class TransactionClients {
   readonly auditor: Caller;
   /** With their commands. */
   readonly running = new Map<Caller, readonly TransactionCommand[]>();
-  hasCache = false;
+  /** Until the cache is open, if there is to be one. */
+  lacksCache: boolean;
   operations = 0;
   completed = 0;
   readonly #cluster: SmallCluster;
@@ -39,6 +41,7 @@ export class TransactionClients {
   constructor(cluster: SmallCluster, options: ClientOptions) {
     this.#options = options;
     this.#cluster = cluster;
+    this.lacksCache = options.withoutCache !== true;
     this.auditor = this.#connect(10_000, 1_000);
     this.workload = new TransactionWorkload({
       prefixes: PREFIXES,
@@ -94,10 +97,10 @@ export class TransactionClients {
   }
 
   async #openCache(): Promise<void> {
-    while (!this.hasCache) {
+    while (this.lacksCache) {
       try {
         await this.workload.openCache(this.auditor);
-        this.hasCache = true;
+        this.lacksCache = false;
       } catch (error) {
         if (RheaError.from(error).code !== "DEADLINE_EXCEEDED") throw error;
       }

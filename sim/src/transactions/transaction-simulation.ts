@@ -32,7 +32,7 @@ import { StepFaults } from "./step-faults.js";
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 32 };
 const BOUNDARIES = ["k07", "k16"];
 const CHAOS_MS = 2_500;
-const SHORT_CHAOS_MS = 1_000;
+const SHORT_CHAOS_MS = { short: 1_000, ranges: 500 };
 const BACKUP_INTERVAL_MS = 900;
 /** The workload continues after the faults until this many more transactions have committed across regions. */
 const COMMITS_AFTER_HEALING = 5;
@@ -64,6 +64,7 @@ const RANGE_CLIENTS: ClientOptions = {
   commands: [["scanAppend"], RANGE_COMMANDS, RANGE_COMMANDS, ["merge", "merge", "atomicTransfer"]],
   maxPauseMs: 50,
   appendsPerGeneration: 8,
+  withoutCache: true,
 };
 const CLIENTS = { full: FULL_CLIENTS, short: SHORT_CLIENTS, ranges: RANGE_CLIENTS };
 
@@ -100,7 +101,7 @@ export async function runTransactionSimulation(seed: number, profile?: Transacti
   steps.start(cluster);
   readLocks.start(cluster);
   if (!isShort) queue.plan(random.between(600, 1_400), () => steps.plan(seed));
-  await (isShort ? runShortChaos(cluster) : runChaos(cluster, clients));
+  await (isShort ? runShortChaos(cluster, SHORT_CHAOS_MS[profile]) : runChaos(cluster, clients));
   steps.stop();
   readLocks.stop();
   cluster.heal();
@@ -111,7 +112,7 @@ export async function runTransactionSimulation(seed: number, profile?: Transacti
   await until("transactions were not cleaned up", async () => isConverged(cluster.stores()) || findLeftovers(cluster));
   await until("the last reads did not end", async () => {
     await workload.readBack(auditor);
-    return clients.hasCache && (await workload.areCachesCurrent(auditor)) ? "" : "the cache differs from a scan";
+    return !clients.lacksCache && (await workload.areCachesCurrent(auditor)) ? "" : "the cache differs from a scan";
   });
   counts["cacheSample"] = workload.cacheSamples;
   counts["lockedCut"] = cluster.stores().reduce((sum, { engine }) => sum + (engine?.readCuts.counts.completed ?? 0), 0);
@@ -133,11 +134,11 @@ async function runChaos(cluster: SmallCluster, clients: TransactionClients): Pro
 }
 
 /** The fault comes before, during or after the split or merge, which is repeated until it has happened. */
-async function runShortChaos(cluster: SmallCluster): Promise<void> {
+async function runShortChaos(cluster: SmallCluster, forMs: number): Promise<void> {
   const { queue, random, later, count, admin, seed, until } = cluster;
-  const endMs = queue.nowMs + SHORT_CHAOS_MS;
-  later(200, 600, () => FAULTS[random.pick(["crash", "kill", "partition", "loss"] as const)](cluster));
-  queue.plan(SHORT_CHAOS_MS, cluster.heal);
+  const endMs = queue.nowMs + forMs;
+  later(0.2 * forMs, 0.6 * forMs, () => FAULTS[random.pick(["crash", "kill", "partition", "loss"] as const)](cluster));
+  queue.plan(forMs, cluster.heal);
   const isSplit = seed % 2 === 0;
   const key = random.pick(isSplit ? ["k04", "k11/b", "k19"] : BOUNDARIES);
   await until("the split or merge did not happen", () => {

@@ -6,6 +6,14 @@ import type { TestedMutant } from "./mutant.js";
 
 export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
+    name: "writesIgnoreRangeIntents",
+    file: "store/src/region/transactions/conflicts.ts",
+    find: "if (ranges.size > 0 && isBlockedByRanges(state, access)) return true;",
+    replace: "",
+    breaks: "a phantom enters a range between its prepare and the commit",
+    test: ["store/src/region/transactions/conflicts.test.ts", "on a range block inserts"],
+  },
+  {
     name: "engineAheadOfLog",
     file: "store/src/overlay/overlay.ts",
     find: "await this.#whenLogDurable();",

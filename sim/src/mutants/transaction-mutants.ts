@@ -14,15 +14,6 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     caughtWithin: 30,
   },
   {
-    name: "writesIgnoreRangeIntents",
-    file: "store/src/region/transactions/conflicts.ts",
-    find: "if (ranges.size > 0 && isBlockedByRanges(state, access)) return true;",
-    replace: "",
-    breaks: "a phantom enters a range between its prepare and the commit",
-    profile: "ranges",
-    caughtWithin: 100,
-  },
-  {
     name: "resolveIgnoresToken",
     file: "store/src/region/transactions/rules.ts",
     find: "if (intent.token !== tokens[at]) continue;",

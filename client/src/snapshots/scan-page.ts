@@ -24,7 +24,7 @@ const PAGE_BYTES = 4 << 20;
 /** How long a last page can be asked for again, in case it was lost on its way to the reader. */
 const RELEASE_DELAY_MS = 5_000;
 
-/** With a cursor, the range, `reverse`, `consistent`, `forWatch` and `forTransaction` must be absent or as for the first page. */
+/** With a cursor, the range, `reverse`, `consistent`, `forWatch` and `forTransaction` must be absent or unchanged. */
 export interface ScanPageOptions extends SnapshotScanOptions {
   /** Entries at most: 1 to 10,000, default 1,000. A page also ends once it has 4 MiB. */
   readonly limit?: number | undefined;

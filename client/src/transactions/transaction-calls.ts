@@ -17,7 +17,7 @@ const BACKOFF_MS = { first: 2, max: 200 } as const;
 export interface TransactionCalls {
   /**
    * Runs `callback` as one strictly serializable transaction on keys of any regions, and resolves with its result. If a
-   * key or range that it read changes before the commit, it runs again; conflicting transactions take turns, oldest first. If it
+   * key or range that it read has changed, it runs again; conflicting transactions take turns, oldest first. If it
    * throws, nothing is written and the call rejects with that error. `timeoutMs` and `signal` cover all runs. A commit
    * with an unknown outcome rejects with `details.maybeApplied`, and is not run again. Needs feature level 9.
    */

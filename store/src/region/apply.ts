@@ -411,7 +411,10 @@ async function applyStandalone(
   }
   if (needsOwnEntry(command)) return STANDALONE_HANDLERS[command.kind](region, entry, entryCommand);
   const ranges = checksRanges(command) ? await scanRanges(region, command, pending?.sink) : undefined;
-  if (region.state === "destroyed") return abandon([entry], 0, gone(region));
+  if (region.state === "destroyed") {
+    abandon([entry], 0, gone(region));
+    return;
+  }
   return withView(region, entry, [entryCommand], (view) => applyInSteps(region, entry, entryCommand, view, ranges));
 }
 

@@ -13,6 +13,8 @@ const READS: Calls = [
   (kv, team) => kv.containsKey(`${team}/1`),
   (kv, team) => kv.multiGet(["own/1", `${team}/1`]),
   (kv, team) => kv.getLatestSequence(`${team}/1`),
+  (kv, team) => kv.watchLock(`${team}/1`).next(),
+  (kv, team) => kv.locks({ prefix: `${team}/` }).next(),
   (kv, team) => kv.scan({ start: `${team}/`, end: `${team}0` }),
   (kv, team) => kv.reverseScan({ start: `${team}/`, end: `${team}0` }),
 ];
@@ -61,6 +63,10 @@ describe("users of a cluster", function () {
     }
     for (const call of READS) await call(ada, "shown");
     for (const call of WRITES) await assert.rejects(call(ada, "shown"), DENIED, String(call));
+    await assert.rejects(ada.renew("own/absent", { ttlMs: 1 }), { code: "NOT_FOUND" });
+    await assert.rejects(ada.renew("shown/1", { ttlMs: 1 }), DENIED);
+    await assert.rejects(ada.breakLock("own/1"), { ...DENIED, message: /administrator/ });
+    assert.equal(await root.breakLock("own/1"), undefined);
     await assert.rejects(ada.scan({ start: "own/" }), DENIED);
     await assert.rejects(ada.deleteRange("own/", undefined), DENIED);
     await assert.rejects(ada.admin.setClusterConfig({ users: { list: [] } }), DENIED);

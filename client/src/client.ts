@@ -18,6 +18,7 @@ import { createSequenceCalls, type SequenceCalls } from "./calls/sequences.js";
 import { createSingleKeyCalls, type SingleKeyCalls } from "./calls/single-key.js";
 import type { ClientEnvironment } from "./environment.js";
 import { KnownCluster } from "./known-cluster.js";
+import type { RenewCalls } from "./locks/keep-alive.js";
 import { createLockCalls, type LockCalls } from "./locks/lock-calls.js";
 import { resolveOptions, timeoutOf, type CallOptions, type ConnectOptions } from "./options.js";
 import { Router, type RouteSource } from "./routing/router.js";
@@ -69,6 +70,7 @@ export interface RheaClient
     AtomicCalls,
     TransactionCalls,
     LockCalls,
+    RenewCalls,
     ExecuteCalls,
     WatchCalls,
     CacheCalls,
@@ -79,7 +81,7 @@ export interface RheaClient
   ready(options?: CallOptions): Promise<void>;
   stats(): ClientStats;
   /**
-   * Rejects what is outstanding with SHUTTING_DOWN and closes all connections. Locks that are still held are lost.
+   * Rejects what is outstanding with SHUTTING_DOWN and closes all connections. Held locks and keep-alives are lost.
    * Idempotent.
    */
   close(): Promise<void>;
@@ -144,9 +146,9 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     openSnapshots: new Set(),
   };
   const singleKey = createSingleKeyCalls(ctx);
-  const locks = createLockCalls(ctx, env);
   const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
   const retrying = createRetryDependencies(ctx, env);
+  const locks = createLockCalls(ctx, env, retrying);
   const client: RheaClient = {
     ...locks.calls,
     ...timestamps.calls,

@@ -39,6 +39,8 @@ export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";
 export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";
 export type { DetachedLock, DetachedLockCalls } from "./locks/detached-lock.js";
 export type { LockCalls } from "./locks/lock-calls.js";
+export type { BreakLockOptions, HeldLock, LockInspectionCalls, WatchLockOptions } from "./locks/inspection.js";
+export type { KeepAlive, KeepAliveOptions, RenewCalls, RenewOptions } from "./locks/keep-alive.js";
 export type { AcquireOptions, LockOptions } from "./locks/lock-options.js";
 export type { LockOwner } from "./locks/lock-requests.js";
 export type { Election, Leadership } from "./locks/election.js";

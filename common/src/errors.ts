@@ -93,7 +93,7 @@ export const ERROR_CODES = {
     grpc: 9,
     exit: 1,
     retryable: false,
-    when: "the key does not have the version that a put or delete requires; nothing was written",
+    when: "the key does not have the version that a write requires, or the lock not the token; nothing was written",
   },
   NOT_BOOTSTRAPPED: { grpc: 9, exit: 4, retryable: true, when: "the cluster has no first region yet" },
   PD_NOT_LEADER: {
@@ -117,6 +117,12 @@ export const ERROR_CODES = {
     when: "another acquirer held the lock until the time to wait was over",
   },
   LOCK_LOST: { grpc: 10, exit: 9, retryable: false, when: "the lease of a lock ended before its holder released it" },
+  KEY_LOST: {
+    grpc: 10,
+    exit: 9,
+    retryable: false,
+    when: "a key that was kept alive is gone, or was not renewed in time",
+  },
   INVALID_LOCK_ACQUIRER: {
     grpc: 9,
     exit: 9,

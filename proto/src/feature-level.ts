@@ -26,6 +26,10 @@ export const EMBEDDED_LEVEL = 4;
 export const TTL_LEVEL = 4;
 /** From this level on keys can be locked with a lease. */
 export const LOCKS_LEVEL = 4;
+/** From this level on locks can be watched, listed and broken. */
+export const LOCK_INSPECTION_LEVEL = 10;
+/** From this level on a key's TTL can be renewed. */
+export const RENEW_LEVEL = 10;
 /** From this level on `merge` appends to a value, and `compareAndPutAll` can delete. */
 export const EXTENDED_WRITES_LEVEL = 4;
 /** From this level on regions can keep the changelog that watches read. */

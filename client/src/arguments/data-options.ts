@@ -204,11 +204,14 @@ export const SCAN = shape(SCAN_FIELDS, [
   { names: ORDER_NAMES, advice: "use reverseScan", when: isDescending },
 ]);
 export const REVERSE_SCAN = shape(SCAN_FIELDS, SCANS);
-export const SEQUENCES = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
-  OTHER_RANGE,
-  { names: `limit ${LIMIT_ALIASES}`, advice: "leave the loop when you have enough" },
-  { names: ORDER_NAMES, advice: "sequences are listed in ascending order", when: isDescending },
-]);
+const listing = (what: string): Check =>
+  shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
+    OTHER_RANGE,
+    { names: `limit ${LIMIT_ALIASES}`, advice: "leave the loop when you have enough" },
+    { names: ORDER_NAMES, advice: `${what} are listed in ascending order`, when: isDescending },
+  ]);
+export const SEQUENCES = listing("sequences");
+export const LOCKS = listing("locks");
 export const RAISE = shape(
   {
     ...RANGE_FIELDS,
@@ -324,6 +327,21 @@ export const LOCK = shape(
 );
 export const RENEW_LOCK = shape({ leaseMs: LEASE, ...CALL_FIELDS }, [
   { names: "watchdog", advice: "call renewLock again in time" },
+]);
+export const WATCH_LOCK = shape(
+  { onStale: [callback, "onError onDisconnect"], onRecovered: [callback, "onReconnect"], ...CALL_FIELDS },
+  [{ names: "from prefix", advice: "this call follows one lock, from now on" }],
+);
+export const BREAK_LOCK = shape({ fencingToken: [unsigned, "token ifToken version revision"], ...CALL_FIELDS }, [
+  DRY_RUN,
+  { names: "prefix", advice: "list them with locks({ prefix }), and break each" },
+]);
+const RENEW_FIELDS = { ...WRITE_FIELDS, version: [unchecked, "ifVersion ifMatch revision"] } as const;
+const RENEWALS = [DRY_RUN, { names: "value", advice: "write the key first, with put or putEntry" }];
+export const RENEW = shape(RENEW_FIELDS, RENEWALS);
+export const KEEP_ALIVE = shape({ ...RENEW_FIELDS, onLost: [callback, "onError onExpire"] }, [
+  ...RENEWALS,
+  { names: "intervalMs", advice: "a key is renewed every third of ttlMs" },
 ]);
 export const ELECT = shape({ leaseMs: LEASE }, [
   WAIT,

@@ -4,7 +4,8 @@
  *
  * - Every method is synchronous, so a reader never sees part of an update.
  * - An entry is replaced and never modified, so a reader may keep it.
- * - The keys of an expiry group, which were written together with one TTL, expire in the same update.
+ * - The keys of an expiry group, which were written together with one TTL, expire in the same update. A renewal
+ *   takes a key out of its group.
  */
 import { fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { ChangeKind, type KeyChange } from "@rhea/proto";
@@ -66,10 +67,13 @@ export class CachedEntries {
       changed.add(key);
     };
     for (const change of changes) {
-      if (change.kind !== ChangeKind.CHANGE_PUT) remove(toLatin1(change.key));
+      const key = toLatin1(change.key);
+      if (change.kind !== ChangeKind.CHANGE_PUT) remove(key);
+      else if (change.keptRevision !== 0 && this.#entries.has(key)) this.#leaveGroup(key);
       else {
-        this.put(change, encodeVersion(clusterId, change.step / 2));
-        changed.add(toLatin1(change.key));
+        // A renewal can bring back a key whose group has expired in a region with a faster clock.
+        this.put(change, encodeVersion(clusterId, change.keptRevision || change.step / 2));
+        changed.add(key);
       }
     }
     // Each region reports an expiry at its own sweep, so the first report stands for the whole group.

@@ -75,6 +75,7 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
     issuedAt,
     key: body.key,
     lock: body.lock,
+    ifRevision: body.ifRevision,
     procedure: body.procedure,
     value: body.value,
     expect: body.expect,

@@ -1,8 +1,9 @@
 /** Leader election, built on an automatically renewed lock whose context identifies the leader. */
-import { ACQUIRE } from "../arguments/data-options.js";
+import { ACQUIRE, WATCH_LOCK } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
 import type { Value } from "../keys.js";
 import type { CallOptions } from "../options.js";
+import type { WatchLockOptions } from "./inspection.js";
 import type { AcquireOptions } from "./lock-options.js";
 import type { LockOwner } from "./lock-requests.js";
 import { InvalidLockAcquirerError, type Lock } from "./lock.js";
@@ -30,13 +31,16 @@ export interface Election {
   campaign(candidate: Value, options?: Omit<AcquireOptions, "context">): Promise<Leadership>;
   /** Who leads; undefined: nobody. */
   leader(options?: CallOptions): Promise<LockOwner | undefined>;
+  /** Yields the leader now and after each change, as `watchLock` does; undefined: nobody. */
+  observe(options?: WatchLockOptions): AsyncGenerator<LockOwner | undefined, void, undefined>;
 }
 
 /** `newLock` makes another acquirer of the election's lock. */
-export function createElection(newLock: () => Lock): Election {
+export function createElection(newLock: () => Lock, watch: Election["observe"]): Election {
   const observer = newLock();
   return {
     leader: (options) => observer.readOwner(options),
+    observe: (options) => watch(checkOptions(WATCH_LOCK, options, "observe")),
     async campaign(candidate, options) {
       const lock = newLock();
       await lock.lock({ ...checkOptions(ACQUIRE, options, "campaign"), context: candidate });

@@ -1,6 +1,6 @@
 /**
- * Tracks and renews the lease of an acquired `Lock`, from the grant until it is released or lost. An ended lease never
- * resumes.
+ * Tracks and renews the lease of an acquired `Lock` or of a key that is kept alive, until it is released or lost. An
+ * ended lease never resumes.
  */
 import { RheaError, type Clock, type Scheduler, type TimerHandle } from "@rhea/common";
 
@@ -12,19 +12,21 @@ const RETRY_MS = 25;
 export interface HeldLeaseOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** The lock, for messages. */
+  /** What is held, for messages. */
   readonly name: () => string;
+  readonly lostCode: "LOCK_LOST" | "KEY_LOST";
   readonly leaseMs: number;
   /** Between renewals; undefined: there are none. */
   readonly intervalMs: number | undefined;
   /** Whether the store has renewed the lease. */
   readonly renew: (timeoutMs: number) => Promise<boolean>;
+  /** What it means if the store has not, for messages. */
+  readonly refusal?: string;
   /** Called once; with an error if the lease was lost. */
   readonly onEnd: (lost: RheaError | undefined) => void;
 }
 
 export class HeldLease {
-  readonly fencingToken: number;
   readonly #options: HeldLeaseOptions;
   /** Monotonic ms. Invariant: the lease ends later than this at the stores. */
   #untilMs = 0;
@@ -40,9 +42,8 @@ export class HeldLease {
    * `requestedMs` is a monotonic time before the request was first sent, because a deduplicated response can be of any
    * age.
    */
-  constructor(options: HeldLeaseOptions, fencingToken: number, requestedMs: number) {
+  constructor(options: HeldLeaseOptions, requestedMs: number) {
     this.#options = options;
-    this.fencingToken = fencingToken;
     this.#extend(requestedMs);
   }
 
@@ -75,8 +76,8 @@ export class HeldLease {
 
   /** Ends the lease as lost. `why` completes the error message. */
   lose(why: string): void {
-    const message = `lock ${this.#options.name()} with token ${this.fencingToken} is lost: ${why}`;
-    this.#end(new RheaError("LOCK_LOST", message, { cause: this.#failure }));
+    const message = `${this.#options.name()} is lost: ${why}`;
+    this.#end(new RheaError(this.#options.lostCode, message, { cause: this.#failure }));
   }
 
   #expire(): void {
@@ -96,7 +97,7 @@ export class HeldLease {
 
   #signalEnd(abort: AbortController): void {
     if (abort.signal.aborted) return;
-    abort.abort(this.lost ?? new RheaError("CANCELLED", `lock ${this.#options.name()} was released`));
+    abort.abort(this.lost ?? new RheaError("CANCELLED", `${this.#options.name()} was released`));
   }
 
   #extend(requestedMs: number): void {
@@ -116,7 +117,7 @@ export class HeldLease {
       (isRenewed) => {
         if (!this.isHeld()) return;
         if (isRenewed) this.#extend(requestedMs);
-        else this.lose("the cluster refused to renew its lease");
+        else this.lose(this.#options.refusal ?? "the cluster refused to renew its lease");
       },
       (error: unknown) => {
         this.#failure = RheaError.from(error);

@@ -1,16 +1,19 @@
-/** Where a client's locks and elections are made. */
+/** Where a client's locks, elections and keep-alives are made. */
 import type { CallContext } from "../calls/call-context.js";
 import type { ClientEnvironment } from "../environment.js";
 import { encodeKey, type Key } from "../keys.js";
+import type { RetryDependencies } from "../watch/retries.js";
 import { createDetachedLockCalls, type DetachedLockCalls } from "./detached-lock.js";
 import { createElection, type Election } from "./election.js";
+import { createLockInspectionCalls, type LockInspectionCalls } from "./inspection.js";
+import { createRenewCalls, type RenewCalls } from "./keep-alive.js";
 import { resolveLease, type LockOptions } from "./lock-options.js";
 import { Lock, type LockContext } from "./lock.js";
 
 const ELECTION_LEASE_MS = 10_000;
 
 /** `lock` and `elect` send nothing, and throw INVALID_ARGUMENT or KEY_TOO_LARGE at once. */
-export interface LockCalls extends DetachedLockCalls {
+export interface LockCalls extends DetachedLockCalls, LockInspectionCalls {
   /**
    * Makes an acquirer of the lock `target`. Locks have a namespace of their own, and need the grant to write that key.
    */
@@ -26,15 +29,22 @@ export interface LockCalls extends DetachedLockCalls {
 export function createLockCalls(
   ctx: CallContext,
   { scheduler, rng }: ClientEnvironment,
-): { calls: LockCalls; close(): void } {
+  retrying: RetryDependencies,
+): { calls: LockCalls & RenewCalls; close(): void } {
   const shared: LockContext = { ctx, scheduler, rng, holds: new Set(), isClosed: false };
+  const inspection = createLockInspectionCalls(ctx, retrying);
   return {
     calls: {
       ...createDetachedLockCalls(ctx),
+      ...inspection,
+      ...createRenewCalls(shared),
       lock: (target, options) => new Lock(shared, encodeKey(target), resolveLease(options)),
       elect(name, { leaseMs = ELECTION_LEASE_MS, ...others } = {}) {
         const [key, lease] = [encodeKey(name), resolveLease({ ...others, leaseMs, watchdog: true })];
-        return createElection(() => new Lock(shared, key, lease));
+        return createElection(
+          () => new Lock(shared, key, lease),
+          (options) => inspection.watchLock(key, options),
+        );
       },
     },
     close() {

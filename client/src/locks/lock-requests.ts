@@ -28,10 +28,11 @@ export interface LockResponse {
 const OVERDUE_MS = 1_000;
 const MAX_UINT32 = 0xffff_ffff;
 
-function ownerFrom(wire: WireOwner | null): LockOwner | undefined {
-  if (wire === null) return undefined;
-  return { context: Buffer.from(wire.context), fencingToken: wire.fencingToken, remainingMs: wire.remainingMs };
+export function decodeOwner({ context, fencingToken, remainingMs }: WireOwner): LockOwner {
+  return { context: Buffer.from(context), fencingToken, remainingMs };
 }
+
+export const ownerFrom = (wire: WireOwner | null): LockOwner | undefined => (wire ? decodeOwner(wire) : undefined);
 
 function decodeResponse(result: KvResult): LockResponse {
   const { applied, revision, lockOwner } = commandResult(result);

@@ -70,6 +70,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   #claim = 0;
   /** The most recent lease, which may have ended. */
   #hold: HeldLease | undefined;
+  #fencingToken = 0;
   #depth = 0;
   #isAcquiring = false;
   #owner: LockOwner | undefined;
@@ -100,7 +101,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
    * earlier holder of this lock.
    */
   get fencingToken(): number {
-    return this.#hold?.fencingToken ?? 0;
+    return this.#fencingToken;
   }
 
   /**
@@ -176,7 +177,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     // Under its old identity, this object could take the lock back from the handle's holder.
     this.#acquirer = this.#shared.rng.bytes(LOCK_LIMITS.acquirerBytes);
     hold.release();
-    return { handle, fencingToken: hold.fencingToken, remainingMs: hold.remainingMs };
+    return { handle, fencingToken: this.#fencingToken, remainingMs: hold.remainingMs };
   }
 
   async #acquire(call: string, given: AcquireOptions, defaultWaitMs: number): Promise<boolean> {
@@ -272,10 +273,12 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
       holds.delete(hold);
       if (lost !== undefined) this.emit("lost", lost);
     };
-    const options = { clock: ctx.clock, scheduler, name: this.#name, leaseMs, intervalMs, renew, onEnd };
-    const hold = new HeldLease(options, fencingToken, requestedMs);
+    const name = (): string => `lock ${this.#name()} with token ${fencingToken}`;
+    const options = { clock: ctx.clock, scheduler, name, leaseMs, intervalMs, renew, onEnd };
+    const hold = new HeldLease({ ...options, lostCode: "LOCK_LOST" }, requestedMs);
     holds.add(hold);
     this.#hold = hold;
+    this.#fencingToken = fencingToken;
     this.#depth = 1;
   }
 

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";
 import { BatchReader, type Batch } from "./batch-reader.js";
-import { eventOf, type WatchEvent } from "./events.js";
+import { eventOf, isEvent, type WatchEvent } from "./events.js";
 import { encodePosition, type Position } from "./position.js";
 import type { Retries } from "./retries.js";
 import { inTransactionOrder } from "./transaction-order.js";
@@ -85,7 +85,12 @@ export class RunningAtomicWatch implements AtomicWatch {
     try {
       for (;;) {
         const batch = await this.#reader.next();
-        const items = itemsOf(this.#eventsOf(batch));
+        const events = this.#eventsOf(batch);
+        if (events.length === 0) {
+          this.#reader.commit(batch);
+          continue;
+        }
+        const items = itemsOf(events);
         for (const [at, item] of items.entries()) {
           if (this.#ending !== undefined) break;
           if (at === items.length - 1) this.#reader.commit(batch);
@@ -100,6 +105,8 @@ export class RunningAtomicWatch implements AtomicWatch {
   }
 
   #eventsOf({ logs }: Batch): WatchEvent[] {
-    return inTransactionOrder(logs).map((change) => eventOf(change, this.#clusterId));
+    return inTransactionOrder(logs)
+      .filter(isEvent)
+      .map((change) => eventOf(change, this.#clusterId));
   }
 }

@@ -33,6 +33,9 @@ export type WatchEvent =
     })
   | (WatchEventBase & { readonly kind: "delete" | "expire"; readonly value?: undefined; readonly version?: undefined });
 
+/** False for a renewal, which the changelog has only for caches. */
+export const isEvent = ({ keptRevision }: KeyChange): boolean => keptRevision === 0;
+
 export function eventOf(
   { kind, step, key, value, previous, previousOmitted }: KeyChange,
   clusterId: number,

@@ -3,7 +3,7 @@ import { RheaError, coversRange } from "@rhea/common";
 import type { ChangeMark, KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
 import { compactedAt, type CompactedError } from "./compacted.js";
-import { eventOf, type WatchEvent } from "./events.js";
+import { eventOf, isEvent, type WatchEvent } from "./events.js";
 import { pageBytesFor } from "./first-pages.js";
 import type { Page, PageRequests, PageRequest } from "./page-requests.js";
 import { advance, encodePosition, isSameMark, coalesce, type Part } from "./position.js";
@@ -130,7 +130,7 @@ export class RunningWatch implements Watch {
     for (const change of page.changes) {
       if (this.#ending !== undefined) return;
       delivering.last = change;
-      yield eventOf(change, this.#deps.clusterId);
+      if (isEvent(change)) yield eventOf(change, this.#deps.clusterId);
     }
     this.#delivering = undefined;
     advance(this.#position, { start, end, from: page.next });

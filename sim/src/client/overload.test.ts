@@ -66,12 +66,15 @@ describe("a client of an overloaded store", () => {
     assert.ok(lock.isHeld);
   });
 
-  it("renews a lock ahead of its queue and beyond maxOutstanding @slow", async () => {
+  it("renews a lock and a key ahead of its queue and beyond maxOutstanding @slow", async () => {
     const { client, time, offer } = await slowSimulation(1_000);
     const lock = client.lock("lock", { leaseMs: 1_000, watchdog: true });
     await time.finish(lock.lock());
+    await time.finish(client.put("alive", "v", { ttlMs: 1_000 }));
+    const alive = await time.finish(client.keepAlive("alive", { ttlMs: 1_000 }));
     await offer(10_000, 0.2);
     await offer(600, 2);
     assert.ok(lock.isHeld);
+    assert.ok(alive.isAlive);
   });
 });

@@ -85,6 +85,14 @@ describe("a store's cuts", () => {
     assert.deepEqual([await read(1), isQuiet()], [["da=1"], true]);
   });
 
+  it("send a renewed key again, although it keeps its revision", async () => {
+    await stores.put(1, "b", "2", { ttlMs: 60_000 });
+    await cut();
+    const { revision } = await stores.execute(1, { kind: CommandKind.CMD_RENEW, key: fromLatin1("b"), ttlMs: 90_000 });
+    await cut("second");
+    assert.deepEqual(await read(1, revision - 1, "second"), ["db=2"]);
+  });
+
   it("each keep their own state, and send each changed key once", async () => {
     await cut();
     for (const value of ["2", "3"]) await stores.put(1, "b", value);

@@ -74,7 +74,7 @@ export class ChangePage {
   }
 
   #take(change: KeyChange): void {
-    const { step, kind, key, value, transactionId, expiryGroup } = change;
+    const { step, kind, key, value, transactionId, expiryGroup, keptRevision } = change;
     const wanted = {
       step,
       kind,
@@ -82,6 +82,7 @@ export class ChangePage {
       value,
       transactionId,
       expiryGroup,
+      keptRevision,
       previous: this.#query.withPrevious ? change.previous : undefined,
     };
     this.#bytes += sizeOf(wanted);
@@ -116,9 +117,20 @@ function changeToWire({
   previous: wanted,
   transactionId,
   expiryGroup,
+  keptRevision,
 }: KeyChange): KeyChangeInit {
   const [previous, previousOmitted] = wanted === "omitted" ? [undefined, true] : [wanted, false];
-  return { step, kind, key: fromLatin1(key), value, previous, previousOmitted, transactionId, expiryGroup };
+  return {
+    step,
+    kind,
+    key: fromLatin1(key),
+    value,
+    previous,
+    previousOmitted,
+    transactionId,
+    expiryGroup,
+    keptRevision,
+  };
 }
 
 function firstFrom(changes: readonly LogPosition[], from: LogPosition): number {

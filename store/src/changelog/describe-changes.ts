@@ -2,7 +2,7 @@
 import { ChangeKind } from "@rhea/proto";
 import type { KeyChange } from "../format/changes.js";
 import { DATA } from "../format/keys.js";
-import { expiryGroupOf, expiryOf, valueIn } from "../format/value-envelope.js";
+import { expiryGroupOf, expiryOf, revisionOf, valueIn } from "../format/value-envelope.js";
 
 const { CHANGE_PUT, CHANGE_DELETE, CHANGE_EXPIRE } = ChangeKind;
 
@@ -36,6 +36,12 @@ export function describeChanges(
     if (after === undefined) {
       const change: KeyChange = { step, key, kind: CHANGE_DELETE, value: undefined, previous };
       changes.push(hasExpired ? withGroupOf(before, { ...change, kind: CHANGE_EXPIRE }) : change);
+      continue;
+    }
+    if (typeof before === "object" && revisionOf(before) === revisionOf(after)) {
+      // A renewal is no change, but a cache must learn that the value no longer expires with its group.
+      if (expiryGroupOf(before) !== "")
+        changes.push({ step, key, kind: CHANGE_PUT, value: valueIn(after), previous, keptRevision: revisionOf(after) });
       continue;
     }
     if (hasExpired)

@@ -171,6 +171,8 @@ for (const kind of ["leveldb", "memory"] as const) {
         [{ kind: ReadKind.READ_LATEST_SEQUENCE, key: b("seq") }, 1, 3 + 8],
         [{ kind: ReadKind.READ_SCAN_SEQUENCES }, 1, 3 + 8],
         [{ kind: ReadKind.READ_LOCK, key: b("lock") }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
+        [{ kind: ReadKind.READ_WATCH_LOCK, key: b("lock") }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
+        [{ kind: ReadKind.READ_SCAN_LOCKS }, 1, 4 + 25 + LOCK_LIMITS.acquirerBytes],
         [{ ...watch, changes: { from } }, 3, 30],
       ];
       const withoutRows: number[] = [

@@ -13,12 +13,13 @@ const change = fc.record(
     previous: fc.oneof(bytes, fc.constantFrom("omitted" as const, undefined)),
     transactionId: fc.string(),
     expiryGroup: fc.stringMatching(/^[0-9a-f]{16}$/),
+    keptRevision: fc.integer({ min: 1 }),
   },
   { requiredKeys: ["step", "key", "kind", "value", "previous"], noNullPrototype: true },
 );
 
 describe("a chunk of changes", () => {
-  it("decodes to what was encoded, with and without transaction IDs and expiry groups", () => {
+  it("decodes to what was encoded, with and without the optional fields", () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 4 }), (changes) => {
         const chunk = { from: positionAt(0), to: positionAt(1), changes };

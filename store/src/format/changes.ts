@@ -24,6 +24,8 @@ export interface KeyChange extends LogPosition {
   readonly transactionId?: string | undefined;
   /** The expiry group of the written or expired value, as 16 hex digits. From feature level 9. */
   readonly expiryGroup?: string | undefined;
+  /** Set if a put is only a renewal that left an expiry group: the value's revision. From feature level 10. */
+  readonly keptRevision?: number | undefined;
 }
 
 /**
@@ -61,12 +63,18 @@ const HAS_TRANSACTION = 0x80;
 /** A flag in `kind`: an expiry group follows `previous`. */
 const HAS_GROUP = 0x40;
 const GROUP_BYTES = 8;
+/** A flag in `kind`: `kept revision f64` follows the expiry group, if any. */
+const HAS_KEPT_REVISION = 0x20;
+const REVISION_BYTES = 8;
 const NO_PREVIOUS = 0xffff_ffff;
 const OMITTED = 0xffff_fffe;
 
 /** The bytes of a change in its chunk. */
-export function sizeOf({ key, value, previous, transactionId, expiryGroup }: KeyChange): number {
-  const idBytes = (transactionId === undefined ? 0 : 2 + transactionId.length) + (expiryGroup ? GROUP_BYTES : 0);
+export function sizeOf({ key, value, previous, transactionId, expiryGroup, keptRevision }: KeyChange): number {
+  const idBytes =
+    (transactionId === undefined ? 0 : 2 + transactionId.length) +
+    (expiryGroup ? GROUP_BYTES : 0) +
+    (keptRevision ? REVISION_BYTES : 0);
   const previousBytes = typeof previous === "object" ? previous.length : 0;
   return POSITION_BYTES + LENGTHS_BYTES + key.length + (value?.length ?? 0) + previousBytes + idBytes;
 }
@@ -77,14 +85,18 @@ export function encodeChunk({ from, to, changes }: Chunk): Buffer {
   const bytes = Buffer.allocUnsafe(length);
   let at = writePosition(bytes, to, writePosition(bytes, from, 0));
   for (const change of changes) {
-    const { kind, value, previous, transactionId, expiryGroup } = change;
-    const flags = (transactionId === undefined ? 0 : HAS_TRANSACTION) | (expiryGroup ? HAS_GROUP : 0);
+    const { kind, value, previous, transactionId, expiryGroup, keptRevision } = change;
+    const flags =
+      (transactionId === undefined ? 0 : HAS_TRANSACTION) |
+      (expiryGroup ? HAS_GROUP : 0) |
+      (keptRevision ? HAS_KEPT_REVISION : 0);
     at = bytes.writeUInt8(kind | flags, writePosition(bytes, change, at));
     at = bytes.writeUInt32LE(value?.length ?? 0, at);
     at = bytes.writeUInt32LE(previous === "omitted" ? OMITTED : (previous?.length ?? NO_PREVIOUS), at);
     if (value !== undefined) at += value.copy(bytes, at);
     if (typeof previous === "object") at += previous.copy(bytes, at);
     if (expiryGroup) at += bytes.write(expiryGroup, at, "hex");
+    if (keptRevision) at = bytes.writeDoubleLE(keptRevision, at);
     if (transactionId === undefined) continue;
     at = bytes.writeUInt16LE(transactionId.length, at);
     at += bytes.write(transactionId, at, "latin1");
@@ -112,7 +124,7 @@ export function decodeChunk(row: Buffer): Chunk {
   while (at < bytes.length) {
     const { step, key } = readPosition();
     const flagged = bytes.readUInt8(at);
-    const kind = (flagged & ~(HAS_TRANSACTION | HAS_GROUP)) as ChangeKind;
+    const kind = (flagged & ~(HAS_TRANSACTION | HAS_GROUP | HAS_KEPT_REVISION)) as ChangeKind;
     const [valueBytes, previousBytes] = [bytes.readUInt32LE(at + 1), bytes.readUInt32LE(at + 5)];
     at += LENGTHS_BYTES;
     const value = kind === ChangeKind.CHANGE_PUT ? take(valueBytes) : undefined;
@@ -124,6 +136,7 @@ export function decodeChunk(row: Buffer): Chunk {
       value,
       previous: previousBytes < OMITTED ? take(previousBytes) : absent,
       ...((flagged & HAS_GROUP) !== 0 && { expiryGroup: take(GROUP_BYTES).toString("hex") }),
+      ...((flagged & HAS_KEPT_REVISION) !== 0 && { keptRevision: take(REVISION_BYTES).readDoubleLE() }),
     };
     if ((flagged & HAS_TRANSACTION) === 0) changes.push(change);
     else changes.push({ ...change, transactionId: take(take(2).readUInt16LE()).toString("latin1") });

@@ -275,6 +275,7 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
     revision: region.revision + 1,
     procedures,
     sequenceFloor: region.sequenceFloor,
+    expiryOf: view.expiryOf,
     featureLevel,
     revisionOf: view.revisionOf,
     ranges,
@@ -287,7 +288,7 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
 function withExpiry(decision: Decision, command: Command, view: EntryView, timestamp: number): Decision {
   const { ttlMs } = command;
   const { ttl } = ruleOf(command);
-  if (ttl === undefined || (ttlMs === 0 && ttl === "clears")) return decision;
+  if (ttl === undefined || ttl === "extends" || (ttlMs === 0 && ttl === "clears")) return decision;
   const changes = decision.changes.map(({ key, value }) => ({
     key,
     value,
@@ -301,9 +302,9 @@ function rowEncoder(region: Region, { command, featureLevel }: EntryCommand, cou
   const revision = region.revision + 1;
   const hasGroups = featureLevel >= SNAPSHOTS_LEVEL && (count > 1 || command.txn !== null);
   const groupOf = hasGroups ? expiryGroupsOf(command.txn?.id ?? `${region.regionId}/${revision}`) : undefined;
-  return ({ key, value, expiresAt }) => {
+  return ({ key, value, expiresAt, revision: kept }) => {
     const group = expiresAt === undefined ? undefined : groupOf?.(expiresAt - region.time.timestamp);
-    return { key, envelope: value && encodeEnvelope(key, value, revision, expiresAt, group) };
+    return { key, envelope: value && encodeEnvelope(key, value, kept ?? revision, expiresAt, group) };
   };
 }
 

@@ -95,9 +95,8 @@ export class EntryView {
   readonly revisionOf = (key: string): number | undefined => this.#revisions?.get(key);
 
   /** The expiry time of the value that `get` has just returned; undefined if it has none or the key is absent. */
-  expiryOf(key: string): number | undefined {
-    return this.#known.get(key) === undefined ? undefined : this.#expiring?.get(key)?.expiresAt;
-  }
+  readonly expiryOf = (key: string): number | undefined =>
+    this.#known.get(key) === undefined ? undefined : this.#expiring?.get(key)?.expiresAt;
 
   /** What was read ahead for a command, which costs time even if it turns out to be a duplicate. */
   bytesFor(command: Command): number {

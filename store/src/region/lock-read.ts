@@ -1,18 +1,16 @@
-/** Serves READ_LOCK on the leader: returns a lock's owner, or long-polls until the lock is free. */
-import { prefixedLatin1 } from "@rhea/common";
-import type { Read, ReadResultInit } from "@rhea/proto";
+/** Serves the reads of one lock on the leader: returns its owner, or long-polls until it is free or changes hands. */
+import { RheaError, prefixedLatin1 } from "@rhea/common";
+import { LOCK_INSPECTION_LEVEL, needsLevel, type Read, type ReadResultInit } from "@rhea/proto";
 import type { ExpiryFilter } from "./expiry/expiry-filter.js";
 import { LOCKS } from "../format/keys.js";
 import { decodeLock, ownerOf } from "../format/lock-record.js";
 import { decodeEnvelope, valueIn } from "../format/value-envelope.js";
 import { notLeaderError } from "./epoch-errors.js";
-import type { ReplySink } from "./reply-sink.js";
+import { ownKey } from "./read-rows.js";
+import type { PendingRead, ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 
-/**
- * For a key that the region owns. Undefined: the read waits, and is answered later. Throws NOT_LEADER, SERVER_BUSY,
- * CORRUPTION.
- */
+/** Undefined: the read waits, and is answered later. Throws KEY_NOT_IN_REGION, NOT_LEADER, SERVER_BUSY, CORRUPTION. */
 export function readLock(
   region: RegionView,
   { key, lockWait }: Pick<Read, "key" | "lockWait">,
@@ -20,6 +18,7 @@ export function readLock(
   sink: ReplySink,
   expiryFilter: ExpiryFilter,
 ): ReadResultInit | undefined {
+  ownKey(region, key);
   // A follower learns of a release late, and its region time is not the one that decides.
   if (!region.isLeader) throw notLeaderError(region);
   const engineKey = prefixedLatin1(LOCKS, key);
@@ -37,4 +36,29 @@ export function readLock(
   if (held === undefined || held.endsAt <= region.time.now()) return { exists: false };
   region.lockWaits.add(engineKey, held.endsAt, lockWait, id, sink);
   return undefined;
+}
+
+/** As {@link readLock}, but waits while the holder is the one that the caller knows. */
+export function watchLock(
+  region: RegionView,
+  { id, sink, read: { key, lockWait } }: PendingRead,
+  expiryFilter: ExpiryFilter,
+): ReadResultInit | undefined {
+  requireLockInspection(region);
+  const result = readLock(region, { key, lockWait: null }, id, sink, expiryFilter);
+  const fencingToken = result?.lockOwner?.fencingToken ?? 0;
+  if (lockWait?.fencingToken !== fencingToken || expiryFilter.isBehind) return result;
+  // The read that follows the end of the lease brings that time into the log.
+  const waitMs = Math.min(lockWait.waitMs, result?.lockOwner?.remainingMs ?? Infinity);
+  region.lockWaits.watchers.add(prefixedLatin1(LOCKS, key), { fencingToken, waitMs }, id, sink);
+  return undefined;
+}
+
+/** Throws VERSION_UNSUPPORTED during an upgrade, so that a call does not work with only some leaders. */
+export function requireLockInspection({ context: { featureLevel } }: RegionView): void {
+  if (featureLevel < LOCK_INSPECTION_LEVEL)
+    throw new RheaError(
+      "VERSION_UNSUPPORTED",
+      needsLevel("watching or listing locks", LOCK_INSPECTION_LEVEL, featureLevel),
+    );
 }

@@ -5,6 +5,7 @@
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 import { LIMITS, LOCK_LIMITS, type LockWait } from "@rhea/proto";
 import { expiryOf } from "../format/value-envelope.js";
+import { LockWatchers } from "./lock-watchers.js";
 import type { ParkedRead, ReplySink } from "./reply-sink.js";
 
 /** A woken waiter may be gone. If the lock is still free after this delay, twice as many are woken. */
@@ -38,12 +39,14 @@ interface WaitQueue {
 }
 
 export class LockWaits {
+  readonly watchers: LockWatchers;
   readonly #region: Owner;
   /** The queues by engine key. Undefined while there are no waiters, which keeps the check on each write cheap. */
   #queues: Map<string, WaitQueue> | undefined;
 
   constructor(region: Owner) {
     this.#region = region;
+    this.watchers = new LockWatchers(region);
   }
 
   /** Parks read `id` on the lock at an engine key, which is held until region time `freeAt`. Throws SERVER_BUSY. */
@@ -73,6 +76,7 @@ export class LockWaits {
 
   /** Called for every row that the region writes or deletes. */
   onWrite(key: string, envelope: Buffer | undefined): void {
+    this.watchers.onWrite(key, envelope);
     const queue = this.#queues?.get(key);
     if (queue === undefined) return;
     queue.freeAt = envelope === undefined ? 0 : expiryOf(envelope);
@@ -81,6 +85,7 @@ export class LockWaits {
 
   /** Tells all waiters to retry, after a change of leader or range. */
   wakeAll(): void {
+    this.watchers.wakeAll();
     for (const queue of [...(this.#queues?.values() ?? [])]) this.#respond(queue, Infinity, RETRY);
   }
 

@@ -13,6 +13,7 @@ const POINT_READS: Partial<Record<ReadKind, string>> = {
   [ReadKind.READ_CONTAINS_KEY]: DATA,
   [ReadKind.READ_TTL]: DATA,
   [ReadKind.READ_LOCK]: LOCKS,
+  [ReadKind.READ_WATCH_LOCK]: LOCKS,
   [ReadKind.READ_LATEST_SEQUENCE]: SEQUENCES,
 };
 

@@ -5,6 +5,7 @@ import type { BatchTask, Batcher } from "./batcher.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
+import { isRenewal, isSmallRenewal } from "./commands/renew.js";
 import { checkCommand, isKeyspaceCommand, levelOf, needsSpace, needsOwnEntry } from "./commands/table.js";
 import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
 import { checkIssuedAt } from "./duplicates.js";
@@ -269,7 +270,7 @@ export class ProposalQueue implements BatchTask {
     if (outOfRangeKey !== undefined) return keyError(region, toLatin1(outOfRangeKey));
     const procedureError = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
     if (procedureError) return procedureError;
-    if (region.context.overlay.isFull && !isRenewal(pending))
+    if (region.context.overlay.isFull && !passesFullEngine(region, pending))
       return busy(region, "the key-value engine is behind", BUSY_RETRY_MS);
     if (needsSpace(command) && region.context.isShortOfSpace(region.regionId)) {
       return new RheaError(
@@ -289,8 +290,8 @@ export class ProposalQueue implements BatchTask {
     // The store's own commands have no user.
     if (user === undefined) return undefined;
     const backlog = this.#backlogs?.get(user) ?? 0;
-    // Other writes cannot use up the part that is left for lock renewals.
-    const smallFactor = command.kind === CommandKind.CMD_KEEP_LEASE ? 3 : 2;
+    // Other writes cannot use up the part that is left for renewals.
+    const smallFactor = isRenewal(command) ? 3 : 2;
     if (backlog >= (weightOf(pending) === 1 ? smallFactor : 1) * BACKLOG)
       return busy(region, `writes of this user that count as ${backlog} keys are not applied yet`, 0);
     if (!region.context.rewrites.isUsedUp(user) || !region.sessions.wouldExceedCredit(command)) return undefined;
@@ -298,9 +299,9 @@ export class ProposalQueue implements BatchTask {
   }
 }
 
-/** Renewals only rewrite a small row, and the lease runs out while they are refused. */
-function isRenewal({ command, isLeaseRenewal }: PendingCommand): boolean {
-  return command.kind === CommandKind.CMD_KEEP_LEASE || isLeaseRenewal === true;
+/** These renewals only rewrite a small row, and the lease runs out while they are refused. */
+function passesFullEngine({ context }: RegionView, { command, isLeaseRenewal }: PendingCommand): boolean {
+  return isSmallRenewal(command, context.sample) || isLeaseRenewal === true;
 }
 
 function busy({ regionId, context }: RegionView, why: string, retryAfterMs: number): RheaError {

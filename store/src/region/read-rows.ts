@@ -2,15 +2,17 @@
 import {
   EMPTY_BYTES,
   RheaError,
+  asBuffer,
   fromLatin1,
   intersection,
   prefixedLatin1,
   toLatin1,
   type KeyRange,
 } from "@rhea/common";
-import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
+import { LIMITS, LockOwner, ReadKind, toBytes, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
 import { createYielder, eachInSlices } from "../base/time-slices.js";
-import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
+import { DATA, LOCKS, SEQUENCES, namespaceRange } from "../format/keys.js";
+import { decodeLock, ownerOf } from "../format/lock-record.js";
 import { expiryGroupOf, revisionOf, valueIn } from "../format/value-envelope.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { checkKey, checkKeyCount, checkRange } from "./commands/checks.js";
@@ -123,6 +125,21 @@ export function multiGet(
   return rest === undefined ? finish() : rest.finally(() => pinned?.close()).then(finish);
 }
 
+/** The scans of other rows than values, and what a client sees of each row. */
+const OTHER_NAMESPACES: Partial<Record<ReadKind, { namespace: string; valueOf(row: Row): Buffer }>> = {
+  [ReadKind.READ_SCAN_SEQUENCES]: {
+    namespace: SEQUENCES,
+    valueOf: ({ value }) => Buffer.from(String(decodeSequence(value))),
+  },
+  [ReadKind.READ_SCAN_LOCKS]: {
+    namespace: LOCKS,
+    valueOf({ value, ttlMs }) {
+      const record = decodeLock(value);
+      return asBuffer(toBytes(LockOwner, ownerOf(record, record.endsAt - ttlMs)));
+    },
+  },
+};
+
 /** One page of [start, end) within the region, of one moment. */
 export async function scan(
   region: RegionView,
@@ -134,9 +151,9 @@ export async function scan(
   checkRange(read.key, read.endKey);
   const { limits, env } = region.context;
   const startMs = env.clock.monotonicMs();
-  const isOfSequences = read.kind === ReadKind.READ_SCAN_SEQUENCES;
+  const other = OTHER_NAMESPACES[read.kind];
   const page = await scanPage(region, {
-    namespace: isOfSequences ? SEQUENCES : DATA,
+    namespace: other?.namespace ?? DATA,
     start: toLatin1(read.key),
     end: toLatin1(read.endKey),
     isReverse: read.kind === ReadKind.READ_REVERSE_SCAN,
@@ -151,8 +168,7 @@ export async function scan(
   sink.onValuesRead?.(page.workBytes);
   const tookMs = env.clock.monotonicMs() - startMs;
   if (tookMs >= SLOW_PAGE_MS) sink.onSlowWork?.(tookMs);
-  if (isOfSequences && !read.keysOnly)
-    for (const row of page.rows) row.value = Buffer.from(String(decodeSequence(row.value)));
+  if (other !== undefined && !read.keysOnly) for (const row of page.rows) row.value = other.valueOf(row);
   return { entries: page.rows, more: page.more, lastKey: page.lastKey };
 }
 
@@ -161,7 +177,7 @@ export interface PageRequest extends KeyRange, RowOptions {
   /** A pinned state, whose range the caller checks. Default: the applied state. */
   readonly state?: KvSnapshot | undefined;
   /** Default: users' values. */
-  readonly namespace?: typeof DATA | typeof SEQUENCES;
+  readonly namespace?: string;
   readonly isReverse: boolean;
   readonly maxRows: number;
   readonly maxBytes: number;

@@ -8,12 +8,12 @@ import { readChanges } from "./watch/watch-read.js";
 import { ExpiryFilter } from "./expiry/expiry-filter.js";
 import type { BatchTask } from "./batcher.js";
 import { DATA, SEQUENCES } from "../format/keys.js";
-import { multiGet, ownKey, readValue, scan } from "./read-rows.js";
+import { multiGet, readValue, scan } from "./read-rows.js";
 import { readWithStamp } from "./snapshot-reads/stamped-read.js";
 import { decodeSequence } from "./commands/decision.js";
 import { epochError, frozenError, notLeaderError, notServedError, peerError } from "./epoch-errors.js";
 import { Freshness } from "./freshness.js";
-import { readLock } from "./lock-read.js";
+import { readLock, requireLockInspection, watchLock } from "./lock-read.js";
 import { prefetchForRead } from "./prefetch.js";
 import type { PendingRead } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
@@ -96,6 +96,7 @@ function serve(region: RegionView, pending: PendingRead, isPrefetched = false): 
   const isScan =
     read.kind === ReadKind.READ_SCAN ||
     read.kind === ReadKind.READ_REVERSE_SCAN ||
+    read.kind === ReadKind.READ_SCAN_LOCKS ||
     read.kind === ReadKind.READ_SCAN_SEQUENCES;
   const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET || read.kind === ReadKind.READ_CHANGES;
   const run = (): Promise<void> | undefined => {
@@ -233,8 +234,12 @@ function executeRead(
     case ReadKind.READ_RESERVED_KEYS:
       return readReservations(region, pending);
     case ReadKind.READ_LOCK:
-      ownKey(region, read.key);
       return readLock(region, read, id, sink, expiryFilter);
+    case ReadKind.READ_WATCH_LOCK:
+      return watchLock(region, pending, expiryFilter);
+    case ReadKind.READ_SCAN_LOCKS:
+      requireLockInspection(region);
+      return scan(region, read, sink, expiryFilter);
     case ReadKind.READ_MULTI_GET:
       return multiGet(region, read, sink, expiryFilter);
     case ReadKind.READ_LATEST_SEQUENCE: {

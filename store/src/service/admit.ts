@@ -76,7 +76,7 @@ export function admitCommand(
     return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} is internal to the store`);
   if (permissions === undefined) return command;
   if (ruleOf(command).from === "admin")
-    return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} needs an administrator's certificate`);
+    return new RheaError("PERMISSION_DENIED", `${nameOf(command)} needs an administrator's certificate`);
   if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)
     return new RheaError(
       "INVALID_ARGUMENT",
@@ -84,6 +84,9 @@ export function admitCommand(
     );
   return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
 }
+
+const nameOf = ({ kind }: Command): string =>
+  kind === CommandKind.CMD_BREAK_LOCK ? "breaking a lock" : `a command of kind ${kind}`;
 
 /** The error for a key list that was too long to decode. */
 export function tooManyKeys(max: number): RheaError {

@@ -1,9 +1,10 @@
 /**
- * Limits write amplification from CMD_MERGE (append to a value) before it is proposed: a few bytes make every replica
- * rewrite the whole value.
+ * Limits write amplification from CMD_MERGE (append to a value) and CMD_RENEW before they are proposed: a few bytes
+ * make every replica rewrite the whole value.
  */
 import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
+import { isSmallRenewal } from "../region/commands/renew.js";
 import { ruleOf } from "../region/commands/table.js";
 import type { Region } from "../region/region.js";
 import { afterEachResponse, type ReplySink } from "../region/reply-sink.js";
@@ -22,7 +23,8 @@ const RETRY_MS = 25;
 
 /** Counts what the command will copy. Returns the sink for its response, or SERVER_BUSY. */
 export function admitCopy<S extends ReplySink>(region: Region, command: Command, user: User, sink: S): S | RheaError {
-  if (ruleOf(command).copies !== true || !region.isLeader) return sink;
+  if (ruleOf(command).copies !== true || !region.isLeader || isSmallRenewal(command, region.context.sample))
+    return sink;
   const stored = storedBytes(region, command);
   sink.onValuesRead?.(stored);
   const { unappliedBytes } = region.proposals;
@@ -30,7 +32,7 @@ export function admitCopy<S extends ReplySink>(region: Region, command: Command,
   const size = bytes > SMALL_BYTES ? "large" : "small";
   const { copiedBytes } = user;
   if (copiedBytes[size] >= MAX_BYTES[size]) {
-    const why = `merges of this user are rewriting up to ${copiedBytes[size]} bytes of values; retry later`;
+    const why = `merges and renewals of this user are rewriting up to ${copiedBytes[size]} bytes of values; retry later`;
     return new RheaError("SERVER_BUSY", `store ${region.context.storeId}: ${why}`, {
       details: { retryAfterMs: RETRY_MS },
     });

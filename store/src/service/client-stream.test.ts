@@ -329,10 +329,11 @@ describe("clients' streams", () => {
     const { stalled, pass } = await openStore();
     const lock = { acquirer: Buffer.alloc(16), claim: 1, leaseMs: 3_000 };
     const command = Command.encode({ kind: CommandKind.CMD_KEEP_LEASE, key, lock }).finish();
+    const renewal = Command.encode({ kind: CommandKind.CMD_RENEW, key, ttlMs: 3_000 }).finish();
     const errors = [];
     for (const delayMs of [600, 600, 600, 600, 0]) {
       const { wire, send, resume } = await stalled();
-      send([...deletes(1), { command }]);
+      send([...deletes(1), { command }, { command: renewal }]);
       send(deletes(1), 10_000);
       await pass(delayMs);
       await resume();

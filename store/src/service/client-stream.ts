@@ -103,7 +103,7 @@ export class ClientStream {
     return isBusy || this.#limits.window.isFull || !this.#user.tenant.canStartCall;
   }
 
-  /** Takes lock renewals, and the hellos that open and probe their stream, ahead of other work. False for the rest. */
+  /** Takes renewals, and the hellos that open and probe their stream, ahead of other work. False for the rest. */
   #overtake(bytes: Uint8Array): boolean {
     const kind = urgentKindOf(bytes);
     if (kind === undefined || !this.#responses.hasCapacity || !this.#limits.canStartOperation) return false;

@@ -46,6 +46,7 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
     case ReadKind.READ_GET:
     case ReadKind.READ_CONTAINS_KEY:
     case ReadKind.READ_TTL:
+    case ReadKind.READ_WATCH_LOCK:
     case ReadKind.READ_LATEST_SEQUENCE:
       return hasKey(readable, read.key);
     case ReadKind.READ_RESERVED_KEYS:
@@ -54,6 +55,7 @@ export function mayRead({ readable, writable }: Permissions, read: Read): boolea
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
     case ReadKind.READ_SCAN_SEQUENCES:
+    case ReadKind.READ_SCAN_LOCKS:
     case ReadKind.READ_CHANGES:
       return hasRange(readable, read);
     case ReadKind.READ_SNAPSHOT:

@@ -7,6 +7,7 @@ import type { MemoryBudget } from "@rhea/common/admission";
 import { CommandKind, type Read, type RequestPart } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";
 import type { FlushQueue } from "../base/flush-queue.js";
+import { isRenewal } from "../region/commands/renew.js";
 import { DEADLINE_PASSED } from "../region/reads.js";
 import type { Region } from "../region/region.js";
 import type { ReplySink } from "../region/reply-sink.js";
@@ -88,7 +89,7 @@ export class StreamDispatcher {
     }
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
-    const isUrgent = command.kind === CommandKind.CMD_KEEP_LEASE || command.kind === CommandKind.CMD_UNLOCK;
+    const isUrgent = isRenewal(command) || command.kind === CommandKind.CMD_UNLOCK;
     const rejection = this.#limits.rejection(length, lateSinceMs, isUrgent);
     if (rejection !== undefined) return rejection;
     memory.reserve(KEY_BYTES * command.entries.length);

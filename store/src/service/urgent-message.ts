@@ -1,10 +1,11 @@
 /** Recognizes the messages that may overtake a client stream's queue. */
-import { CommandKind, decodeCommand, requestParts } from "@rhea/proto";
+import { decodeCommand, requestParts } from "@rhea/proto";
+import { isRenewal } from "../region/commands/renew.js";
 
 /** Bounds the decoding that is done outside the fair queue. Clients split their renewals to fit. */
 const MAX_BYTES = 4 << 10;
 
-/** Says whether a message is only a hello, or only lock renewals. */
+/** Says whether a message is only a hello, or only renewals of locks and keys. */
 export function urgentKindOf(bytes: Uint8Array): "hello" | "renewals" | undefined {
   if (bytes.length > MAX_BYTES) return undefined;
   let kind: "hello" | "renewals" | undefined;
@@ -12,7 +13,7 @@ export function urgentKindOf(bytes: Uint8Array): "hello" | "renewals" | undefine
     for (const part of requestParts(bytes)) {
       if (part.kind === "hello") kind = "hello";
       else if (part.kind !== "operation" || part.operation.read !== null) return undefined;
-      else if (decodeCommand(part.operation.command).kind === CommandKind.CMD_KEEP_LEASE) kind = "renewals";
+      else if (isRenewal(decodeCommand(part.operation.command))) kind = "renewals";
       else return undefined;
     }
   } catch {

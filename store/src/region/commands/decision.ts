@@ -37,6 +37,8 @@ export interface ScannedRanges {
   /** The region's end and epoch version. */
   readonly endKey: Uint8Array;
   readonly version: number;
+  /** The expiry time of that value, if it has one. */
+  readonly expiryOf?: (key: string) => number | undefined;
 }
 
 /** A write: engine key and new value, undefined to delete. */
@@ -45,6 +47,8 @@ export interface Change {
   readonly value: Uint8Array | undefined;
   /** Region time from which the value counts as absent; default: never. */
   readonly expiresAt?: number | undefined;
+  /** The revision that a renewed value keeps; default: the command's. */
+  readonly revision?: number | undefined;
 }
 
 export interface Decision {

@@ -3,7 +3,14 @@
  * arrive at any time, so each carries its `claim`, the acquirer's attempt number, and cannot affect a later attempt.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
-import { CommandKind, LOCKS_LEVEL, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";
+import {
+  CommandKind,
+  LOCKS_LEVEL,
+  LOCK_INSPECTION_LEVEL,
+  LOCK_LIMITS,
+  type Command,
+  type LockCommand,
+} from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { decodeLock, encodeLock, ownerOf, type LockRecord } from "../../format/lock-record.js";
 import { checkKey } from "./checks.js";
@@ -17,6 +24,7 @@ type Outcome = (
 ) => LockRecord | "released" | "refused";
 
 const lockKey = ({ key }: Command): string => prefixedLatin1(LOCKS, key);
+const readSet = (command: Command): readonly string[] => [lockKey(command)];
 const isOwn = (held: LockRecord, requested: LockCommand): boolean =>
   Buffer.compare(held.acquirer, requested.acquirer) === 0;
 
@@ -63,11 +71,30 @@ function ruleFor(outcome: Outcome, grows: boolean) {
     if (next !== "refused") return applied([{ key, value: encodeLock(next), expiresAt: next.endsAt }]);
     return { result: { applied: false, lockOwner: held && ownerOf(held, context.timestamp) }, changes: [] };
   };
-  const readSet = (command: Command): readonly string[] => [lockKey(command)];
   return { level: LOCKS_LEVEL, from: "client", keys: "key", grows, check, readSet, decide } as const;
 }
 
-/** The rules for lock commands in `table.ts`. */
+function breakLock(view: View, command: Command, { timestamp }: ApplyContext): Decision {
+  const key = lockKey(command);
+  const stored = view(key);
+  if (stored === undefined) return NOT_APPLIED;
+  const lockOwner = ownerOf(decodeLock(stored), timestamp);
+  const isMeant = command.ifRevision === null || command.ifRevision === lockOwner.fencingToken;
+  return { result: { applied: isMeant, lockOwner }, changes: isMeant ? [{ key, value: undefined }] : [] };
+}
+
+/** Frees a lock without its acquirer's secret. */
+export const BREAK_LOCK_RULE = {
+  level: LOCK_INSPECTION_LEVEL,
+  from: "admin",
+  keys: "key",
+  grows: false,
+  check: ({ key }: Command) => checkKey(key),
+  readSet,
+  decide: breakLock,
+} as const;
+
+/** The rules for an acquirer's commands in `table.ts`. */
 export const LOCK_RULES = {
   [CommandKind.CMD_LOCK]: ruleFor(take, true),
   [CommandKind.CMD_KEEP_LEASE]: ruleFor(renew, true),

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
+import { LOCKS } from "../../format/keys.js";
+import { encodeLock } from "../../format/lock-record.js";
 import { checkCommand, decide, isKeyspaceCommand, ruleOf, needsOwnEntry } from "./table.js";
 
 const MOMENT = { timestamp: 1_000, revision: 7 };
@@ -163,6 +165,7 @@ describe("commands", () => {
   it("each row says truly which keys it reads, and whether it grows", () => {
     const small = fc.constantFrom("a", "b").map(bytes);
     const fields = { key: small, value: small, expect: fc.option(small) };
+    const lock = encodeLock({ acquirer: Buffer.alloc(16), claim: 1, fencingToken: 1, endsAt: 1, context: bytes("") });
     const kind = fc.constantFrom(...Object.values(CommandKind));
     const commands = fc.record({ kind, ...fields, entries: fc.array(fc.record(fields), { maxLength: 2 }) });
     fc.assert(
@@ -174,7 +177,7 @@ describe("commands", () => {
         if (from === "nobody" || needsOwnEntry(command) || isKeyspaceCommand(command)) return;
         const view = (read: string): Buffer | undefined => {
           assert.ok(readSet(command).includes(read), `kind ${command.kind} reads ${read}`);
-          return stored;
+          return stored && (read.startsWith(LOCKS) ? lock : stored);
         };
         const { changes } = decide(view, command, MOMENT);
         assert.ok(grows || changes.every(({ value }) => value === undefined), `kind ${command.kind} writes`);

@@ -39,8 +39,9 @@ import {
   type View,
 } from "./decision.js";
 import { EXECUTE_RULE } from "./execute.js";
-import { LOCK_RULES } from "./locks.js";
+import { BREAK_LOCK_RULE, LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
+import { RENEW_RULE } from "./renew.js";
 import { CROSS_REGION_KINDS, isPut, usesRevision } from "../transactions/operations.js";
 import { checksRanges } from "../transactions/range-checks.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
@@ -60,8 +61,9 @@ export interface CommandRule {
   readonly grows: boolean;
   /**
    * Present if the command accepts `ttlMs`. Says what happens to a key's existing expiry when the command has no TTL.
+   * `extends`: it must have one, and `decide` sets the expiry.
    */
-  readonly ttl?: "clears" | "keeps";
+  readonly ttl?: "clears" | "keeps" | "extends";
   /** Whether the command rewrites the values that it reads. */
   readonly copies?: boolean;
   /** Set for blind writes, which do not read the old value. A watched region reads it first. */
@@ -231,7 +233,9 @@ const RULES = {
     decide: (_, command, { sequenceFloor = 0 }) =>
       applied([{ key: sequenceKey(command), value: sequenceFloor === 0 ? undefined : encodeSequence(0) }]),
   },
+  [CommandKind.CMD_RENEW]: RENEW_RULE,
   ...LOCK_RULES,
+  [CommandKind.CMD_BREAK_LOCK]: BREAK_LOCK_RULE,
   ...RAISE_RULES,
   [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
   [CommandKind.CMD_TRANSACTION]: TRANSACTION_RULE,
@@ -322,6 +326,9 @@ export function checkCommand(command: Command, bytes: number): void {
     (command.withRevisions && command.kind !== CommandKind.CMD_TRANSACTION) ||
     (command.crossRegion && !CROSS_REGION_KINDS.has(command.kind)) ||
     (command.lock !== null && !(command.kind in LOCK_RULES)) ||
+    (command.ifRevision !== null &&
+      command.kind !== CommandKind.CMD_RENEW &&
+      command.kind !== CommandKind.CMD_BREAK_LOCK) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
   // Reject unused fields, which would take memory and log space without counting against any limit.
   if ((keys !== "entries" && command.entries.length > 0) || (from !== "store" && hasOwnFields) || hasStrayField)

@@ -78,6 +78,7 @@ describe("shared intents @slow", function () {
     for (const id of ["t", "u"]) await prepare(id);
     await stores.time.advance(10_000);
     await assert.rejects(read(ReadKind.READ_GET), BUSY);
+    await assert.rejects(stores.execute(1, { kind: CommandKind.CMD_RENEW, key, ttlMs: 1 }), BUSY);
     await assert.rejects(prepare("v"), BUSY);
     for (const id of ["t", "u"]) await resolve(id);
     await prepare("v");
@@ -91,6 +92,7 @@ describe("shared intents @slow", function () {
     await resolve("u", (await prepare("u", [PUT])).revision);
     assert.equal(String((await read(ReadKind.READ_GET)).value), "2");
     await assert.rejects(lock(CommandKind.CMD_UNLOCK, 1), BUSY);
+    await assert.rejects(stores.execute(1, { kind: CommandKind.CMD_BREAK_LOCK, key }), BUSY);
     await stores.time.advance(5_000);
     await assert.rejects(lock(CommandKind.CMD_LOCK, 2), BUSY);
     await resolve("t");

@@ -64,7 +64,7 @@ export function commandAccess(command: Command): Access {
   if (txn?.kind === TxnStepKind.TXN_PREPARE) return { ...ofEntries(command), preparing: txn.id };
   if (txn?.kind === TxnStepKind.TXN_COMMIT && txn.failure === TxnFailure.TXN_NO_FAILURE)
     return { ...ofEntries(command), recordKey: toLatin1(txn.primaryKey) };
-  if (kind === CommandKind.CMD_LOCK || kind === CommandKind.CMD_UNLOCK)
+  if (kind === CommandKind.CMD_LOCK || kind === CommandKind.CMD_UNLOCK || kind === CommandKind.CMD_BREAK_LOCK)
     return { ...NOTHING, changedLock: toLatin1(command.key) };
   const { from, keys } = ruleOf(command);
   const isOnSequence = kind === CommandKind.CMD_GET_SEQUENCE || kind === CommandKind.CMD_RESET_SEQUENCE;

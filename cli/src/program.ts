@@ -8,11 +8,12 @@ import { createProgram, fail, outputOption, runProgram } from "./command-line.js
 import { cancelDrain, cancelOperation, drain, merge, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
 import { lazy, optionalNumber, type CommandContext, type Runner } from "./commands/context.js";
-import { append, del, execute, get, put, seq, ttl } from "./commands/data.js";
+import { append, del, execute, get, put, renew, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
 import { skipStaleDiskCheck } from "./commands/skip-stale-disk-check.js";
 import { dropRetained, exportRetained, extendRetention, listRetained } from "./commands/retained-data.js";
 import { lock } from "./commands/lock.js";
+import { breakLock, listLocks, watchLock } from "./commands/lock-inspection.js";
 import { addGuest, listGuests, removeGuest } from "./commands/guests.js";
 import { rebuild } from "./commands/rebuild.js";
 import { timestamp } from "./commands/timestamp.js";
@@ -110,6 +111,7 @@ export function buildProgram(cli: CliEnvironment): Command {
     (...args) =>
       runCommand(cli, program.opts(), (context) => command(context, ...args));
   addDataCommands(program, run);
+  addLockCommands(program, run);
   addTxnCommand(program, run);
   addApplyCommands(program, run);
   addWatchCommand(program, run);
@@ -145,6 +147,13 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--ttl <time>", "expire after this time, such as 30s, 1h30m or 7d; default: as before")
     .action(run(append));
   program.command("ttl <key>").description("print the time until a key expires, or never").action(run(ttl));
+  program
+    .command("renew <key>")
+    .description("extend a key's TTL without a watch event or a new version; exit code 1 if the key is absent")
+    .requiredOption("--ttl <time>", "the key lives at least this long from now, such as 30s")
+    .option("--if-version <version>", "fail with CONDITION_FAILED unless the key has this version")
+    .option("--keep-alive", "go on renewing until Ctrl-C; exit code 9 if the key is lost")
+    .action(run(renew));
   program
     .command("get <key>")
     .description("print a value and a newline; exit code 1 if the key is absent")
@@ -188,6 +197,9 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--args <text>", "its arguments")
     .action(run(execute));
   addImportExportCommands(program, run);
+}
+
+function addLockCommands(program: Command, run: Runner): void {
   program
     .command("lock <name> <command...>")
     .description("run a command under a lock (lock NAME -- COMMAND); it is killed if the lease is lost")
@@ -195,6 +207,23 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--wait <time>", "how long to wait for the lock, such as 30s, 0: not at all; default: no limit")
     .option("--context <text>", "shown to those who find the lock taken; default: host and pid")
     .action(run(lock));
+  program
+    .command("locks")
+    .description("list the held locks, including those of elections")
+    .option("--prefix <prefix>", "names with this prefix")
+    .option("--start <key>", "from this name (inclusive)")
+    .option("--end <key>", "up to this name (exclusive)")
+    .action(run(listLocks));
+  program
+    .command("watch-lock <name>")
+    .description("print a lock's holder or an election's leader, now and after each change, until Ctrl-C")
+    .option("--limit <n>", "end after this many lines")
+    .action(run(watchLock));
+  program
+    .command("break-lock <name>")
+    .description("free a dead holder's lock, as an administrator; a live holder goes on until its next renewal")
+    .option("--if-token <token>", "fail with CONDITION_FAILED unless the holder has this fencing token")
+    .action(run(breakLock));
 }
 
 function addTxnCommand(program: Command, run: Runner): void {

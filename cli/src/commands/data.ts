@@ -1,4 +1,5 @@
-/** Commands on keys: put, append, get, ttl, execute, del, scan, seq. */
+/** Commands on keys: put, append, get, ttl, renew, execute, del, scan, seq. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { RheaError, decodeText, prefixEnd } from "@rhea/common";
@@ -100,6 +101,21 @@ export async function ttl(context: CommandContext, key: string): Promise<void> {
   if (ttlMs === undefined) throw new RheaError("NOT_FOUND", `key ${JSON.stringify(key)} does not exist`);
   if (ttlMs === Infinity) await printText(context, { key, ttlMs: null }, "never\n");
   else await printText(context, { key, ttlMs }, `${ttlMs}ms\n`);
+}
+
+/** `renew KEY`. Prints nothing in table form. With `--keep-alive` it ends only by a signal, or with KEY_LOST. */
+export async function renew(
+  context: CommandContext,
+  key: string,
+  flags: VersionOptions & { readonly ttl: string; readonly keepAlive?: boolean },
+): Promise<void> {
+  const options = { ttlMs: durationMs(flags.ttl, "--ttl"), ...conditionOf(flags) };
+  const client = await context.client();
+  const alive = flags.keepAlive === true ? await client.keepAlive(key, options) : undefined;
+  if (alive === undefined) await client.renew(key, options);
+  await printText(context, { key, ttlMs: options.ttlMs }, "");
+  if (alive?.isAlive === true) await once(alive.signal, "abort");
+  alive?.signal.throwIfAborted();
 }
 
 /** `execute NAME@VERSION KEY...`. Prints what the procedure returns, if anything, with a newline. */

@@ -49,10 +49,10 @@ export class EventStream {
   }
 
   /** The id follows the data, so a reader of a broken stream never has an id without its data. */
-  async send(event: string, data: object, id: string): Promise<void> {
+  async send(event: string, data: object, id?: string): Promise<void> {
     const [exchange, response] = [this.#exchange, this.#response];
     if (response.writableEnded) return;
-    const bytes = Buffer.from(`event: ${event}\ndata: ${jsonLine(data)}\nid: ${id}\n\n`);
+    const bytes = Buffer.from(`event: ${event}\ndata: ${jsonLine(data)}\n${id === undefined ? "" : `id: ${id}\n`}\n`);
     exchange.charge(bytes.length);
     if (!response.write(bytes)) {
       response.setTimeout(exchange.config.clientTimeoutMs);

@@ -4,7 +4,7 @@ import { invalid } from "./problem.js";
 
 /** Proxies may put these before the path (RFC 9112, section 3.2.2). */
 const SCHEME_AND_HOST = /^https?:\/\/[^/?#]*(?=\/)/i;
-const KEY_PATH = /^(\/v1\/(?:kv|sequences|locks)\/)([^?]*)/;
+const KEY_PATH = /^(\/v1\/(?:kv|renew|sequences|locks|watch-lock|break-lock)\/)([^?]*)/;
 
 /** Returns one character per byte. `what` names the text in the error. */
 function percentDecode(text: string, what: string): string {

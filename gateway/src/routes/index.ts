@@ -3,6 +3,7 @@ import type { Route } from "../http/route.js";
 import { DELETE_PREFIX } from "./delete-prefix.js";
 import { KEY_ROUTES } from "./keys.js";
 import { LIST } from "./list.js";
+import { LOCK_INSPECTION_ROUTES } from "./lock-inspection.js";
 import { LOCK_ROUTES } from "./locks.js";
 import { SEQUENCE_ROUTES } from "./sequences.js";
 import { TRANSACTION } from "./transaction.js";
@@ -16,4 +17,5 @@ export const ROUTES: readonly Route[] = [
   WATCH,
   ...SEQUENCE_ROUTES,
   ...LOCK_ROUTES,
+  ...LOCK_INSPECTION_ROUTES,
 ];

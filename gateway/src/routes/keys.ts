@@ -1,4 +1,5 @@
 /** Reads and writes of one key, with the value as the body. */
+import { LIMITS } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute, type Call } from "../http/route.js";
@@ -73,6 +74,37 @@ export const KEY_ROUTES = [
         kv.putEntry(key, body, { ttlMs: query.ttlMs, ...condition }),
       );
       reply.code(204).header("etag", `"${version}"`);
+    },
+  }),
+  defineRoute({
+    ...ON_KEY,
+    operation: "renew",
+    writtenKeys: () => [],
+    method: "POST",
+    path: "/v1/renew/{key}",
+    isWrite: true,
+    summary: "Renew a key's TTL",
+    retry: "Safe.",
+    query: {
+      ttlMs: Type.Integer({
+        minimum: 1,
+        maximum: LIMITS.ttlMs,
+        description: "The key lives for at least this many ms from now. It must already have a TTL.",
+      }),
+      ...KEY_QUERY,
+    },
+    headers: { "If-Match": PRECONDITION_HEADERS["If-Match"] },
+    responses: {
+      204: { description: "The key keeps its version, and watches report nothing." },
+      404: { description: "The key does not exist." },
+      412: FAILED,
+    },
+    async handle(call, { reply, config }) {
+      await writeConditionally(call, config.timeoutMs, (condition) => {
+        const version = condition?.version;
+        return call.kv.renew(call.key, { ttlMs: call.query.ttlMs, ...(typeof version === "string" && { version }) });
+      });
+      reply.code(204);
     },
   }),
   defineRoute({

@@ -1,5 +1,5 @@
 /** Locks. The caller holds the lease by its handle and renews it, so a lock outlives the gateway that granted it. */
-import { RheaError, type AcquireOptions, type Lock } from "@rhea/client";
+import { RheaError, type AcquireOptions, type Lock, type LockOwner } from "@rhea/client";
 import { LOCK_LIMITS } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { shuttingDown } from "../http/exchange.js";
@@ -19,11 +19,15 @@ const TOKEN = Type.Integer({ format: "int64", description: "Higher than that of 
 const VALID = Type.Integer({
   description: "Rely on the lock for this many ms, counted from when you sent the request.",
 });
-const OWNER = Type.Object({
+export const OWNER = Type.Object({
   fencingToken: TOKEN,
   remainingMs: Type.Integer({ description: "What is left of the lease." }),
   ...bytesFields("context", "As the holder gave it."),
 });
+
+export function ownerToJson({ fencingToken, remainingMs, context }: LockOwner): object {
+  return { fencingToken, remainingMs, ...bytesToJson("context", context) };
+}
 
 /** The first attempt has the client's whole timeout, however short `waitMs` is. */
 async function acquire(lock: Lock, waitMs: number, options: AcquireOptions): Promise<void> {
@@ -119,8 +123,7 @@ export const LOCK_ROUTES = [
     async handle({ kv, key }) {
       const owner = await kv.lock(key, { leaseMs: LOCK_LIMITS.minLeaseMs }).readOwner();
       if (owner === undefined) throw new Problem("NOT_FOUND", "nobody holds the lock");
-      const { context, ...lease } = owner;
-      return { ...lease, ...bytesToJson("context", context) };
+      return ownerToJson(owner);
     },
   }),
 ];

@@ -175,6 +175,21 @@ describe("the HTTP API @slow", function () {
     assert.deepEqual((await api.send("POST /v1/sequences/s")).json, { start: 0, end: 1 });
   });
 
+  it("renews a key that has a TTL, and keeps its ETag", async () => {
+    const api = await start();
+    const renew = async (headers = {}) => (await api.send("POST /v1/renew/k?ttlMs=900000", "", headers)).status;
+    assert.equal(await renew(), 404);
+    const old = await api.send("PUT /v1/kv/k");
+    assert.equal(await renew(), 400);
+    const { etag } = await api.send("PUT /v1/kv/k?ttlMs=60000");
+    assert.deepEqual(
+      [await renew({ "if-match": old.etag }), await renew({ "if-none-match": "*" }), await renew({ "if-match": etag })],
+      [412, 400, 204],
+    );
+    const got = await api.send("GET /v1/kv/k");
+    assert.deepEqual([got.etag, Number(got.headers["rhea-ttl-ms"]) > 60_000], [etag, true]);
+  });
+
   it("renews and releases a lock after its gateway is gone, and fences the old holder", async () => {
     const [first, api] = [await start(), await start()];
     const path = "/v1/locks/job";

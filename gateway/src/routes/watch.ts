@@ -62,7 +62,7 @@ function changeToJson({ kind, key, value, version, previous, isPreviousOmitted }
 }
 
 /** Heartbeats must not hide an outage, and another gateway may still reach the cluster. */
-function onStale({ cause }: RheaError): never {
+export function onStale({ cause }: RheaError): never {
   throw new RheaError("UNAVAILABLE", `the watch has lost contact with a region: ${RheaError.from(cause).message}`);
 }
 

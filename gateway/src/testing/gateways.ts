@@ -43,8 +43,8 @@ class TestGateway {
   }
 
   /** Returns a function that waits for the next event of a name. */
-  async watch(query: string, headers: OutgoingHttpHeaders = {}) {
-    const input = await this.#open(`GET /v1/watch?${query}`, undefined, headers);
+  async watch(query: string, headers: OutgoingHttpHeaders = {}, path = "/v1/watch") {
+    const input = await this.#open(`GET ${path}?${query}`, undefined, headers);
     assert.equal(input.statusCode, 200);
     const lines = createInterface({ input })[Symbol.asyncIterator]();
     return async (name = "changes") => {

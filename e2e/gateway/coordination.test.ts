@@ -1,0 +1,160 @@
+/** The programs of `examples/coordination` on a real cluster, and `rheactl` beside them. */
+import assert from "node:assert/strict";
+import { spawn, type ChildProcess } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import type { RheaClient, WatchEvent } from "@rhea/client";
+import { setBoundary } from "../harness/boundaries.js";
+import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
+import { PROGRAMS, killAll, launch, until } from "../harness/process.js";
+
+const NAMES = ["a", "b", "c"];
+const WAIT_MS = 90_000;
+
+/** Runs once the faults are over. */
+type Check = () => Promise<void>;
+
+describe("coordination on a cluster", function () {
+  this.timeout(300_000);
+  const children: ChildProcess[] = [];
+  const events: WatchEvent[] = [];
+  let folder: string;
+  let cluster: HandCluster;
+  let kv: RheaClient;
+  let address: string;
+  let errors = "";
+
+  before(async () => {
+    folder = mkdtempSync(join(tmpdir(), "rhea-coordination-"));
+    cluster = new HandCluster(folder, "coordination", 1);
+    const free = await freeAddresses(cluster.members.length + 1);
+    address = free.pop()!;
+    await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((member, i) => [member, free[i]!])));
+    await cluster.checkWhole();
+    kv = await cluster.client();
+  });
+  after(async () => {
+    for (const child of children) child.kill("SIGKILL");
+    await cluster.close();
+    await killAll();
+    rmSync(folder, { recursive: true });
+  });
+
+  const start = (program: string, line: string) =>
+    launch(program, ["--pd", ...cluster.pdAddresses, ...line.split(" ")]);
+  const eventsOf = (prefix: string) => events.filter(({ key }) => String(key).startsWith(prefix));
+  const eventually = <T>(what: string, ask: () => T | false | undefined): Promise<T> =>
+    until(what, async () => ask(), WAIT_MS).catch((error: unknown) => assert.fail(`${String(error)}\n${errors}`));
+
+  function python(file: string, ...args: string[]) {
+    const path = fileURLToPath(new URL(`../../examples/coordination/${file}`, import.meta.url));
+    assert.ok(readFileSync(path, "utf8").trimEnd().split("\n").length < 60, `${file} is too long`);
+    const child = spawn("python3", [path, `http://${address}`, ...args]);
+    const lines: string[] = [];
+    children.push(child);
+    createInterface(child.stdout).on("line", (line) => lines.push(line));
+    createInterface(child.stderr).on("line", (line) => (errors += `${file}: ${line}\n`));
+    return { lines, child };
+  }
+
+  async function registry(): Promise<Check> {
+    const [first] = NAMES.map((name) => python("registry.py", "register", name, `${name}:80`));
+    const { lines } = python("registry.py", "follow");
+    const shows = (names: string[]) => () =>
+      lines.at(-1) === `{${names.map((name) => `"services/${name}": "${name}:80"`).join(", ")}}`;
+    await eventually("all are registered", shows(NAMES));
+    return async () => {
+      first!.child.kill("SIGKILL");
+      await eventually("only the dead instance is gone", shows(NAMES.slice(1)));
+      // On a slow machine an instance may expire and register again, but no heartbeat is an event.
+      for (const name of NAMES)
+        assert.doesNotMatch(
+          eventsOf(`services/${name}`)
+            .map(({ kind }) => kind)
+            .join(),
+          /put,put/,
+        );
+    };
+  }
+
+  async function queue(): Promise<Check> {
+    // The first job outlasts the TTL of its claim.
+    const seconds = [6, 1, 1, 1, 1, 1, 1, 1, 0, 0];
+    await kv.putAll(seconds.map((value, i) => ({ key: `queue/jobs/${i}`, value: String(value) })));
+    const workers = NAMES.map((name) => python("work_queue.py", name));
+    const claim = await eventually("the first job is claimed", () => eventsOf("queue/claims/0")[0]);
+    workers[NAMES.indexOf(String(claim.value))]!.child.kill("SIGKILL");
+    return async () => {
+      await eventually("all jobs are done", () => eventsOf("queue/results/").length >= seconds.length);
+      const recorded = eventsOf("queue/results/").map(({ key }) => String(key));
+      assert.deepEqual(
+        recorded.sort(),
+        seconds.map((_, i) => `queue/results/${i}`),
+      );
+      assert.deepEqual(await kv.scan({ prefix: "queue/jobs/" }), []);
+    };
+  }
+
+  async function election(): Promise<Check> {
+    const candidates = NAMES.map((name) => python("election.py", "campaign", name));
+    const { lines } = python("election.py", "follow");
+    const writes = () => eventsOf("scheduler/state").map(({ value }) => String(value));
+    const leader = () => (lines.at(-1) === writes().at(-1) ? lines.at(-1)?.split(" ")[1] : undefined);
+    await eventually("the follower knows who writes", leader);
+    return async () => {
+      const dead = await eventually("there is a leader", leader);
+      candidates[NAMES.indexOf(dead)]!.child.kill("SIGKILL");
+      await eventually("another leads", () => (leader() ?? dead) !== dead);
+      for (const terms of [writes(), lines.filter((line) => line !== "nobody")])
+        assert.deepEqual(
+          terms,
+          terms.toSorted((a, b) => parseInt(a) - parseInt(b)),
+        );
+    };
+  }
+
+  it("keeps the examples correct through splits, and kills of stores, the gateway and themselves", async () => {
+    const gateway = start(PROGRAMS.gateway, `--address ${address}`);
+    await gateway.says(/ready: /, WAIT_MS);
+    const watch = await kv.watch({ prefix: "" });
+    const recording = (async () => {
+      for await (const event of watch) events.push(event);
+    })();
+    try {
+      const checks = await Promise.all([registry(), queue(), election()]);
+      for (const key of ["queue/jobs/5", "scheduler/", "services/b"]) await setBoundary(kv.admin, key, true);
+      await cluster.stop(["store-0"], "SIGKILL");
+      await gateway.stop("SIGKILL");
+      await Promise.all([
+        cluster.start(["store-0"]),
+        start(PROGRAMS.gateway, `--address ${address}`).says(/ready: /, WAIT_MS),
+      ]);
+      await cluster.stop(["store-1"], "SIGKILL");
+      await Promise.all(checks.map((check) => check()));
+      assert.doesNotMatch(errors, /Traceback/);
+    } finally {
+      watch.close();
+      await recording;
+    }
+  });
+
+  it("lets rheactl list, follow and break a lock, and keep a key alive", async () => {
+    const rheactl = (line: string) => start(PROGRAMS.rheactl, line);
+    const lock = kv.lock("jobs/nightly", { leaseMs: 86_400_000 });
+    await lock.lock({ context: "dead" });
+    await kv.put("alive", "v", { ttlMs: 600_000 });
+    const [follower, keeper] = [
+      rheactl("watch-lock jobs/nightly --limit 2"),
+      rheactl("renew alive --ttl 3s --keep-alive -o json"),
+    ];
+    assert.match((await rheactl("locks --prefix jobs/").ended).out, /^NAME.*\njobs\/nightly +\d+ +24 h +dead\n$/);
+    await Promise.all([follower.says(/held/, WAIT_MS), keeper.says(/ttlMs/, WAIT_MS)]);
+    await kv.delete("alive");
+    assert.equal((await rheactl(`break-lock jobs/nightly --if-token ${lock.fencingToken}`).ended).code, 0);
+    assert.equal((await follower.ended).out, `held\t${lock.fencingToken}\tdead\nfree\n`);
+    assert.deepEqual([(await keeper.ended).code, (await rheactl("renew alive --ttl 3s").ended).code], [9, 1]);
+  });
+});

@@ -116,6 +116,17 @@ describe("coordination on a cluster", function () {
     };
   }
 
+  /** Fourteen applicants for ten places. */
+  function quota(): Check {
+    const applicants = Array.from({ length: 14 }, (_, i) => ({ key: `quota/${i}`, ...python("quota.py", String(i)) }));
+    return async () => {
+      await eventually("all applicants have an answer", () => applicants.every(({ lines }) => lines.length > 0));
+      const admitted = applicants.filter(({ lines }) => lines[0] === "admitted").map(({ key }) => key);
+      const stored = (await kv.scan({ prefix: "quota/" })).map(({ key }) => String(key));
+      assert.deepEqual([stored.length, stored], [10, admitted.sort()]);
+    };
+  }
+
   it("keeps the examples correct through splits, and kills of stores, the gateway and themselves", async () => {
     const gateway = start(PROGRAMS.gateway, `--address ${address}`);
     await gateway.says(/ready: /, WAIT_MS);
@@ -125,7 +136,9 @@ describe("coordination on a cluster", function () {
     })();
     try {
       const checks = await Promise.all([registry(), queue(), election()]);
-      for (const key of ["queue/jobs/5", "scheduler/", "services/b"]) await setBoundary(kv.admin, key, true);
+      for (const key of ["queue/jobs/5", "quota/5", "scheduler/", "services/b"]) await setBoundary(kv.admin, key, true);
+      checks.push(quota());
+      await eventually("the first applicant is admitted", () => eventsOf("quota/")[0]);
       await cluster.stop(["store-0"], "SIGKILL");
       await gateway.stop("SIGKILL");
       await Promise.all([

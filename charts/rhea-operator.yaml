@@ -298,10 +298,14 @@ spec:
                   a rolling restart.
                 properties:
                   enabled:
-                    description: Write a JSON line for each write, administrative
+                    description: Write a JSON line for each write, bulk read, administrative
                       call and refusal. Pods write to standard output, and local processes
                       to logs/NAME.audit.jsonl in the data directory. Defaults to
                       false.
+                    type: boolean
+                  reads:
+                    description: While the audit log is enabled, also write a line
+                      for every other read of keys, and for watches. Defaults to false.
                     type: boolean
                 type: object
               backup:
@@ -2651,6 +2655,14 @@ spec:
                     maximum: 825
                     minimum: 1
                     type: integer
+                  revokeAdminCertificatesBefore:
+                    description: Revokes the administrator's certificates that were
+                      issued before this time (RFC 3339), closes their connections,
+                      and puts a new one in the Secret NAME-client. Set it to the
+                      current time. Removing it does not undo the revocation.
+                    format: date-time
+                    maxLength: 40
+                    type: string
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .issuerSecret
@@ -2701,6 +2713,14 @@ spec:
                       maxLength: 40
                       minLength: 1
                       pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    revokeCertificatesBefore:
+                      description: Revokes the user's certificates that were issued
+                        before this time (RFC 3339), closes their connections, and
+                        puts a new one in its Secret. Set it to the current time.
+                        Removing it does not undo the revocation.
+                      format: date-time
+                      maxLength: 40
                       type: string
                     secretNamespaces:
                       description: Other namespaces in which the operator keeps a
@@ -3787,11 +3807,26 @@ spec:
                 x-kubernetes-validations:
                 - message: restoreFrom.time and restoreFrom.id are mutually exclusive
                   rule: '!(has(self.time) && has(self.id))'
+              revokeCertificatesBefore:
+                description: Replaces the operator's CA for this keyspace if it was
+                  created before this time (RFC 3339). That revokes all its certificates,
+                  closes their connections, and puts a new one in the Secret. Set
+                  it to the current time. Removing it does not undo the revocation.
+                format: date-time
+                maxLength: 40
+                type: string
               secretName:
                 description: Name of the Secret that the operator creates for clients.
                   Immutable. Defaults to NAME-etcd.
                 maxLength: 253
                 pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                type: string
+              tokenTTL:
+                description: How long the token of a password login is valid, such
+                  as 5m or 1h. With 0s, tokens do not expire. A change invalidates
+                  all tokens. If unset, the keyspace keeps the setting it has; a new
+                  one gets 0s.
+                pattern: ^([0-9]{1,6}[sm]|[0-9]{1,4}h|[0-9]{1,3}d){1,3}$
                 type: string
               weight:
                 description: Share of a busy store's time, relative to other keyspaces
@@ -4481,4 +4516,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: b9b3d1f00f6628e8eeee7f29ba8420a14214ce97cd2a6a514e962d8937128ccc
+# checksum: 90ad46f252c426220926f17431e1241bf08876b3881f30859a43949f926e18dc

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
-import { until } from "./harness/process.js";
+import { PROGRAMS, launch, until } from "./harness/process.js";
 import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const SECRET = "s3cr3t";
@@ -121,6 +121,21 @@ describe("the audit log of a cluster", function () {
         "delete_range ada/a..ada/c ok",
       ],
     );
+  });
+
+  it("has exports and backups", async () => {
+    await root.put("bulk/1", SECRET);
+    const runAs = async (user: string, line: string) => {
+      const { caFile, certFile, keyFile } = await cluster.certificate("admin", user);
+      const flags = `--pd ${cluster.address(PD)} --ca-file ${caFile} --cert-file ${certFile} --key-file ${keyFile}`;
+      const { code, err } = await launch(PROGRAMS.rheactl, `${flags} --timeout 60s ${line}`.split(" ")).ended;
+      assert.equal(code, 0, err);
+    };
+    await runAs("exporter", "export --prefix bulk/");
+    await expectLines(({ user }) => user === "exporter", ["scan bulk/..bulk0 ok"]);
+    await runAs("agent", `backup run --once --to ${cluster.dataDir("backup")}`);
+    const line = await until("the backup has a line", async () => lines().find(({ user }) => user === "agent"));
+    assert.equal(briefly(line), "Backup/Read ok");
   });
 
   it("has refused reads, writes and administrative calls, and nothing internal", async () => {

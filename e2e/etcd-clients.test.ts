@@ -1,13 +1,15 @@
-/** Unmodified programs that use etcd's JSON gateway, on a keyspace. Runs the built programs. */
+/** Unmodified programs that were written for etcd, on a keyspace. Runs the built programs. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { base64, call } from "./etcd-clients/json.js";
+import { base64, call, post } from "./etcd-clients/json.js";
 import { PatroniCluster, hasPostgres } from "./etcd-clients/patroni.js";
 import { PACKAGES, PYTHON, hasPackages } from "./etcd-clients/python.js";
 import { KeyspaceCluster } from "./harness/keyspace-cluster.js";
 import { until } from "./harness/process.js";
+import { itWithEtcd } from "./harness/real-etcd.js";
 
 const WAIT_MS = 90_000;
 
@@ -36,8 +38,8 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
     await cluster.close();
   });
 
-  /** Adds a user for Patroni's keys alone, and returns root's credentials. */
-  async function enableAuth(): Promise<RequestInit> {
+  /** Adds a user for Patroni's keys alone. */
+  async function enableAuth(): Promise<void> {
     for (const name of ["root", "patroni"]) {
       await call(endpoint, "auth/user/add", { name, password: "secret" });
       await call(endpoint, "auth/role/add", { name });
@@ -46,9 +48,65 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
     const perm = { permType: "READWRITE", key: base64("/service/"), range_end: base64("/service0") };
     await call(endpoint, "auth/role/grant", { name: "patroni", perm });
     await call(endpoint, "auth/enable", {});
+  }
+
+  async function logIn(): Promise<RequestInit> {
     const { token } = await call(endpoint, "auth/authenticate", { name: "root", password: "secret" });
     return { headers: { authorization: String(token) } };
   }
+
+  async function setTokenTtl(tokenTtlMs: number): Promise<void> {
+    const { keyspaces } = await cluster.admin();
+    await keyspaces.configure((await keyspaces.describe("default"))!, { tokenTtlMs });
+  }
+
+  /** Resolves when all tokens that were issued so far have expired. */
+  async function untilTokensExpire(): Promise<void> {
+    const login = await logIn();
+    const read = async () => (await post(endpoint, "kv/range", { key: base64("k") }, login)).text();
+    await until("a token expires", async () => (await read()).includes("invalid auth token"), WAIT_MS);
+  }
+
+  itWithEtcd("etcd's Go client keeps its watches and its lock across a token's expiry", async () => {
+    await enableAuth();
+    await setTokenTtl(3_000);
+    const start = (line: string) => {
+      const child = spawn(
+        "etcdctl",
+        `--endpoints ${endpoint} --user patroni:secret --dial-timeout 30s ${line}`.split(" "),
+      );
+      const said = { out: "", err: "" };
+      child.stdout.on("data", (text) => (said.out += String(text)));
+      child.stderr.on("data", (text) => (said.err += String(text)));
+      return { child, said, prints: (text: string) => until(text, async () => said.out.includes(text), WAIT_MS) };
+    };
+    const [watch, lock] = [start("watch --interactive"), start("lock --ttl 4 /service/lock")];
+    const putAndSee = async (key: string, value: string) => {
+      await call(endpoint, "kv/put", { key: base64(`/service/${key}`), value: base64(value) }, await logIn());
+      await watch.prints(value);
+    };
+    const locks = { key: base64("/service/lock/"), range_end: base64("/service/lock0") };
+    const holders = async () => (await call(endpoint, "kv/range", locks, await logIn()))["count"];
+    try {
+      watch.child.stdin.write("watch --rev 1 /service/a\n");
+      await putAndSee("a", "v1");
+      await lock.prints("/service/lock/");
+      await untilTokensExpire();
+      await putAndSee("a", "v2");
+      watch.child.stdin.write("watch --rev 1 /service/b\n"); // on the same stream
+      await putAndSee("b", "v3");
+      await untilTokensExpire();
+      await putAndSee("a", "v4");
+      assert.deepEqual(watch.said.out.match(/v\d/g), ["v1", "v2", "v3", "v4"]);
+      assert.equal(await holders(), "1");
+      lock.child.kill("SIGINT"); // it unlocks, at first with its expired token
+      assert.deepEqual(await once(lock.child, "close"), [0, null]);
+      assert.match(lock.said.err, /invalid auth token/);
+      assert.equal(await holders(), undefined);
+    } finally {
+      for (const { child } of [watch, lock]) child.kill("SIGKILL");
+    }
+  });
 
   it("etcd3gw and tooz read, watch, lock and track group members", async () => {
     const script = fileURLToPath(new URL("etcd-clients/openstack.py", import.meta.url));
@@ -58,16 +116,16 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
     }
   });
 
-  it("Patroni keeps its primary through a rolling restart and a revoked token, then fails over (needs PostgreSQL) @long", async function () {
+  it("Patroni keeps its primary through a rolling restart and revoked and expired tokens, then fails over (needs PostgreSQL) @long", async function () {
     if (!hasPostgres) this.skip();
-    const asRoot = await enableAuth();
+    await enableAuth();
     const pg = (patroni = new PatroniCluster({
       hosts: cluster.readyEndpoints,
       username: "patroni",
       password: "secret",
     }));
     const leaderKey = async () =>
-      (await call(endpoint, "kv/range", { key: base64("/service/pg/leader") }, asRoot))["kvs"];
+      (await call(endpoint, "kv/range", { key: base64("/service/pg/leader") }, await logIn()))["kvs"];
     const renewals = () => pg.log.split("I am (a), the leader with the lock").length;
     const awaitRenewals = (seen = renewals()) =>
       until("the primary renews its key", async () => renewals() > seen + 1, WAIT_MS);
@@ -85,9 +143,18 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
       await cluster.start([store]);
       await awaitRenewals();
     }
-    await call(endpoint, "auth/user/changepw", { name: "patroni", password: "secret" }, asRoot);
+    await call(endpoint, "auth/user/changepw", { name: "patroni", password: "secret" }, await logIn());
     await until("Patroni notices", async () => pg.log.includes("Invalid auth token"), WAIT_MS);
     await awaitRenewals();
+    await setTokenTtl(5_000);
+    await awaitRenewals();
+    const logins = () => pg.log.split("Trying to authenticate").length;
+    for (let round = 0; round < 3; round++) {
+      const seen = logins();
+      await untilTokensExpire();
+      await awaitRenewals();
+      assert.ok(logins() > seen);
+    }
     assert.deepEqual(await leaderKey(), before);
     assert.doesNotMatch(pg.log, /demot/i);
     assert.equal(await pg.sql("b", "select pg_is_in_recovery()"), "t");

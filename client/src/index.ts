@@ -129,6 +129,10 @@ export type {
   SurveyedGap,
   User,
   UserInit,
+  Revocation,
+  RevocationInit,
+  Revocations,
+  RevocationsInit,
   Users,
   UsersInit,
 } from "@rhea/proto";

@@ -5,7 +5,7 @@
 import type { ConfigOf } from "./config.js";
 import { RheaError } from "./errors.js";
 import type { Logger } from "./logger.js";
-import type { Net, RpcServer } from "./net.js";
+import type { Net, RpcServer, ServerRules } from "./net.js";
 
 /** The peer port's default offset from the client port. Not 1, because users put the next store there. */
 export const RAFT_PORT_OFFSET = 1_000;
@@ -81,7 +81,7 @@ export interface MemberPorts {
   close(graceMs: number): Promise<void>;
 }
 
-export interface MemberServices {
+export interface MemberServices extends Pick<ServerRules, "isRevoked"> {
   readonly net: Net;
   readonly logger: Logger;
   /** Whether the cluster has reached `ROLES_LEVEL`, from which all processes have a role and use the peer port. */
@@ -113,6 +113,7 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
   const rules = {
     requiresRoles: () => (startsWithRoles || requiresKey || hasRolesLevel()) && config["tls.allowWithoutRole"] !== true,
     isUpgraded: services.hadData && !requiresKey && !hasRolesLevel(),
+    isRevoked: services.isRevoked,
   };
   const clients = services.net.createServer(rules);
   if (services.guests !== undefined) clients.trustGuests?.(services.guests);

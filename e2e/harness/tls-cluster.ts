@@ -68,8 +68,8 @@ export class TlsCluster {
     return join(this.#folder, member);
   }
 
-  /** An empty role: a certificate from before roles. */
-  async certificate(role: string, name: string, clusterId = CLUSTER_ID): Promise<TlsFiles> {
+  /** An empty role: a certificate from before roles. A revocation up to `revokedBeforeMs` does not cover it. */
+  async certificate(role: string, name: string, clusterId = CLUSTER_ID, revokedBeforeMs = 0): Promise<TlsFiles> {
     const ca = await this.#ca;
     const names = {
       commonName: name,
@@ -77,7 +77,7 @@ export class TlsCluster {
       ipAddresses: [this.#host.replace(/^\[|\]$/g, "")],
       uri: role === "" ? "https://example.com/" : callerUri({ clusterId, role, name }),
     };
-    const { certPem, keyPem } = await issue({ ca, usages: "both", ...names, ...validity() });
+    const { certPem, keyPem } = await issue({ ca, usages: "both", revokedBeforeMs, ...names, ...validity() });
     const directory = mkdtempSync(join(this.#folder, "tls-"));
     const write = (file: string, text: string) => {
       writeFileSync(join(directory, file), text);

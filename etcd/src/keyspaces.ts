@@ -45,6 +45,7 @@ import { SERVICE_METHODS } from "./local-services/methods.js";
 import { ServiceCall, type ServiceMethod } from "./local-services/service-call.js";
 import type { Identity } from "./state/client-access.js";
 import { describe } from "./state/manage.js";
+import { hasExpired, unlessExpired } from "./state/tokens.js";
 import { ERRORS } from "./status.js";
 
 const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
@@ -289,8 +290,8 @@ export class Keyspaces implements Authenticator, RoutingContext {
     const tenant = this.#admission.tenant("keyspace", keyspace);
     const withoutToken = { keyspace, tenant, caller: { ...identity, token: "", route: null } };
     const onRefused = (path: string, { code }: Status): void => this.host.onCallEnded?.(path, code, 0);
-    const serve = (call: Call): CallListener => {
-      const { path, token } = call;
+    const serve = (call: Call, token = unlessExpired(call.token, this.host.clock)): CallListener => {
+      const { path } = call;
       const method = METHODS.get(path) ?? SERVICE_METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
       const refusal = this.#refusal(tenant, path);
@@ -300,7 +301,8 @@ export class Keyspaces implements Authenticator, RoutingContext {
         call.end(status);
         return NOOP_LISTENER;
       }
-      if ("handle" in method) return this.#openServiceCall(call, method, tenant, serve);
+      // A lock or a campaign may wait beyond the expiry of the token with which it began.
+      if ("handle" in method) return this.#openServiceCall(call, method, tenant, (inner) => serve(inner, token));
       const route = path === MEMBER_LIST_PATH ? this.#routeOf(call, keyspace, selectedBy) : null;
       const origin =
         token === "" && route === null ? withoutToken : { keyspace, tenant, caller: { ...identity, token, route } };
@@ -346,9 +348,18 @@ export class Keyspaces implements Authenticator, RoutingContext {
     const onFinished = (): void => void this.#streams.delete(stream);
     const acceptsWatches = () => this.#refusal(tenant, WATCH_PATH) === undefined;
     const hasLeader = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
+    const hasTokenExpired = () => hasExpired(origin.caller?.token ?? "", this.host.clock);
     const stream =
       call.path === WATCH_PATH
-        ? new WatchCall(call, { host: this.host, tenant, route, acceptsWatches, hasLeader, onFinished })
+        ? new WatchCall(call, {
+            host: this.host,
+            tenant,
+            route,
+            acceptsWatches,
+            hasLeader,
+            hasTokenExpired,
+            onFinished,
+          })
         : new KeepAliveStream(call, route, tenant, onFinished);
     this.#streams.set(stream, tenant);
     if (this.#drained !== undefined) this.#endSoon(stream);

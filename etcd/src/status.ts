@@ -68,6 +68,7 @@ export const ERRORS = {
   roleNotGranted: etcd(CODE.failedPrecondition, "role is not granted to the user"),
   permissionNotGranted: etcd(CODE.failedPrecondition, "permission is not granted to the role"),
   authNotEnabled: etcd(CODE.failedPrecondition, "authentication is not enabled"),
+  streamTokenExpired: new EtcdError(CODE.unavailable, "rhea: this stream's auth token has expired: open a new stream"),
   invalidToken: etcd(CODE.unauthenticated, "invalid auth token"),
   invalidAuthChange: etcd(CODE.invalidArgument, "invalid auth management"),
 

@@ -111,6 +111,7 @@ spec:
     maxReplacements: 3
   audit:
     enabled: true
+    reads: false
   config:
     logLevel: info
     raft:
@@ -132,9 +133,11 @@ spec:
     enabled: true
     issuerSecret: rhea-issuer
     leafValidDays: 90
+    revokeAdminCertificatesBefore: "2026-01-01T00:00:00Z"
   users:
     - name: billing
       weight: 2 # defaults to 1
+      revokeCertificatesBefore: "2026-01-01T00:00:00Z"
       secretNamespaces: [billing]
       serviceAccounts: [{ namespace: billing, name: invoices }]
       grants:

@@ -258,6 +258,7 @@ export interface KeyspaceSettings {
   maxTxnOps: number | null;
   passwordLogin: boolean | null;
   clientNames: ClientNames | null;
+  tokenTtlMs: number | null;
 }
 export interface KeyspaceSettingsInit {
   readonly quotaBytes?: number | null | undefined;
@@ -269,6 +270,7 @@ export interface KeyspaceSettingsInit {
   readonly maxTxnOps?: number | null | undefined;
   readonly passwordLogin?: boolean | null | undefined;
   readonly clientNames?: ClientNamesInit | null | undefined;
+  readonly tokenTtlMs?: number | null | undefined;
 }
 export declare const KeyspaceSettings: MessageCodec<KeyspaceSettings, KeyspaceSettingsInit>;
 export interface ClientNames {
@@ -612,8 +614,6 @@ export declare const CommandKind: {
   readonly CMD_LOCK: 13;
   readonly CMD_KEEP_LEASE: 14;
   readonly CMD_UNLOCK: 15;
-  readonly CMD_BREAK_LOCK: 48;
-  readonly CMD_RENEW: 19;
   readonly CMD_EXECUTE: 16;
   readonly CMD_COMPARE_AND_WRITE_ALL: 17;
   readonly CMD_TRANSACTION: 18;
@@ -809,7 +809,6 @@ export interface Command {
   verify: VerifyCommand | null;
   quarantine: QuarantineCommand | null;
   lock: LockCommand | null;
-  ifRevision: number | null;
   procedure: ProcedureName | null;
   crossRegion: boolean;
   txn: TxnStep | null;
@@ -832,7 +831,6 @@ export interface CommandInit {
   readonly verify?: VerifyCommandInit | null | undefined;
   readonly quarantine?: QuarantineCommandInit | null | undefined;
   readonly lock?: LockCommandInit | null | undefined;
-  readonly ifRevision?: number | null | undefined;
   readonly procedure?: ProcedureNameInit | null | undefined;
   readonly crossRegion?: boolean | undefined;
   readonly txn?: TxnStepInit | null | undefined;
@@ -885,12 +883,10 @@ export declare const LockOwner: MessageCodec<LockOwner, LockOwnerInit>;
 export interface LockWait {
   waitMs: number;
   waitedMs: number;
-  fencingToken: number;
 }
 export interface LockWaitInit {
   readonly waitMs?: number | undefined;
   readonly waitedMs?: number | undefined;
-  readonly fencingToken?: number | undefined;
 }
 export declare const LockWait: MessageCodec<LockWait, LockWaitInit>;
 export interface SplitCommand {
@@ -1039,8 +1035,6 @@ export declare const ReadKind: {
   readonly READ_REVERSE_SCAN: 5;
   readonly READ_LATEST_SEQUENCE: 6;
   readonly READ_LOCK: 7;
-  readonly READ_WATCH_LOCK: 14;
-  readonly READ_SCAN_LOCKS: 15;
   readonly READ_RESERVE: 20;
   readonly READ_RESERVED_KEYS: 21;
   readonly READ_TTL: 8;
@@ -1229,7 +1223,6 @@ export interface KeyChange {
   previousOmitted: boolean;
   transactionId: string;
   expiryGroup: string;
-  keptRevision: number;
 }
 export interface KeyChangeInit {
   readonly step?: number | undefined;
@@ -1240,7 +1233,6 @@ export interface KeyChangeInit {
   readonly previousOmitted?: boolean | undefined;
   readonly transactionId?: string | undefined;
   readonly expiryGroup?: string | undefined;
-  readonly keptRevision?: number | undefined;
 }
 export declare const KeyChange: MessageCodec<KeyChange, KeyChangeInit>;
 export interface ChangesPage {
@@ -1707,6 +1699,7 @@ export interface ClusterConfig {
   regionBalanceLimit: number | null;
   logLevel: string | null;
   users: Users | null;
+  revocations: Revocations | null;
   learners: number | null;
   loadSplitKeysPerSecond: number | null;
   loadSplitAfterMs: number | null;
@@ -1736,6 +1729,7 @@ export interface ClusterConfigInit {
   readonly regionBalanceLimit?: number | null | undefined;
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
+  readonly revocations?: RevocationsInit | null | undefined;
   readonly learners?: number | null | undefined;
   readonly loadSplitKeysPerSecond?: number | null | undefined;
   readonly loadSplitAfterMs?: number | null | undefined;
@@ -1780,6 +1774,24 @@ export interface GrantInit {
   readonly access?: string | undefined;
 }
 export declare const Grant: MessageCodec<Grant, GrantInit>;
+export interface Revocations {
+  list: Revocation[];
+}
+export interface RevocationsInit {
+  readonly list?: readonly RevocationInit[] | undefined;
+}
+export declare const Revocations: MessageCodec<Revocations, RevocationsInit>;
+export interface Revocation {
+  role: string;
+  name: string;
+  beforeMs: number;
+}
+export interface RevocationInit {
+  readonly role?: string | undefined;
+  readonly name?: string | undefined;
+  readonly beforeMs?: number | undefined;
+}
+export declare const Revocation: MessageCodec<Revocation, RevocationInit>;
 export interface SetClusterConfigRequest {
   header: PdHeader | null;
   config: ClusterConfig | null;

@@ -483,6 +483,7 @@ function readKeyspaceSettings(r) {
   let $maxTxnOps = null;
   let $passwordLogin = null;
   let $clientNames = null;
+  let $tokenTtlMs = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -495,12 +496,13 @@ function readKeyspaceSettings(r) {
       case 56: $maxTxnOps = r.uint32(); break;
       case 64: $passwordLogin = r.bool(); break;
       case 74: { const end = r.enter(); $clientNames = readClientNames(r); r.leave(end); break; }
+      case 160: $tokenTtlMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames };
+  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames, tokenTtlMs: $tokenTtlMs };
 }
-function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames }, w = new Writer()) {
+function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames, tokenTtlMs: $tokenTtlMs }, w = new Writer()) {
   if ($quotaBytes != null) w.uint32(8).uint64($quotaBytes);
   if ($historyMs != null) w.uint32(16).uint64($historyMs);
   if ($progressMs != null) w.uint32(24).uint64($progressMs);
@@ -510,6 +512,7 @@ function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs,
   if ($maxTxnOps != null) w.uint32(56).uint32($maxTxnOps);
   if ($passwordLogin != null) w.uint32(64).bool($passwordLogin);
   if ($clientNames != null) writeClientNames($clientNames, w.uint32(74).fork()).ldelim();
+  if ($tokenTtlMs != null) w.uint32(160).uint64($tokenTtlMs);
   return w;
 }
 export const KeyspaceSettings = { encode: writeKeyspaceSettings, decode: (bytes) => readKeyspaceSettings(readerOf(bytes)) };
@@ -1107,7 +1110,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -1401,7 +1404,6 @@ function readCommand(r) {
   let $procedure = null;
   let $crossRegion = false;
   let $txn = null;
-  let $ifRevision = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1425,13 +1427,12 @@ function readCommand(r) {
       case 146: { const end = r.enter(); $procedure = readProcedureName(r); r.leave(end); break; }
       case 152: $crossRegion = r.bool(); break;
       case 162: { const end = r.enter(); $txn = readTxnStep(r); r.leave(end); break; }
-      case 200: $ifRevision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, txn: $txn };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, ifRevision: $ifRevision }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1452,7 +1453,6 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($procedure != null) writeProcedureName($procedure, w.uint32(146).fork()).ldelim();
   if ($crossRegion != null && $crossRegion !== false) w.uint32(152).bool($crossRegion);
   if ($txn != null) writeTxnStep($txn, w.uint32(162).fork()).ldelim();
-  if ($ifRevision != null) w.uint32(200).uint64($ifRevision);
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
@@ -1552,22 +1552,19 @@ export const LockOwner = { encode: writeLockOwner, decode: (bytes) => readLockOw
 function readLockWait(r) {
   let $waitMs = 0;
   let $waitedMs = 0;
-  let $fencingToken = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $waitMs = r.uint32(); break;
       case 16: $waitedMs = r.uint32(); break;
-      case 24: $fencingToken = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { waitMs: $waitMs, waitedMs: $waitedMs, fencingToken: $fencingToken };
+  return { waitMs: $waitMs, waitedMs: $waitedMs };
 }
-function writeLockWait({ waitMs: $waitMs, waitedMs: $waitedMs, fencingToken: $fencingToken }, w = new Writer()) {
+function writeLockWait({ waitMs: $waitMs, waitedMs: $waitedMs }, w = new Writer()) {
   if ($waitMs != null && $waitMs !== 0) w.uint32(8).uint32($waitMs);
   if ($waitedMs != null && $waitedMs !== 0) w.uint32(16).uint32($waitedMs);
-  if ($fencingToken != null && $fencingToken !== 0) w.uint32(24).uint64($fencingToken);
   return w;
 }
 export const LockWait = { encode: writeLockWait, decode: (bytes) => readLockWait(readerOf(bytes)) };
@@ -1852,7 +1849,7 @@ function writeKeyReservation({ transactionId: $transactionId, startedAt: $starte
 }
 export const KeyReservation = { encode: writeKeyReservation, decode: (bytes) => readKeyReservation(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_WATCH_LOCK":14,"READ_SCAN_LOCKS":15,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
 
 export const SnapshotStep = {"SNAPSHOT_READ":0,"SNAPSHOT_STAMP":1,"SNAPSHOT_PIN":2,"SNAPSHOT_VALIDATE":3,"SNAPSHOT_READ_PINNED":4,"SNAPSHOT_CUT":5,"SNAPSHOT_RENEW":6,"SNAPSHOT_RELEASE":7};
 
@@ -2156,7 +2153,6 @@ function readKeyChange(r) {
   let $previousOmitted = false;
   let $transactionId = "";
   let $expiryGroup = "";
-  let $keptRevision = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2168,13 +2164,12 @@ function readKeyChange(r) {
       case 48: $previousOmitted = r.bool(); break;
       case 58: $transactionId = r.stringVerify(); break;
       case 66: $expiryGroup = r.stringVerify(); break;
-      case 72: $keptRevision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup, keptRevision: $keptRevision };
+  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup };
 }
-function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup, keptRevision: $keptRevision }, w = new Writer()) {
+function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup }, w = new Writer()) {
   if ($step != null && $step !== 0) w.uint32(8).uint64($step);
   if ($kind != null && $kind !== 0) w.uint32(16).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(26).bytes($key);
@@ -2183,7 +2178,6 @@ function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, pr
   if ($previousOmitted != null && $previousOmitted !== false) w.uint32(48).bool($previousOmitted);
   if ($transactionId != null && $transactionId !== "") w.uint32(58).string($transactionId);
   if ($expiryGroup != null && $expiryGroup !== "") w.uint32(66).string($expiryGroup);
-  if ($keptRevision != null && $keptRevision !== 0) w.uint32(72).uint64($keptRevision);
   return w;
 }
 export const KeyChange = { encode: writeKeyChange, decode: (bytes) => readKeyChange(readerOf(bytes)) };
@@ -3111,6 +3105,7 @@ function readClusterConfig(r) {
   let $hotRegionLoad = null;
   let $scatterLimit = null;
   let $slowStoreEvictLimit = null;
+  let $revocations = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3141,12 +3136,13 @@ function readClusterConfig(r) {
       case 200: $hotRegionLoad = r.uint32(); break;
       case 208: $scatterLimit = r.uint32(); break;
       case 216: $slowStoreEvictLimit = r.uint32(); break;
+      case 322: { const end = r.enter(); $revocations = readRevocations(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, revocations: $revocations, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit, revocations: $revocations }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -3174,6 +3170,7 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($hotRegionLoad != null) w.uint32(200).uint32($hotRegionLoad);
   if ($scatterLimit != null) w.uint32(208).uint32($scatterLimit);
   if ($slowStoreEvictLimit != null) w.uint32(216).uint32($slowStoreEvictLimit);
+  if ($revocations != null) writeRevocations($revocations, w.uint32(322).fork()).ldelim();
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -3237,6 +3234,46 @@ function writeGrant({ prefix: $prefix, access: $access }, w = new Writer()) {
   return w;
 }
 export const Grant = { encode: writeGrant, decode: (bytes) => readGrant(readerOf(bytes)) };
+
+function readRevocations(r) {
+  let $list = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $list.push(readRevocation(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { list: $list };
+}
+function writeRevocations({ list: $list }, w = new Writer()) {
+  if ($list != null) for (let i = 0; i < $list.length; i++) writeRevocation($list[i], w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const Revocations = { encode: writeRevocations, decode: (bytes) => readRevocations(readerOf(bytes)) };
+
+function readRevocation(r) {
+  let $role = "";
+  let $name = "";
+  let $beforeMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $role = r.stringVerify(); break;
+      case 18: $name = r.stringVerify(); break;
+      case 24: $beforeMs = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { role: $role, name: $name, beforeMs: $beforeMs };
+}
+function writeRevocation({ role: $role, name: $name, beforeMs: $beforeMs }, w = new Writer()) {
+  if ($role != null && $role !== "") w.uint32(10).string($role);
+  if ($name != null && $name !== "") w.uint32(18).string($name);
+  if ($beforeMs != null && $beforeMs !== 0) w.uint32(24).uint64($beforeMs);
+  return w;
+}
+export const Revocation = { encode: writeRevocation, decode: (bytes) => readRevocation(readerOf(bytes)) };
 
 function readSetClusterConfigRequest(r) {
   let $header = null;

@@ -176,7 +176,7 @@ export const CLUSTER_SETTINGS = {
     default: "",
     doc: "one of the location labels: no two voters of a region are placed in one such domain; empty = best effort",
   },
-} as const satisfies Record<Exclude<keyof ClusterConfig, "logLevel" | "users">, object>;
+} as const satisfies Record<Exclude<keyof ClusterConfig, "logLevel" | "users" | "revocations">, object>;
 
 export type ClusterSettingName = keyof typeof CLUSTER_SETTINGS;
 

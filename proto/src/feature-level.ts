@@ -58,6 +58,8 @@ export const RAISE_LEVEL = 8;
 export const WEIGHTS_LEVEL = 8;
 /** From this level on keyspaces can have their own request limits, shared client CAs and password login. */
 export const KEYSPACE_CLIENTS_LEVEL = 8;
+/** From this level on certificates can be revoked, and a keyspace's tokens can expire. */
+export const CREDENTIALS_LEVEL = 10;
 /** From this level on a command can be atomic across regions. */
 export const TRANSACTIONS_LEVEL = 8;
 /** From this level on every store takes the steps of transactions in batches. */

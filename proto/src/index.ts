@@ -29,6 +29,7 @@ export {
   KEYSPACES_LEVEL,
   KEYSPACE_AUTH_LEVEL,
   KEYSPACE_CLIENTS_LEVEL,
+  CREDENTIALS_LEVEL,
   KEYSPACE_REPLACE_LEVEL,
   KEY_CHECK_LEVEL,
   LATENCY_PING_LEVEL,
@@ -68,6 +69,7 @@ export {
   keyspaceAt,
   keyspaceRange,
 } from "./keyspaces.js";
+export { MAX_REVOCATIONS, RevocationList } from "./revocations.js";
 export { clientSettingsOf, needsClientsLevel } from "./keyspace-clients.js";
 export {
   LIMITS,

@@ -17,6 +17,7 @@ export const KEYSPACE_SETTINGS = {
   progressMs: { min: 100, max: 3_600_000, default: 600_000 },
   maxRequestBytes: { min: 2 ** 10, max: 10 * 2 ** 20, default: 1.5 * 2 ** 20 },
   maxTxnOps: { min: 1, max: 4_096, default: 128 },
+  tokenTtlMs: { min: 0, max: 3_650 * 86_400_000, default: 0 },
 } as const;
 
 /** The most rows per load call, and the highest loadable revision, which leaves headroom below 2^53. */

@@ -144,7 +144,8 @@ function planLoad(context: PlanContext, candidate: Candidate, incarnations: Inca
   const keepsCas = wasInUse(live) || from !== name || (live?.settings?.clientCas?.certificates.length ?? 0) > 0;
   // These decide together who may connect, so they come from one source.
   const { clientCas, clientNames, passwordLogin } = (keepsCas ? live : last)?.settings ?? {};
-  const settings = { ...archived.settings, clientCas, clientNames, passwordLogin };
+  const tokenTtlMs = live?.settings?.tokenTtlMs ?? last.settings?.tokenTtlMs;
+  const settings = { ...archived.settings, clientCas, clientNames, passwordLogin, tokenTtlMs };
   const owner = scope.kind === "keyspace" ? (scope.owner ?? live?.owner ?? "") : archived.owner;
   const isAtomic = canReplace(context);
   if (scope.kind === "keyspace" && live !== undefined && !isAtomic)

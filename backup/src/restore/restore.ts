@@ -87,7 +87,13 @@ async function planFrom(
   const users =
     isSameCluster && target.conflict !== undefined ? undefined : (newest.metadata ?? point.metadata)?.config.users;
   const settings = planSettings((point.metadata ?? newest.metadata)?.config, users, target.info.config ?? {});
-  return { ...plan, config: settings.config, warnings: [...warnings, ...settings.warnings] };
+  // Certificates name their cluster's ID, so another cluster refuses the revoked ones anyway.
+  const revocations = isSameCluster ? (newest.metadata ?? point.metadata)?.config.revocations : undefined;
+  return {
+    ...plan,
+    config: { ...settings.config, ...(revocations && { revocations }) },
+    warnings: [...warnings, ...settings.warnings],
+  };
 }
 
 /** Says whether the prefix has keys. Throws if one of them is invalid under the new prefix. */
@@ -122,8 +128,11 @@ export async function applyRestore(
   const { id } = source.chosen.point;
   const warnings: string[] = [];
   if (kind === "cluster") {
+    const { revocations, ...config } = plan.config;
+    // First, so that a revoked administrator is refused before the cluster is closed.
+    if (revocations) await client.admin.setClusterConfig({ revocations });
     await client.admin.beginRestore(id, { force: (target.unfinished ?? id) !== id });
-    if (Object.keys(plan.config).length > 0) await client.admin.setClusterConfig(plan.config);
+    if (Object.keys(config).length > 0) await client.admin.setClusterConfig(config);
     if (target.conflict === undefined) warnings.push(...(await preSplit(dependencies, source.chosen.ranges)));
   }
   // Counters come first, because a prefix restore does not block clients, which see its keys immediately.

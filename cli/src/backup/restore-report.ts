@@ -58,7 +58,7 @@ function marginsLine({ request, margins, hasLiveCounters }: RestorePlan): string
 }
 
 function settingsOf({ config }: RestorePlan) {
-  const { users, ...settings } = config;
+  const { users, revocations: _revocations, ...settings } = config;
   return { settings, users: (users?.list ?? []).map(({ name }) => name ?? "") };
 }
 

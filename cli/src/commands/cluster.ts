@@ -59,6 +59,7 @@ export async function cluster(context: CommandContext, options: { readonly set?:
     (entry): entry is [string, string | number | boolean] => typeof entry[1] !== "object",
   );
   const users = info.config?.users?.list ?? [];
+  const revocations = info.config?.revocations?.list;
   const rows: [string, string][] = [
     ["cluster", String(info.clusterId)],
     ["bootstrapped", String(info.bootstrapped)],
@@ -75,8 +76,17 @@ export async function cluster(context: CommandContext, options: { readonly set?:
       "user",
       `${name}: ${grants.map(({ access, prefix }) => `${access} ${JSON.stringify(prefix)}`).join(", ")}${weight ? ` (weight ${weight})` : ""}`,
     ]),
+    ...(revocations ?? []).map(({ role, name, beforeMs }): [string, string] => [
+      "revoked",
+      `${role}/${name}: certificates from before ${new Date(beforeMs).toISOString()}`,
+    ]),
   ];
-  await print(context, { ...info, config: Object.fromEntries(config), users }, ["KEY", "VALUE"], rows);
+  await print(
+    context,
+    { ...info, config: Object.fromEntries(config), users, ...(revocations && { revocations }) },
+    ["KEY", "VALUE"],
+    rows,
+  );
 }
 
 function restoreText({ restore, restoredFrom }: ClusterInfoResponse): [string, string][] {

@@ -75,7 +75,7 @@ describe("rheactl keyspace", () => {
     writeFileSync(at("ca.crt"), CA);
     writeFileSync(at("ca.key"), `${CA}-----BEGIN PRIVATE KEY-----`);
     const { out } = await run(
-      `create a --quota 1.5Gi --weight 7 --history 0 --progress-interval 5s --max-request-bytes 10Mi --max-txn-ops 1024 --password-login on --client-names x,y --client-ca ${at("ca.crt")} -o json`,
+      `create a --quota 1.5Gi --weight 7 --history 0 --progress-interval 5s --max-request-bytes 10Mi --max-txn-ops 1024 --password-login on --token-ttl 5m --client-names x,y --client-ca ${at("ca.crt")} -o json`,
     );
     const { state, settings } = JSON.parse(out) as { state: string; settings: { clientCas: string[] } };
     const expected = {
@@ -87,6 +87,7 @@ describe("rheactl keyspace", () => {
       maxRequestBytes: 10 << 20,
       maxTxnOps: 1_024,
       passwordLogin: true,
+      tokenTtlMs: 300_000,
       clientNames: ["x", "y"],
     };
     assert.deepEqual([state, { ...settings, clientCas: settings.clientCas.length }], ["serving", expected]);

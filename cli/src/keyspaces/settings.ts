@@ -17,6 +17,7 @@ export interface SettingsOptions {
   readonly clientCa?: string;
   readonly clientNames?: string;
   readonly passwordLogin?: string;
+  readonly tokenTtl?: string;
   readonly maxRequestBytes?: string;
   readonly maxTxnOps?: string;
 }
@@ -44,6 +45,7 @@ export function settingsOf(cwd: string, name: string, options: SettingsOptions):
     clientNames:
       clientNames === undefined ? undefined : { names: clientNames === "" ? [] : clientNames.split(/\s*,\s*/) },
     passwordLogin: passwordLogin === undefined ? undefined : passwordLogin === "on",
+    tokenTtlMs: time(options.tokenTtl, "--token-ttl", KEYSPACE_SETTINGS.tokenTtlMs),
     maxRequestBytes:
       maxRequestBytes === undefined
         ? undefined

@@ -8,6 +8,8 @@ import {
   PdMethods,
   RaftMethods,
   SEVERAL_CHILDREN_LEVEL,
+  CREDENTIALS_LEVEL,
+  needsLevel,
   type AddOperationResponse,
   type ClusterConfig,
   type ClusterConfigInit,
@@ -110,7 +112,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** Manages keyspaces: the virtual etcd clusters that this cluster serves. */
   readonly keyspaces: KeyspaceAdmin;
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
-  /** Changes the fields given; returns all of the configuration. */
+  /** Changes the fields given; returns all of the configuration. `revocations` add to the earlier ones. */
   setClusterConfig(config: ClusterConfigInit, options?: CallOptions): Promise<ClusterConfig>;
   stores(options?: CallOptions & { readonly includeTombstones?: boolean }): Promise<StoreInfo[]>;
   /** Begins to move all regions off a store. */
@@ -285,6 +287,15 @@ export function createAdminCalls(
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
       const users = (config.users?.list ?? []).map((user) => [`user ${user.name ?? ""}`, user] as const);
       await checkWeights(pd, users, withTimeout(options));
+      if ((config.revocations?.list?.length ?? 0) > 0) {
+        // An older PD would ignore the field.
+        const { featureLevel } = await pd.call(PdMethods.ClusterInfo, { header }, withTimeout(options));
+        if (featureLevel < CREDENTIALS_LEVEL)
+          throw new RheaError(
+            "VERSION_UNSUPPORTED",
+            needsLevel("revoking certificates", CREDENTIALS_LEVEL, featureLevel),
+          );
+      }
       const response = await pd.call(PdMethods.SetClusterConfig, { header, config }, withTimeout(options));
       return present(response.config, PdMethods.SetClusterConfig.path);
     },

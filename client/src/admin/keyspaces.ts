@@ -15,6 +15,7 @@ import {
   KEYSPACE_CLIENTS_LEVEL,
   KEYSPACE_REPLACE_LEVEL,
   needsClientsLevel,
+  CREDENTIALS_LEVEL,
   needsLevel,
   type KeyspaceAuthInit,
   type KeyspaceInfo,
@@ -153,6 +154,7 @@ async function listNames(pd: PdClient, options: ReturnType<WithTimeout>): Promis
 }
 
 function levelNeededBy(request: ManageKeyspaceRequestInit): { level: number; what: string } | undefined {
+  if ((request.settings?.tokenTtlMs ?? 0) > 0) return { level: CREDENTIALS_LEVEL, what: "a token lifetime" };
   if (typeof (request.replacesId ?? request.originId) === "number")
     return { level: KEYSPACE_REPLACE_LEVEL, what: "replacesId or originId" };
   if ((request.endedLeases?.length ?? 0) > 0)

@@ -39,6 +39,7 @@ const CLUSTER_CONFIG = shape(
     ),
     replicas: [number, "maxReplicas replicationFactor"],
     logLevel: string,
+    revocations: shape({ list: arrayOf(shape({ role: string, name: string, beforeMs: unsigned })) }),
     users: shape({ list: arrayOf(shape({ name: string, grants: [arrayOf(GRANT), "grant"], weight: number })) }),
   },
   [
@@ -150,6 +151,7 @@ const SETTINGS = {
   maxRequestBytes: quantity,
   maxTxnOps: quantity,
   passwordLogin: flag,
+  tokenTtlMs: [quantity, "authTokenTtl"],
   clientNames: shape({ names: arrayOf(string) }),
   clientCas: [shape({ certificates: arrayOf(bytes) }), "clientCa"],
 } as const satisfies Record<keyof KeyspaceSettings, Field>;

@@ -5,8 +5,9 @@ export const AUDIT_CONFIG = {
   "audit.enabled": {
     type: "boolean",
     default: false,
-    doc: "write a JSON line for each write, administrative call and refusal",
+    doc: "write a JSON line for each write, bulk read, administrative call and refusal",
   },
+  "audit.reads": { type: "boolean", default: false, doc: "also audit every other read of keys, and watches" },
   "audit.file": {
     type: "string",
     isPath: true,

@@ -20,6 +20,8 @@ export interface AuditTarget {
   readonly keyspace?: string | undefined;
   readonly keys?: readonly Uint8Array[] | undefined;
   readonly ranges?: readonly AuditRange[] | undefined;
+  /** Set if the call was allowed, and only reads them. */
+  readonly read?: true | undefined;
   /** Further arguments, each picked by name. Bytes are written as keys are. */
   readonly details?: Readonly<Record<string, unknown>> | undefined;
 }
@@ -57,6 +59,8 @@ export interface AuditEvent extends AuditActor, AuditTarget, AuditResult {
 
 /** The sink for audit events. A process has one only while auditing is on. */
 export interface AuditLog {
+  /** Whether every read of keys gets a line. Default: only bulk reads and refusals do. */
+  readonly includesReads?: boolean;
   /** Never blocks or throws, and keeps no reference to the event. */
   record(event: AuditEvent): void;
 }

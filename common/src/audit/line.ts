@@ -90,6 +90,7 @@ export function auditLine(event: AuditEvent, server: string, timeMs: number): st
     keys: keys.length === 0 ? undefined : keys,
     ranges: ranges.length === 0 ? undefined : ranges,
     omitted: summaryOf(allKeys.slice(keys.length), allRanges.slice(ranges.length)),
+    read: event.read,
     details: detailsOf(event),
     outcome: event.outcome,
     code: event.code,

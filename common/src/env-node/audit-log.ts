@@ -31,11 +31,14 @@ export function openAuditLog(config: AuditConfig, { server, logger, reserve }: O
   if (file === undefined && maxBytes !== undefined)
     throw new RheaError("INVALID_CONFIG", "audit.maxBytes needs audit.file: standard output is not rotated");
   if (!isEnabled && file !== undefined) throw new RheaError("INVALID_CONFIG", "audit.file needs audit.enabled");
+  const includesReads = config["audit.reads"] === true;
+  if (!isEnabled && includesReads) throw new RheaError("INVALID_CONFIG", "audit.reads needs audit.enabled");
   if (!isEnabled) return undefined;
   const sink = file === undefined ? stdoutSink() : fileSink(file, maxBytes ?? DEFAULT_MAX_BYTES, reserve);
   const queue = new AuditQueue(sink, logger);
   return {
     counts: queue.counts,
+    includesReads,
     record: (event) => queue.push(`${auditLine(event, server, Date.now())}\n`),
     flush: () => queue.flush(FLUSH_MS),
   };

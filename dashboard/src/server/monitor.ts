@@ -112,7 +112,8 @@ export class Monitor {
       this.role = "admin";
       return operations;
     } catch (thrown) {
-      if (RheaError.from(thrown).code === "PERMISSION_DENIED") this.role = "user";
+      // An administrator is denied only while its certificate is revoked, and its files may get a new one.
+      if (RheaError.from(thrown).code === "PERMISSION_DENIED" && this.role !== "admin") this.role = "user";
       throw thrown;
     }
   }

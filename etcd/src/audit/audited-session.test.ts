@@ -45,6 +45,22 @@ describe("the audit log of etcd calls", () => {
         client = new Caller(auditedSession(rig.store(storeId).enter("a"), log, { user: "", address: "c:1" }), rig.time);
       });
 
+      it("records a snapshot, and other reads if the log includes them", async () => {
+        await client.must("Snapshot", {});
+        assert.deepEqual(await lines(), ["Maintenance/Snapshot ok"]);
+        const log = { includesReads: true, record: (event: AuditEvent) => void events.push(event) };
+        client = new Caller(auditedSession(rig.store(storeId).enter("a"), log, { user: "", address: "c:1" }), rig.time);
+        await client.must("Txn", { success: [put("w"), { requestRange: { key: "r" } }] });
+        await client.must("Range", { key: "a", rangeEnd: "z" });
+        await client.must("Status", {});
+        (await client.watch({ key: "k" })).cancel();
+        assert.deepEqual(
+          events.map(({ read }) => read),
+          [undefined, true, true, true],
+        );
+        assert.deepEqual(await lines(), ["KV/Txn w ok", "KV/Txn r ok", "KV/Range a..z ok", "Watch/Watch k ok"]);
+      });
+
       it("records each write once, and no read", async () => {
         const { header } = await client.must("Put", { key: "k", value: SECRET.repeat(10_000) });
         await client.must("Range", { key: "k" });

@@ -1,8 +1,8 @@
 /** Records the calls of one connection. */
-import type { AuditActor, AuditLog } from "@rhea/common";
+import type { AuditActor, AuditLog, AuditResult } from "@rhea/common";
 import { KEEP_ALIVE_PATH, WATCH_PATH, type Call, type CallListener, type Session, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
-import { nameInToken } from "../state/authorizer.js";
+import { nameInToken } from "../state/tokens.js";
 import { CODE, ERRORS } from "../status.js";
 import { observeUnary, observeWatch, type Observer, type Report } from "./observers.js";
 import { resultOf } from "./results.js";
@@ -24,16 +24,11 @@ export function auditedSession(session: Session, log: AuditLog, peer: AuditActor
 }
 
 function reporterOf({ path, token }: Call, rule: Rule, session: Session, log: AuditLog, peer: AuditActor): Report {
+  const describeReads = log.includesReads === true ? rule.describeReads : undefined;
   // While auth is off, any token passes. This is asked first, because the call itself may switch auth on or off.
-  const checksToken = token !== "" && rule.when === "always" ? session.isAuthEnabled?.() : undefined;
-  return (status, request, response) => {
-    const result = resultOf(path, status);
-    const [isOk, isDenied] = [result?.outcome === "ok", result?.outcome === "denied"];
-    if (result === undefined || (!isDenied && (rule.when === "if denied" || request === undefined))) return;
-    const description =
-      request === undefined ? {} : describe(path, rule, { request, response: isOk ? response : undefined, isDenied });
-    if (description === undefined) return;
-    const { login, ...target } = description;
+  const checksToken = token !== "" && (rule.when === "always" || describeReads) ? session.isAuthEnabled?.() : undefined;
+  const write = (status: Status, result: AuditResult, { login, ...target }: Description): void => {
+    const isOk = result.outcome === "ok";
     const record = (isProved: boolean): void => {
       const actor = actorOf(peer, login ?? nameInToken(token), isProved);
       const operation = path.slice(path.lastIndexOf(".") + 1);
@@ -44,6 +39,21 @@ function reporterOf({ path, token }: Call, rule: Rule, session: Session, log: Au
     // Permissions are checked after the token. Any other error may have come before it.
     else record(status.message === ERRORS.permissionDenied.message);
   };
+  return (status, request, response) => {
+    const result = resultOf(path, status);
+    if (result === undefined) return;
+    const [isOk, isDenied] = [result.outcome === "ok", result.outcome === "denied"];
+    const exchange = request && { request, response: isOk ? response : undefined, isDenied };
+    if (isDenied || (rule.when === "always" && exchange !== undefined)) {
+      const description = describe(path, rule.describe, exchange);
+      if (description !== undefined) write(status, result, description);
+    }
+    // An interrupted read may have delivered a part of its response.
+    if (describeReads !== undefined && (isOk || (result.outcome === "unknown" && exchange !== undefined))) {
+      const description = describe(path, describeReads, exchange);
+      if (description !== undefined) write(status, result, { ...description, read: true });
+    }
+  };
 }
 
 function actorOf(peer: AuditActor, name: string | undefined, isProved: boolean): AuditActor {
@@ -52,11 +62,12 @@ function actorOf(peer: AuditActor, name: string | undefined, isProved: boolean):
   return { ...peer, user: name, certificate: peer.user === "" ? undefined : peer.user };
 }
 
-/** A malformed request is recorded without arguments. */
-function describe(path: string, rule: Rule, exchange: Exchange): Description | undefined {
+/** A missing or malformed request is recorded without arguments. */
+function describe(path: string, pick: Rule["describe"], exchange: Exchange | undefined): Description | undefined {
+  if (exchange === undefined) return {};
   try {
     checkFieldCount(path, exchange.request);
-    return rule.describe(exchange);
+    return pick(exchange);
   } catch {
     return {};
   }

@@ -4,6 +4,7 @@ import { WATCH_PATH, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
 import { refusalOfWatcher } from "./results.js";
 import { ShortFields } from "./short-fields.js";
+import { SUCCESS } from "../replica-call.js";
 
 export interface Observer {
   onRequest(request: Uint8Array): void;
@@ -13,7 +14,7 @@ export interface Observer {
 
 export type Report = (status: Status, request?: Uint8Array, response?: Uint8Array) => void;
 
-/** A stream keeps this much of its unanswered requests. Beyond that, a refusal is reported without its keys. */
+/** A stream keeps this much of its unanswered requests. Beyond that, a watcher is reported without its keys. */
 const PENDING_BYTES = 16 << 10;
 const BYTES_PER_REQUEST = 128;
 
@@ -37,13 +38,14 @@ export function observeWatch(report: Report): Observer {
   let [requested, answered, pendingBytes] = [0, 0, 0];
   const responses = new ShortFields((message) => {
     if (answered === requested) return;
-    const { created, cancelReason } = WatchResponse.decode(message);
+    const { created, canceled, cancelReason } = WatchResponse.decode(message);
     if (!created) return;
     const request = pending.get(++answered);
     pending.delete(answered);
     if (request !== undefined) pendingBytes -= BYTES_PER_REQUEST + request.length;
     const refusal = refusalOfWatcher(cancelReason);
     if (refusal !== undefined) report(refusal, request);
+    else if (!canceled) report(SUCCESS, request);
   });
   return {
     onRequest: (request) => {

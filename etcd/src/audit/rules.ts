@@ -24,6 +24,8 @@ export interface Rule {
   readonly when: "always" | "if denied";
   /** Undefined if the call turned out to be a read. Throws for a malformed request. */
   readonly describe: (exchange: Exchange) => Description | undefined;
+  /** What the call reads, for a log that includes reads. Undefined if nothing. */
+  readonly describeReads?: Rule["describe"];
 }
 
 const rule =
@@ -34,6 +36,7 @@ const rule =
   ): Rule => ({ when, describe: (exchange) => describe(codec.decode(exchange.request), exchange) });
 const always = rule("always");
 const ifDenied = rule("if denied");
+const readsKeys = (row: Rule): Rule => ({ ...row, describeReads: row.describe });
 const ALWAYS: Rule = { when: "always", describe: () => ({}) };
 const IF_DENIED: Rule = { when: "if denied", describe: () => ({}) };
 
@@ -91,8 +94,20 @@ function describeTxn(exchange: Exchange): Description | undefined {
   };
 }
 
+function readSpansOf(operation: Operation): Span[] {
+  if (operation.kind !== "txn") return operation.kind === "range" ? [operation.span] : [];
+  const { compares, success, failure } = operation;
+  return [...compares.map(({ span }) => span), ...[...success, ...failure].flatMap(readSpansOf)];
+}
+
+/** Lists the comparisons, and the reads of both branches. */
+function describeTxnReads({ request }: Exchange): Description | undefined {
+  const spans = readSpansOf(readTransaction(request));
+  return spans.length === 0 ? undefined : targetOf(spans);
+}
+
 const ETCD_RULES: Readonly<Record<MethodName, Rule>> = {
-  "KV/Range": ifDenied(pb.RangeRequest, ofRange),
+  "KV/Range": readsKeys(ifDenied(pb.RangeRequest, ofRange)),
   "KV/Put": always(pb.PutRequest, ({ key, lease }, exchange) => ({
     keys: [key],
     ...(lease === 0n ? {} : ofLease({ id: lease })),
@@ -102,9 +117,9 @@ const ETCD_RULES: Readonly<Record<MethodName, Rule>> = {
     ...ofRange(request),
     revision: revisionOf(exchange),
   })),
-  "KV/Txn": { when: "always", describe: describeTxn },
+  "KV/Txn": { when: "always", describe: describeTxn, describeReads: describeTxnReads },
   "KV/Compact": always(pb.CompactionRequest, ({ revision }) => ({ details: { revision } })),
-  "Watch/Watch": ifDenied(pb.WatchRequest, ({ createRequest }) => ofRange(createRequest)),
+  "Watch/Watch": readsKeys(ifDenied(pb.WatchRequest, ({ createRequest }) => ofRange(createRequest))),
   "Lease/LeaseGrant": always(pb.LeaseGrantRequest, (request, { response }) => ({
     details: {
       ...ofLease(response === undefined ? request : pb.LeaseResponse.decode(response)).details,
@@ -116,7 +131,7 @@ const ETCD_RULES: Readonly<Record<MethodName, Rule>> = {
     revision: revisionOf(exchange),
   })),
   "Lease/LeaseKeepAlive": IF_DENIED,
-  "Lease/LeaseTimeToLive": ifDenied(pb.LeaseRequest, ofLease),
+  "Lease/LeaseTimeToLive": readsKeys(ifDenied(pb.LeaseRequest, ofLease)),
   "Lease/LeaseLeases": IF_DENIED,
   "Cluster/MemberList": IF_DENIED,
   "Maintenance/Status": IF_DENIED,
@@ -128,7 +143,7 @@ const ETCD_RULES: Readonly<Record<MethodName, Rule>> = {
   "Maintenance/Defragment": ALWAYS,
   "Maintenance/Hash": IF_DENIED,
   "Maintenance/HashKV": IF_DENIED,
-  "Maintenance/Snapshot": ALWAYS,
+  "Maintenance/Snapshot": { when: "always", describe: ({ isDenied }) => (isDenied ? {} : { read: true }) },
   "Maintenance/MoveLeader": always(pb.MoveLeaderRequest, ({ targetId }) => ({ details: { targetId } })),
   "Auth/AuthEnable": ALWAYS,
   "Auth/AuthDisable": ALWAYS,
@@ -168,8 +183,8 @@ export const RULES: ReadonlyMap<string, Rule> = new Map([
   ["/v3electionpb.Election/Campaign", always(pb.CampaignRequest, ofWaiter)],
   ["/v3electionpb.Election/Proclaim", always(pb.ProclaimRequest, ofLeader)],
   ["/v3electionpb.Election/Resign", always(pb.ResignRequest, ofLeader)],
-  ["/v3electionpb.Election/Leader", ifDenied(pb.LeaderRequest, ofName)],
-  ["/v3electionpb.Election/Observe", ifDenied(pb.LeaderRequest, ofName)],
+  ["/v3electionpb.Election/Leader", readsKeys(ifDenied(pb.LeaderRequest, ofName))],
+  ["/v3electionpb.Election/Observe", readsKeys(ifDenied(pb.LeaderRequest, ofName))],
   ["/grpc.health.v1.Health/Check", IF_DENIED],
   ["/grpc.health.v1.Health/Watch", IF_DENIED],
 ]);

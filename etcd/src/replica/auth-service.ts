@@ -23,7 +23,8 @@ import { roleNamed, userNamed } from "../state/auth-commands.js";
 import { accessProblem } from "../state/client-access.js";
 import type { Action } from "../state/commands.js";
 import { HEAP_BYTES } from "../state/keyspace-state.js";
-import { requireAccess, tokenFor } from "../state/authorizer.js";
+import { requireAccess } from "../state/authorizer.js";
+import { tokenFor } from "../state/tokens.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
@@ -149,7 +150,7 @@ export function* authenticate(context: CallContext, request: Uint8Array): Work<R
   if (user === undefined || !isRight) throw ERRORS.authFailed;
   yield* addBcryptHash(context, name, user, password);
   // The token is bound to the password that was checked, so it is invalid if the password has changed meanwhile.
-  return context.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });
+  return context.reply(AuthenticateResponse, { token: tokenFor(state, name, user, replica.host.clock.wallMs()) });
 }
 
 /**

@@ -32,6 +32,8 @@ interface Dependencies {
   readonly acceptsWatches: () => boolean;
   /** Whether this store reaches a leader. Never rejects. */
   readonly hasLeader: () => Promise<boolean>;
+  /** Whether the call's token has expired since the call began. */
+  readonly hasTokenExpired: () => boolean;
   readonly onFinished: () => void;
 }
 
@@ -67,7 +69,10 @@ export class WatchCall implements CallListener {
     if (this.#state === "new") this.#state = "open";
     try {
       checkFieldCount(this.#call.path, request);
-      this.#registry.add(decode(WatchRequest, request));
+      const decoded = decode(WatchRequest, request);
+      // etcd cancels the new watcher, which Go's client never retries. After UNAVAILABLE it logs in and resumes all.
+      if (decoded.createRequest !== null && this.#deps.hasTokenExpired()) throw ERRORS.streamTokenExpired;
+      this.#registry.add(decoded);
     } catch (error) {
       this.#fail(error);
     }
@@ -95,7 +100,7 @@ export class WatchCall implements CallListener {
 
   end(status: Status): void {
     if (this.#state === "over") return;
-    if (REPLICA_ERRORS.has(status.message)) this.#sendFinalProgress();
+    if (REPLICA_ERRORS.has(status.message) || status === ERRORS.streamTokenExpired) this.#sendFinalProgress();
     this.onCancel();
     this.#call.end(resumable(this.#call.path, status));
   }

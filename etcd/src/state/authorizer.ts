@@ -2,7 +2,6 @@
  * Checks a caller's permissions in a keyspace. An Authorizer is created wherever a call takes effect, from the state at
  * that moment.
  */
-import { createHmac, timingSafeEqual } from "node:crypto";
 import { firstWhere } from "@rhea/common";
 import { KeyspaceState as Phase, type KeyspaceCaller, type KeyspaceUser } from "@rhea/proto";
 import { CODE, ERRORS, EtcdError } from "../status.js";
@@ -10,6 +9,7 @@ import { ROOT } from "./auth-store.js";
 import { NO_CERTIFICATE, accessProblem } from "./client-access.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import type { Span } from "./span.js";
+import { userOfToken } from "./tokens.js";
 
 /** Each `require` throws etcd's error. */
 export class Authorizer {
@@ -75,25 +75,4 @@ export function requireAccess(state: KeyspaceState, caller: KeyspaceCaller | nul
 function requireWithin(spans: readonly Span[], { start, end }: Span): void {
   const around = spans[firstWhere(spans, (span) => span.start > start) - 1];
   if (around === undefined || around.end < end || around.end <= start) throw ERRORS.permissionDenied;
-}
-
-/** The token is valid on every replica until the user's password changes or auth is disabled. */
-export function tokenFor(state: KeyspaceState, name: string, { password }: KeyspaceUser): string {
-  const named = Buffer.from(name).toString("base64url");
-  return `${named}.${createHmac("sha256", state.record.tokenSecret).update(`${named}.`).update(password).digest("base64url")}`;
-}
-
-/** The user that a token names, unverified. Undefined unless it has the form of {@link tokenFor}. */
-export function nameInToken(token: string): string | undefined {
-  const named = /^([\w-]*)\.[\w-]{43}$/.exec(token)?.[1];
-  return named === undefined ? undefined : Buffer.from(named, "base64url").toString();
-}
-
-function userOfToken(state: KeyspaceState, token: string): string {
-  const name = nameInToken(token) ?? "";
-  const user = state.authStore.users.get(name);
-  if (user === undefined || user.password.length === 0) throw ERRORS.invalidToken;
-  const [given, due] = [Buffer.from(token), Buffer.from(tokenFor(state, name, user))];
-  if (given.length !== due.length || !timingSafeEqual(given, due)) throw ERRORS.invalidToken;
-  return name;
 }

@@ -28,6 +28,7 @@ import type { KeyspaceState } from "./keyspace-state.js";
 import { LEASE_TTL, endLease, startLease } from "./lease-commands.js";
 import { loadAuth, setPassword } from "./manage-auth.js";
 import { ROW_OVERHEAD } from "./rows.js";
+import { checkTokenTtl, revokeTokens } from "./tokens.js";
 
 const LIMITS = {
   cas: 8,
@@ -37,7 +38,7 @@ const LIMITS = {
   ownerLength: 512,
   ...KEYSPACE_LOAD_LIMITS,
 } as const;
-const NUMBERS = ["quotaBytes", "historyMs", "progressMs", "maxRequestBytes", "maxTxnOps"] as const;
+const NUMBERS = ["quotaBytes", "historyMs", "progressMs", "maxRequestBytes", "maxTxnOps", "tokenTtlMs"] as const;
 const ACTIONS: readonly number[] = Object.values(KeyspaceAction);
 
 const invalid = ({ name }: ManageKeyspaceRequest, why: string) =>
@@ -67,6 +68,7 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
   const problem = weightProblem(settings, featureLevel);
   if (problem?.code === "INVALID_ARGUMENT") throw invalid(request, problem.message);
   if (problem !== undefined) throw new EtcdError(CODE.unimplemented, `keyspace ${name}: ${problem.message}`);
+  checkTokenTtl(request, featureLevel);
   checkClientSettings(request, featureLevel);
   checkReplacement(request, featureLevel);
 }
@@ -118,6 +120,7 @@ export function* manage({ state, request: bytes, timestamp, secret }: ApplyConte
   if (!exists) throw new EtcdError(CODE.notFound, `keyspace ${request.name} with id ${request.id} does not exist`);
   if (request.action === KeyspaceAction.KEYSPACE_CONFIGURE) {
     state.update({ settings: merged(record.settings, request.settings), owner: request.owner ?? record.owner });
+    if ((state.record.settings?.tokenTtlMs ?? 0) !== (record.settings?.tokenTtlMs ?? 0)) revokeTokens(state);
     if (record.isOutOfSpace && !state.keepsAlarm) state.update({ isOutOfSpace: false });
   } else if (record.replaced?.hasRows === true)
     throw refused(request, "the rows of the keyspace that it replaces are still being deleted: retry soon");
@@ -150,7 +153,7 @@ function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null
   const wanted = change?.weight ?? weightOf(before);
   // Defaults of the newer settings are omitted, so that older replicas write the same bytes.
   const weight = wanted === TENANT_WEIGHT.default ? null : wanted;
-  const limit = (key: "maxRequestBytes" | "maxTxnOps") => (of(key) === KEYSPACE_SETTINGS[key].default ? null : of(key));
+  const limit = (key: (typeof NUMBERS)[number]) => (of(key) === KEYSPACE_SETTINGS[key].default ? null : of(key));
   const names = (change?.clientNames ?? before?.clientNames)?.names ?? [];
   return {
     quotaBytes: of("quotaBytes"),
@@ -160,6 +163,7 @@ function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null
     weight,
     maxRequestBytes: limit("maxRequestBytes"),
     maxTxnOps: limit("maxTxnOps"),
+    tokenTtlMs: limit("tokenTtlMs"),
     passwordLogin: (change?.passwordLogin ?? before?.passwordLogin) === true ? true : null,
     clientNames: names.length === 0 ? null : { names },
   };

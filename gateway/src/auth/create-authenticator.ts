@@ -49,15 +49,15 @@ function tlsAuthenticator(listener: HttpsListener, users: Users, tokens: TokenVe
       const serviceAccount = await tokens.verify(bearerToken(authorization), request.socket.remoteAddress ?? "");
       return { ...(await users.login(users.ofServiceAccount(serviceAccount))), serviceAccount };
     }
-    const user = listener.userOf(request);
-    if (user === undefined) {
+    const peer = listener.peerOf(request);
+    if (peer === undefined) {
       const orToken = tokens
         ? `, or "Authorization: Bearer" with a ServiceAccount token for the audience ${tokens.audience}`
         : "";
       throw unauthenticated(`the request has no credentials: send a user's client certificate${orToken}`);
     }
     refuseForeignOrigin(request.headers, "https"); // a browser sends its certificate for any page
-    return users.login(user);
+    return users.loginByCertificate(peer.user, peer.notBeforeMs);
   };
   return {
     scheme: "https",

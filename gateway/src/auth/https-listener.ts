@@ -17,6 +17,7 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** A client certificate that was valid at the handshake. */
 interface Peer {
   readonly user: string;
+  readonly notBeforeMs: number;
   readonly expiresMs: number;
   /** The CAs on which that depends. */
   readonly issuers: readonly X509Certificate[];
@@ -84,16 +85,16 @@ export class HttpsListener {
   }
 
   /**
-   * The user of the connection's certificate; undefined without one. Throws a Problem if the certificate is refused.
+   * The connection's certificate; undefined without one. Throws a Problem if the certificate is refused.
    */
-  userOf(request: IncomingMessage): string | undefined {
+  peerOf(request: IncomingMessage): Peer | undefined {
     const peer = this.#peers.get(request.socket);
     if (peer instanceof Problem) throw peer;
-    if (peer === undefined || !this.#isOutdated(peer)) return peer?.user;
+    if (peer === undefined || !this.#isOutdated(peer)) return peer;
     if (this.#lastRequests.get(request.socket) !== request)
       throw new Problem("UNAVAILABLE", "this connection's certificate has expired, or its CA was retired: reconnect");
     this.#lastRequests.set(request.socket, null);
-    return peer.user;
+    return peer;
   }
 
   #identify(socket: TLSSocket, certificate: X509Certificate): Peer | Problem {
@@ -115,6 +116,7 @@ export class HttpsListener {
     const direct = trusted.filter((ca) => certificate.checkIssued(ca));
     return {
       user: caller.name,
+      notBeforeMs: Date.parse(certificate.validFrom),
       expiresMs: Date.parse(certificate.validTo),
       issuers: direct.length > 0 ? direct : trusted,
     };

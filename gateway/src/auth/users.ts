@@ -11,6 +11,7 @@ import { Type, type Static } from "@sinclair/typebox";
 import { Ajv } from "ajv";
 import { Problem } from "../http/problem.js";
 import type { Login } from "./authenticator.js";
+import { UserRevocation } from "./user-revocation.js";
 
 const RELOAD_MS = 1_000;
 const CLOSE_DELAY_MS = 60_000;
@@ -30,6 +31,7 @@ export class Users {
   readonly #ajv = new Ajv();
   readonly #timer: NodeJS.Timeout;
   readonly #logins = new Map<string, Promise<Login>>();
+  readonly #revocations = new Map<string, UserRevocation>();
   #text: string | undefined;
   #names: readonly string[] = [];
   /** By `NAMESPACE/NAME`, the users that name a ServiceAccount. */
@@ -42,6 +44,7 @@ export class Users {
     this.#directory = directory;
     this.#target = target;
     this.#load();
+    if (target.pd?.length === 0) logger.log("warn", "revoked client certificates are not detected without --pd");
     let warning = "";
     this.#timer = setInterval(() => {
       try {
@@ -81,6 +84,20 @@ export class Users {
       if (this.#logins.get(user) === opening) this.#logins.delete(user);
       throw error;
     }
+  }
+
+  /** Like {@link Users.login}, for a certificate that is valid from `notBeforeMs`. Refuses a revoked one. */
+  async loginByCertificate(user: string, notBeforeMs: number): Promise<Login> {
+    const login = await this.login(user);
+    if (this.#target.pd?.length === 0) return login;
+    const revocation =
+      this.#revocations.get(user) ?? new UserRevocation(login.kv.admin, join(this.#directory, `user-${user}.crt`));
+    this.#revocations.set(user, revocation);
+    if (!(await revocation.revokes(notBeforeMs))) return login;
+    throw new Problem("PERMISSION_DENIED", `this certificate of ${user} is revoked: read its Secret again`, {
+      caller: { user },
+      headers: { connection: "close" },
+    });
   }
 
   /**
@@ -137,7 +154,11 @@ export class Users {
   /** A client that failed to open has reported that to its requests. */
   async #closeRemoved(): Promise<void> {
     const removed = [...this.#logins].filter(([user]) => !this.#names.includes(user));
-    for (const [user] of removed) this.#logins.delete(user);
+    for (const [user] of removed) {
+      this.#logins.delete(user);
+      this.#revocations.get(user)?.close();
+      this.#revocations.delete(user);
+    }
     await Promise.allSettled(removed.map(async ([, login]) => (await login).kv.close()));
   }
 }

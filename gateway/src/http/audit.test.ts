@@ -37,6 +37,15 @@ describe("the gateway's audit log @slow", function () {
     for (const { operation, method, isWrite } of ROUTES) assert.equal(isWrite, method !== "GET", operation);
   });
 
+  it("has reads with --audit.reads", async () => {
+    await gateway.running.close();
+    gateway = await start("--audit.enabled", "--audit.reads", "--audit.file", join(folder, "audit"));
+    await gateway.send("PUT /v1/kv/read", SECRET);
+    await gateway.send("GET /v1/kv/read");
+    await gateway.transact({ gets: [{ key: "read" }] });
+    assert.deepEqual(await lines(), ["put read ok", "get read ok", "transaction read ok"]);
+  });
+
   it("has each write with the keys that it changes, and no read", async () => {
     await gateway.send("PUT /v1/kv/a%FF", SECRET);
     await gateway.untilMetric(/^rhea_gateway_audit_lines_total 1$/m);

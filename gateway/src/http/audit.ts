@@ -1,5 +1,6 @@
 /**
- * Reports writes and refusals to the audit log. The stores record the same calls, but see only the gateway's address.
+ * Reports writes, refusals and optionally reads to the audit log. The stores record the same calls, but see only
+ * the gateway's address.
  */
 import type { KeyRange } from "@rhea/client";
 import { auditAddressOf, fromLatin1, prefixEnd, toLatin1 } from "@rhea/common";
@@ -23,7 +24,7 @@ export function auditedRoutes(routes: readonly Route[], log: AuditLog): Route[] 
       record(log, request, request.problem === undefined ? { outcome: "ok" } : resultOf(request.problem));
       return result;
     };
-    return route.isWrite || isStream(route) ? { ...route, handle } : route;
+    return route.isWrite || isStream(route) || log.includesReads === true ? { ...route, handle } : route;
   });
 }
 
@@ -45,22 +46,33 @@ function resultOf({ maybeApplied, status, code }: Problem): AuditResult {
 function record(log: AuditLog, request: FastifyRequest, result: AuditResult): void {
   const { route } = request.routeOptions.config;
   const isDenied = result.outcome === "denied";
-  if (!isDenied && route?.isWrite !== true) return;
-  const named = route && keysOf(route, request, isDenied);
-  if (!isDenied && named?.length === 0) return;
+  if (!isDenied && route?.isWrite !== true && log.includesReads !== true) return;
+  let named = route && keysOf(route, request, isDenied);
+  const isRead = !isDenied && (route?.isWrite !== true || named?.length === 0);
+  if (isRead) {
+    named = route && keysOf(route, request, true);
+    if (log.includesReads !== true || named === undefined || route?.operation === "renewLock") return;
+  }
   const { user = "", serviceAccount }: NonNullable<Problem["caller"]> = request.login ?? request.problem?.caller ?? {};
   const actor = { user, serviceAccount, address: auditAddressOf(request.socket) };
-  log.record({ api: "http", ...actor, operation: route?.operation ?? "other", ...targetOf(named ?? []), ...result });
+  log.record({
+    api: "http",
+    ...actor,
+    operation: route?.operation ?? "other",
+    ...targetOf(named ?? []),
+    ...(isRead && { read: true }),
+    ...result,
+  });
 }
 
 /** Undefined if they are malformed, or the request failed before they were read. */
 function keysOf(
   route: Route,
   { call, originalUrl }: FastifyRequest,
-  isDenied: boolean,
+  withReads: boolean,
 ): ReturnType<Route["keys"]> | undefined {
   try {
-    if (call !== undefined) return (isDenied ? undefined : route.writtenKeys?.(call)) ?? route.keys(call);
+    if (call !== undefined) return (withReads ? undefined : route.writtenKeys?.(call)) ?? route.keys(call);
     const key = keyInPath(originalUrl, new Map(parametersOf(originalUrl)).get("keyEncoding") === "base64url");
     return key.length === 0 ? undefined : [key];
   } catch {

@@ -18,7 +18,7 @@ export {
   storeSettings,
 } from "./process-settings.js";
 export type { ProcessSettings } from "./process-settings.js";
-export { podOf, resolveCluster } from "./resolve.js";
+export { revocationTimeMs, podOf, resolveCluster } from "./resolve.js";
 export type { DesiredCluster, DesiredEtcd, DesiredGateway, DesiredPod, DesiredStorage } from "./resolve.js";
 export { secretsOf, type SecretTexts } from "./backup-secrets.js";
 export { routeDnsNames, routeSettings } from "./keyspace-routes.js";

@@ -52,7 +52,8 @@ export function storeSettings(desired: DesiredCluster): ProcessSettings {
 
 /** For every server. A change takes a restart. Unset while auditing is off, because an older image would refuse it. */
 export function auditSettings({ audit }: { readonly audit?: AuditSpec }) {
-  return { "audit.enabled": audit?.enabled === true ? true : undefined };
+  const enabled = audit?.enabled === true ? true : undefined;
+  return { "audit.enabled": enabled, "audit.reads": audit?.reads === true ? enabled : undefined };
 }
 
 export function gatewaySettings(desired: DesiredCluster): ProcessSettings {

@@ -126,7 +126,7 @@ export interface DesiredCluster {
   readonly deadAfterMs: number;
   readonly maxReplacements: number;
   readonly logLevel: "error" | "warn" | "info" | "debug";
-  readonly audit: { readonly enabled: boolean };
+  readonly audit: { readonly enabled: boolean; readonly reads: boolean };
   readonly changelog: { readonly keepSeconds: number; readonly maxBytes: number };
   readonly raft: { readonly tickMs: number; readonly electionTicks: number; readonly heartbeatTicks: number };
   readonly operationLimit: number;
@@ -137,7 +137,9 @@ export interface DesiredCluster {
   readonly deletionPolicy: "Retain" | "Delete";
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
   /** The users, without the fields that PD does not store. */
-  readonly users: readonly Omit<UserSpec, "secretNamespaces" | "serviceAccounts">[];
+  readonly users: readonly Omit<UserSpec, "secretNamespaces" | "serviceAccounts" | "revokeCertificatesBefore">[];
+  /** The certificates to revoke: the administrator's where `user` is absent. `beforeMs` may be in the future. */
+  readonly revocations: readonly { readonly user?: string; readonly beforeMs: number }[];
   readonly gateway?: DesiredGateway;
   /** Absent: no keyspace is served. */
   readonly etcd?: DesiredEtcd;
@@ -204,7 +206,7 @@ export function resolveCluster(
     deadAfterMs: (failover.deadAfterSeconds ?? 300) * 1000,
     maxReplacements: failover.maxReplacements ?? 3,
     logLevel: config.logLevel ?? "info",
-    audit: { enabled: cluster.spec.audit?.enabled ?? false },
+    audit: { enabled: cluster.spec.audit?.enabled ?? false, reads: cluster.spec.audit?.reads ?? false },
     changelog: { ...DEFAULT_CHANGELOG, ...config.changelog },
     raft: {
       tickMs: config.raft?.tickMs ?? 75,
@@ -222,8 +224,9 @@ export function resolveCluster(
       leafValidMs: (tls.leafValidDays ?? 90) * DAY_MS,
     },
     users: (cluster.spec.users ?? []).map(
-      ({ secretNamespaces: _namespaces, serviceAccounts: _accounts, ...user }) => user,
+      ({ secretNamespaces: _namespaces, serviceAccounts: _accounts, revokeCertificatesBefore: _time, ...user }) => user,
     ),
+    revocations: revocationsOf(cluster.spec),
     ...defined({ gateway: cluster.spec.gateway && gatewayOf(cluster.spec.gateway) }),
     ...(cluster.spec.etcd?.enabled === true ? { etcd: etcdOf(cluster.spec) } : {}),
     procedures: cluster.spec.procedures ?? {},
@@ -233,6 +236,19 @@ export function resolveCluster(
       ...(clientNamespaceLabels === undefined ? {} : { clientNamespaceLabels }),
     },
   };
+}
+
+/** Rounds up to a second, the resolution of a certificate's validity. An unreadable time never arrives. */
+export function revocationTimeMs(time: string): number {
+  const ms = Date.parse(time);
+  return Number.isNaN(ms) ? Infinity : Math.ceil(ms / 1_000) * 1_000;
+}
+
+function revocationsOf({ tls, users = [] }: RheaCluster["spec"]): DesiredCluster["revocations"] {
+  return [{ name: undefined, revokeCertificatesBefore: tls?.revokeAdminCertificatesBefore }, ...users].flatMap(
+    ({ name: user, revokeCertificatesBefore: time }) =>
+      time === undefined ? [] : { ...defined({ user }), beforeMs: revocationTimeMs(time) },
+  );
 }
 
 /** Replaces the default image's tag, and drops its digest. */

@@ -12,6 +12,11 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const BACKDATE_MS = 5 * 60_000;
 const SERIAL_BYTES = 16;
 
+/** Backdating stops at a revocation, which would otherwise cover the new certificate too. */
+function notBeforeOf(nowMs: number, revokedBeforeMs = -Infinity): Date {
+  return new Date(Math.max(nowMs - BACKDATE_MS, Math.ceil(revokedBeforeMs / 1_000) * 1_000));
+}
+
 /** A certificate and its key, in PEM. */
 export interface KeyPair {
   readonly certPem: string;
@@ -68,6 +73,7 @@ function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }:
 export async function createCa(options: {
   readonly name: string;
   readonly isNameExact?: boolean;
+  readonly revokedBeforeMs?: number | undefined;
   readonly nowMs: number;
   readonly validMs: number;
   readonly rng: Rng;
@@ -80,7 +86,7 @@ export async function createCa(options: {
     {
       serialNumber: serial,
       name: commonNameOf(options.isNameExact === true ? name : `${name} ${serial.slice(0, 8)}`),
-      notBefore: new Date(nowMs - BACKDATE_MS),
+      notBefore: notBeforeOf(nowMs, options.revokedBeforeMs),
       notAfter: new Date(nowMs + validMs),
       signingAlgorithm: ALGORITHM,
       keys: pair,
@@ -103,6 +109,8 @@ export interface CertificateRequest {
   /** The URI SAN that names the holder's cluster and role. See `callerUri` in @rhea/common. */
   readonly uri: string;
   readonly usages: Usage;
+  /** The holder's certificates from before this Unix time are revoked. It must not be in the future. */
+  readonly revokedBeforeMs?: number | undefined;
 }
 
 /** Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. */
@@ -141,7 +149,7 @@ export async function issue(
       serialNumber: serialNumber(rng),
       subject: commonNameOf(commonName),
       issuer: authority.subjectName,
-      notBefore: new Date(nowMs - BACKDATE_MS),
+      notBefore: notBeforeOf(nowMs, request.revokedBeforeMs),
       notAfter: new Date(Math.min(nowMs + validMs, describe(ca.certPem).notAfterMs)),
       signingAlgorithm,
       publicKey: pair.publicKey,

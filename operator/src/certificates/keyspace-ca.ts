@@ -19,6 +19,8 @@ export interface KeyspaceCa extends KeyPair {
   readonly trusted: readonly Uint8Array[];
   /** Whether it is due for rotation. */
   readonly isDue: boolean;
+  /** The Unix time from which the oldest CA in its Secret is valid. */
+  readonly notBeforeMs: number;
 }
 
 /** Reads the Secret of the CA of the keyspace `name`. A string says what is wrong with it. */
@@ -40,6 +42,7 @@ export function readKeyspaceCa(
     keyPem: active.keyPem,
     authority: active,
     trusted: all.filter((each) => describe(each).notAfterMs > nowMs).map((each) => new X509Certificate(each).raw),
+    notBeforeMs: Math.min(...all.map((each) => describe(each).notBeforeMs)),
     isDue: caRenewalTimeMs(active, POLICY) <= nowMs,
   };
 }
@@ -59,8 +62,20 @@ export function checkKeyspaceLeaf(
 }
 
 /** Makes a CA. Its key is in the form "EC PRIVATE KEY", which more versions of Kamaji read than PKCS #8. */
-export async function makeKeyspaceCa(name: string, nowMs: number, rng: Rng): Promise<KeyPair> {
-  const { certPem, keyPem } = await createCa({ name, isNameExact: true, nowMs, validMs: POLICY.caValidMs, rng });
+export async function makeKeyspaceCa(
+  name: string,
+  nowMs: number,
+  rng: Rng,
+  revokedBeforeMs?: number,
+): Promise<KeyPair> {
+  const { certPem, keyPem } = await createCa({
+    name,
+    isNameExact: true,
+    nowMs,
+    validMs: POLICY.caValidMs,
+    rng,
+    revokedBeforeMs,
+  });
   return { certPem, keyPem: createPrivateKey(keyPem).export({ type: "sec1", format: "pem" }).toString() };
 }
 

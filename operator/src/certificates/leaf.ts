@@ -74,6 +74,7 @@ function reasonToIssue(
   }
   if (!isSameSet(info.uris, [wanted.uri])) return `it names ${info.uris.join(", ") || "no role"}, not ${wanted.uri}`;
   if (info.usages !== wanted.usages) return `it is for ${info.usages ?? "no use"}, not for ${wanted.usages}`;
+  if (info.notBeforeMs < (wanted.revokedBeforeMs ?? -Infinity)) return "it is revoked";
   const dueMs = renewalTimeMs(info, active, input.policy.renewBeforeRatio);
   if (dueMs <= input.nowMs) return `it expires at ${new Date(info.notAfterMs).toISOString()}`;
   const { rotateCertificates } = input;
@@ -112,7 +113,7 @@ export function checkLeaf(
   const { rotateCertificates } = input;
   let action: LeafAction | undefined;
   if (due !== undefined && canIssue) {
-    const { commonName, dnsNames, ipAddresses, uri, usages } = wanted;
+    const { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs } = wanted;
     action = {
       ...common,
       reason: due,
@@ -121,7 +122,7 @@ export function checkLeaf(
       issue: {
         ca: { certPem: active.certificates[0] ?? "", keyPem: active.keyPem },
         chainPem: intermediatesPem(active),
-        request: { commonName, dnsNames, ipAddresses, uri, usages },
+        request: { commonName, dnsNames, ipAddresses, uri, usages, revokedBeforeMs },
       },
     };
   } else if (secret !== undefined && stale !== undefined) {

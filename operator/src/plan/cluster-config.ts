@@ -3,9 +3,11 @@ import { clusterSettings } from "../api/index.js";
 import { EMPTY_PLAN, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { PdUser } from "./observed.js";
+import { planRevocations } from "./revocations.js";
 
-/** Plans an update of PD's dynamic configuration, including users, if it differs from the spec. */
-export function planClusterConfig({ view, desired }: Context): PlanPart {
+/** Plans an update of PD's dynamic configuration, including users and revocations, if it differs from the spec. */
+export function planClusterConfig(context: Context): PlanPart {
+  const { view, desired } = context;
   if (view === undefined) return EMPTY_PLAN;
   const wanted = { ...clusterSettings(desired), logLevel: desired.logLevel };
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // processes default to info
@@ -15,17 +17,23 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
   const dropsWeights =
     (view.featureLevel ?? 0) < WEIGHTS_LEVEL && desired.users.some((user) => weightOf(user) !== TENANT_WEIGHT.default);
   const users = dropsWeights ? desired.users.map(({ name, grants }) => ({ name, grants })) : desired.users;
+  const { list: revoked, blocked: unrevoked } = planRevocations(context, view);
   const changes = [
     ...keys
       .filter((key) => wanted[key] !== known[key])
       .map((key) => `${key} is ${String(known[key]) || "empty"}, wanted ${String(wanted[key]) || "empty"}`),
     ...(known.users === undefined ? [] : userChanges(known.users.list, users)),
+    ...listed(
+      "certificates revoked",
+      revoked.map(({ name }) => name),
+    ),
   ];
   const unsupported = (what: string, field: string) => ({
     object: desired.name,
     reason: `this version does not support ${what}: set a newer spec.image or spec.version, or remove ${field}`,
   });
   const blocked = [
+    ...unrevoked,
     ...(known.users === undefined && desired.users.length > 0 ? [unsupported("users", "spec.users")] : []),
     ...(dropsWeights && view.isBootstrapped ? [unsupported("weights", "spec.users[].weight")] : []),
     ...(known.learners === undefined && wanted.learners > 0 ? [unsupported("learners", "spec.regions.learners")] : []),
@@ -38,10 +46,14 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
     actions: [
       {
         kind: "setClusterConfig",
-        config: known.users === undefined ? wanted : { ...wanted, users: { list: users } },
+        config: {
+          ...wanted,
+          ...(known.users && { users: { list: users } }),
+          ...(revoked.length > 0 && { revocations: { list: revoked } }),
+        },
         reason: changes.join("; "),
         proof: "PD applies it to new operations only",
-        undo: "revert the spec",
+        undo: revoked.length === 0 ? "revert the spec" : "revert the spec; revoked certificates stay revoked",
       },
     ],
     blocked,
@@ -63,6 +75,10 @@ function userChanges(known: readonly PdUser[], wanted: readonly PdUser[]): reado
   const names = [...new Set([...before.keys(), ...after.keys()])].filter(
     (name) => before.get(name) !== after.get(name),
   );
+  return listed("users changed", names);
+}
+
+function listed(what: string, names: readonly string[]): readonly string[] {
   const more = names.length > SHOWN_USERS ? ` and ${names.length - SHOWN_USERS} more` : "";
-  return names.length === 0 ? [] : [`users changed: ${names.slice(0, SHOWN_USERS).join(", ")}${more}`];
+  return names.length === 0 ? [] : [`${what}: ${names.slice(0, SHOWN_USERS).join(", ")}${more}`];
 }

@@ -2,7 +2,7 @@
  * The planner's input: the platform's records of processes and volumes, and the view polled from the placement driver
  * (PD). Plain data.
  */
-import type { ClusterConfig, ClusterSettingName } from "@rhea/proto";
+import type { ClusterConfig, ClusterSettingName, Revocation } from "@rhea/proto";
 
 /** The process of a store or of a PD member, as the platform sees it. Times are on the clock of `now`. */
 export type ProcessState =
@@ -230,6 +230,7 @@ export interface PdConfig extends Partial<PdSettings> {
   readonly logLevel: string;
   /** Absent: PD is of a version without users. */
   readonly users?: { readonly list: readonly PdUser[] };
+  readonly revocations?: { readonly list: readonly Revocation[] };
 }
 
 export interface PdUser {
@@ -299,6 +300,8 @@ export interface Observed {
   readonly nextOrdinal: number;
   /** The same for PD members. */
   readonly nextPdOrdinal: number;
+  /** The certificate with which the operator calls PD. Absent without TLS, and until it is issued. */
+  readonly administrator?: { readonly name: string; readonly notBeforeMs: number };
   /** Absent when PD has not answered since the operator started. */
   readonly view: PdView | undefined;
   /**

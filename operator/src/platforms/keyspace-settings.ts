@@ -24,3 +24,13 @@ export function changedLimits(
     maxTxnOps: maxTxnOps === current.maxTxnOps ? undefined : maxTxnOps,
   });
 }
+
+/** The token lifetime, if the spec sets one that the keyspace does not have yet. */
+export function changedTokenTtl(
+  { tokenTTL }: RheaKeyspaceSpec,
+  live: KeyspaceSettingsInit | null | undefined,
+): KeyspaceSettingsInit | undefined {
+  if (tokenTTL === undefined) return undefined;
+  const tokenTtlMs = parseDuration(tokenTTL).value ?? Number.NaN;
+  return tokenTtlMs === (live?.tokenTtlMs ?? 0) ? undefined : { tokenTtlMs };
+}

@@ -74,6 +74,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
       replicas: info.config?.replicas ?? 0,
       logLevel: info.config?.logLevel ?? "",
       ...(info.config?.users ? { users: info.config.users } : {}),
+      ...(info.config?.revocations ? { revocations: info.config.revocations } : {}),
     },
     stores: stores.map(toStore),
     regions: regions.routes.map((route) => toRegion(route, health)),

@@ -25,6 +25,9 @@ describe("what the user asked for", () => {
       assert.equal(describeDifference(of({}), "rhea:1", of({ enabled: false })), undefined);
       assert.equal(describeDifference(of({}), "rhea:1", of({ enabled: true })), "audit.enabled default -> true");
       assert.equal(describeDifference(of({ enabled: true }), "rhea:1", of({})), "audit.enabled true -> default");
+      const [writes, all] = [of({ enabled: true }), of({ enabled: true, reads: true })];
+      assert.equal(describeDifference(all, "rhea:1", writes), "audit.reads true -> default");
+      assert.ok(!("audit.reads" in writes));
     }
   });
 

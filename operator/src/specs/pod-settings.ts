@@ -87,7 +87,14 @@ export function describeDifference(
 ): string | undefined {
   const before: PodSettings = recorded === undefined ? { ...wanted, image } : { image, ...recorded };
   // These keys are recorded only when set, so their absence is a change too.
-  const unset = { "etcd.enabled": "", "audit.enabled": "", ...asTexts(routeSettings()), podTemplate: "", userIds: "" };
+  const unset = {
+    "etcd.enabled": "",
+    "audit.enabled": "",
+    "audit.reads": "",
+    ...asTexts(routeSettings()),
+    podTemplate: "",
+    userIds: "",
+  };
   const changes = Object.entries({ ...unset, ...wanted })
     .filter(([key, value]) => (before[key] ?? "") !== value)
     .map(([key, value]) => (key === "podTemplate" ? key : `${key} ${shown(before[key])} -> ${shown(value)}`));

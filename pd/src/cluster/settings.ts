@@ -8,9 +8,12 @@ import {
   STORE_REPORT_MS,
   labelNames,
   numbersOutOfRange,
+  MAX_REVOCATIONS,
+  RevocationList,
   type ClusterConfig,
   type ClusterConfigInit,
   type User,
+  type Revocations,
 } from "@rhea/proto";
 import { checkUsers } from "./users.js";
 
@@ -28,6 +31,8 @@ export interface ClusterSettings extends ConfigOf<Table> {
    * access no key.
    */
   readonly users: readonly User[];
+  /** Revoked certificates. Absent until there are any. */
+  readonly revocations?: Revocations;
 }
 
 const ROWS = Object.entries(CLUSTER_SETTINGS) as [
@@ -64,6 +69,8 @@ function presentIn<T extends object>(update: T): { [Name in keyof T]?: NonNullab
 export function mergeSettings(base: ClusterSettings, update: Partial<ClusterConfig>): ClusterSettings {
   const merged = { ...base, ...presentIn(update), users: update.users?.list ?? base.users };
   checkUsers(merged.users);
+  const revoked = merged.revocations?.list.length ?? 0;
+  if (revoked > MAX_REVOCATIONS) refuse("the number of revocations", revoked, `up to ${MAX_REVOCATIONS}`);
   if (!LOG_LEVELS.includes(merged.logLevel)) refuse("logLevel", merged.logLevel, 'error, warn, info, debug or ""');
   if (![1, 3, 5, 7].includes(merged.replicas)) refuse("replicas", merged.replicas, "1, 3, 5 or 7");
   if (merged.disconnectedAfterMs < MIN_DISCONNECTED_MS) {
@@ -120,12 +127,13 @@ export function sanitizeOverrides(base: ClusterSettings, written: ClusterConfig)
   return maxDownTimeMs < disconnectedAfterMs ? { ...sanitized, maxDownTimeMs: disconnectedAfterMs } : sanitized;
 }
 
-/** Adds an update to an earlier one: fields that are absent in `update` keep what `earlier` says. */
+/** Adds an update to an earlier one: absent fields keep what `earlier` says, and revocations accumulate. */
 export function mergeUpdates(earlier: ClusterConfig, update: ClusterConfig): ClusterConfig {
-  return { ...earlier, ...presentIn(update) };
+  const list = new RevocationList(earlier.revocations?.list).with(update.revocations?.list).entries;
+  return { ...earlier, ...presentIn(update), revocations: list.length === 0 ? null : { list } };
 }
 
-/** Writes the settings in force for the wire: every field is present. */
+/** Writes the settings in force for the wire: every field is present, except for empty revocations. */
 export function settingsToProto({ users, ...settings }: ClusterSettings): ClusterConfigInit {
   return { ...settings, users: { list: users } };
 }

@@ -244,6 +244,7 @@ async function serve(
     registry,
     settings,
     metadata,
+    revocations: (await new Records(metadata).config()).revocations?.list,
     plugins,
     clock,
     scheduler,
@@ -260,6 +261,7 @@ async function serve(
   ports = await openMemberPorts(config, {
     ...env,
     hadData: identity.isReady,
+    isRevoked: (caller) => member.isRevoked(caller),
     guests: await new Records(metadata).guestAuthorities(),
     hasRolesLevel: () => metadata.featureLevel >= ROLES_LEVEL,
     addTo: (server) => {

@@ -1,5 +1,5 @@
 /** Handlers of the PutStore, AllocId, Bootstrap and SetClusterConfig RPCs. */
-import { RheaError } from "@rhea/common";
+import { RheaError, type Caller } from "@rhea/common";
 import {
   weightProblem,
   type AllocIdRequest,
@@ -10,6 +10,7 @@ import {
   type PutStoreResponseInit,
   type SetClusterConfigRequest,
   type SetClusterConfigResponseInit,
+  type ClusterConfigInit,
 } from "@rhea/proto";
 import {
   identityFromProto,
@@ -19,6 +20,7 @@ import {
   type RegionDescriptor,
 } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
+import { checkRevocations } from "./check-revocations.js";
 
 /** Maximum number of ids per request. */
 const MAX_IDS = 100_000;
@@ -111,7 +113,14 @@ function requireFirstRegion(region: RegionDescriptor, { cluster, ids }: Coordina
 export async function setClusterConfig(
   coordinator: Coordinator,
   request: SetClusterConfigRequest,
+  caller: Caller | undefined,
+  wallMs: number,
 ): Promise<SetClusterConfigResponseInit> {
+  checkRevocations(request.config?.revocations?.list ?? [], {
+    caller,
+    wallMs,
+    featureLevel: coordinator.featureLevel(),
+  });
   for (const user of request.config?.users?.list ?? []) {
     const problem = weightProblem(user, coordinator.featureLevel());
     if (problem !== undefined)
@@ -122,4 +131,12 @@ export async function setClusterConfig(
   }
   if (request.config !== null) await coordinator.config.update(request.config);
   return { config: settingsToProto(coordinator.cluster.settings) };
+}
+
+/** The settings that ClusterInfo shows. A client learns nothing of other users. */
+export function configFor({ cluster, config }: Coordinator, caller: Caller | undefined): ClusterConfigInit {
+  const all = settingsToProto(cluster.settings);
+  if (caller?.role !== "client") return all;
+  const own = { role: caller.role, name: caller.name, beforeMs: config.revocations.beforeMs(caller) };
+  return { ...all, users: null, revocations: own.beforeMs === 0 ? null : { list: [own] } };
 }

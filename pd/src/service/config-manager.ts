@@ -1,6 +1,6 @@
 /** Changes the cluster's settings and pinned learners on PD's leader: persists them and pushes them to the stores. */
 import { TaskQueue } from "@rhea/common";
-import { CLUSTER_SETTINGS } from "@rhea/proto";
+import { CLUSTER_SETTINGS, RevocationList } from "@rhea/proto";
 import type { ClusterConfig, StoreLearnersInit } from "@rhea/proto";
 import {
   mergeSettings,
@@ -24,6 +24,8 @@ interface Dependencies {
 }
 
 export class ConfigManager {
+  /** The revocations of the settings in force, indexed. */
+  revocations: RevocationList;
   readonly #pd: Dependencies;
   /** The settings that the process was started with. */
   readonly #base: ClusterSettings;
@@ -35,6 +37,7 @@ export class ConfigManager {
     this.#pd = pd;
     this.#base = base;
     this.#overrides = overrides;
+    this.revocations = new RevocationList(overrides.revocations?.list);
   }
 
   /** Changes settings durably. Throws INVALID_ARGUMENT for values out of range. */
@@ -82,6 +85,7 @@ export class ConfigManager {
       const settings = mergeSettings(this.#base, merged);
       await this.#pd.records.saveConfig(merged);
       this.#overrides = merged;
+      this.revocations = this.revocations.with(merged.revocations?.list);
       this.#pd.cluster.settings = settings;
       this.#pd.sessions.broadcastConfig(settingsToProto(settings));
       this.#pd.requestPlanning();

@@ -2,22 +2,24 @@
  * One PD member: registers the RPC handlers, and runs the coordinators while it leads PD's raft group. It serves its
  * own (host) cluster, and guest clusters that share this PD.
  */
-import { RheaError, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
+import { RheaError, type Environment, type RpcServer, type TimerHandle, type Caller } from "@rhea/common";
 import {
   PdMethods,
+  RevocationList,
   type ClusterInfoResponseInit,
   type GuestsResponseInit,
   type PdGuestRecord,
   type PdLoss,
+  type Revocation,
 } from "@rhea/proto";
-import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
+import type { ClusterSettings } from "../cluster/index.js";
 import { isOutdated, type MemberRegistry, type MemberWithUuid } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
 import type { HeartbeatHandler } from "../pipeline/index.js";
 import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
 import { reinitializeStore } from "./reinitialize.js";
-import { allocId, bootstrap, putStore, setClusterConfig } from "./cluster-api.js";
+import { allocId, bootstrap, putStore, setClusterConfig, configFor } from "./cluster-api.js";
 import { guardCluster, requireCluster, type RequestWithHeader } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";
 import type { Guest } from "./guest.js";
@@ -50,6 +52,8 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   /** The process's settings, which SetClusterConfig overrides. */
   readonly settings: ClusterSettings;
   readonly metadata: MetadataStore;
+  /** The revocations in the metadata at the start. Default none. */
+  readonly revocations?: readonly Revocation[] | undefined;
   /** Default none. */
   readonly plugins?: Plugins | undefined;
   /** Called when the cluster's log level changes; "" means the process's own. */
@@ -77,6 +81,8 @@ export type Readiness = { readonly isReady: true } | { readonly isReady: false; 
 export interface Pd {
   /** Registers all methods; before the server listens. */
   serve(server: RpcServer): void;
+  /** Whether the caller's cluster has revoked its certificate. */
+  isRevoked(caller: Caller): boolean;
   /**
    * Adds a heartbeat handler, before the one named or at the end. Takes effect when this member next begins to lead,
    * and now if it leads.
@@ -122,6 +128,8 @@ class PdMember implements Pd {
   #retry: TimerHandle | undefined;
   #pollTimer: TimerHandle | undefined;
   #logLevel = "";
+  /** The host's, as applied here. A follower serves guests nothing but the leader's address. */
+  #revocations: RevocationList;
   /** The address of an unknown member to probe at the next poll; empty if none. */
   #unknownMember = "";
   #polls = 0;
@@ -129,6 +137,7 @@ class PdMember implements Pd {
 
   constructor(options: PdOptions) {
     this.#options = options;
+    this.#revocations = new RevocationList(options.revocations);
     this.#schedulePoll();
     options.metadata.onLeadership((isLeader) => this.#onLeadership(isLeader));
   }
@@ -146,6 +155,11 @@ class PdMember implements Pd {
     this.#leading?.heartbeats.pipeline.registerHandler(handler, before);
     for (const { heartbeats } of this.#guests?.coordinators() ?? [])
       heartbeats.pipeline.registerHandler(handler, before);
+  }
+
+  isRevoked(caller: Caller): boolean {
+    const applied = caller.clusterId === this.#options.clusterId ? this.#revocations : undefined;
+    return (this.#coordinatorOf(caller.clusterId)?.config.revocations ?? applied)?.revokes(caller) === true;
   }
 
   get readiness(): Readiness {
@@ -197,12 +211,14 @@ class PdMember implements Pd {
     const leading = (id: number) => this.#requireLeading(id);
     const onThrown = (coordinator: Coordinator, thrown: unknown) => this.#onCoordinatorError(coordinator, thrown);
     server.unary(m.ClusterInfo, (request, { caller }) =>
-      this.#handleAlways(request, (pd) => this.#clusterInfo(pd, caller?.role)),
+      this.#handleAlways(request, (pd) => this.#clusterInfo(pd, caller)),
     );
     server.unary(m.AddGuest, (request, { caller }) => this.#onGuests(request, (all) => all.add(request, caller)));
     server.unary(m.RemoveGuest, (request) => this.#onGuests(request, (all) => all.remove(request)));
     server.unary(m.ListGuests, (request) => this.#onGuests(request));
-    server.unary(m.SetClusterConfig, (request) => this.#handle(request, (pd) => setClusterConfig(pd, request)));
+    server.unary(m.SetClusterConfig, (request, { caller }) =>
+      this.#handle(request, (pd) => setClusterConfig(pd, request, caller, clock.wallMs())),
+    );
     server.unary(m.Bootstrap, (request) =>
       this.#handle(request, (pd) => bootstrap(pd, request, clock.wallMs(), pd.clusterId === clusterId && awaitRestore)),
     );
@@ -358,7 +374,7 @@ class PdMember implements Pd {
     });
   }
 
-  #clusterInfo(coordinator: Coordinator, callerRole: string | undefined): ClusterInfoResponseInit {
+  #clusterInfo(coordinator: Coordinator, caller: Caller | undefined): ClusterInfoResponseInit {
     const { clusterId } = coordinator;
     return {
       clusterId,
@@ -366,7 +382,7 @@ class PdMember implements Pd {
       bootstrapped: coordinator.isBootstrapped,
       featureLevel: coordinator.featureLevel(),
       members: coordinator.members.list(),
-      config: { ...settingsToProto(coordinator.cluster.settings), ...(callerRole === "client" ? { users: null } : {}) },
+      config: configFor(coordinator, caller),
       version: this.#options.self().version,
       loss: coordinator.loss.state ?? null,
       ...coordinator.restoreGate.state,
@@ -475,7 +491,8 @@ class PdMember implements Pd {
   }
 
   /**
-   * What every member takes from the records as applied here: where the others are, the guests' CAs, and the log level.
+   * What every member takes from the records as applied here: where the others are, the guests' CAs, revocations and
+   * the log level.
    */
   async #pollRecords(): Promise<void> {
     const { metadata, registry, self, onLogLevel, announce, probeMember } = this.#options;
@@ -490,7 +507,8 @@ class PdMember implements Pd {
     if (!metadata.group.isLoaded) return;
     const records = new Records(metadata);
     const members = await records.members();
-    const { logLevel } = await records.config();
+    const { logLevel, revocations } = await records.config();
+    this.#revocations = this.#revocations.with(revocations?.list);
     registry.learn(members);
     await this.#trustGuests();
     const own = self();

@@ -26,6 +26,7 @@ import {
   type ServerRules,
 } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
+import { RevocationGuard } from "../auth/revocation-guard.js";
 import { RolelessPolicy } from "../auth/roleless-policy.js";
 import { CallFlows, type CallFlow } from "../limits/call-flow.js";
 import { limitCalls } from "../limits/call-limit.js";
@@ -71,7 +72,9 @@ interface Options extends ServerRules {
 
 function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
   const named = callerOf(certificate?.subjectaltname);
-  if (certificate === undefined || (named?.role !== "store" && named?.role !== "pd")) return named;
+  if (certificate === undefined || named === undefined || named.role === "") return named;
+  if (named.role !== "store" && named.role !== "pd")
+    return { ...named, notBeforeMs: Date.parse(certificate.valid_from) };
   return { ...named, servesAt: (host) => checkServerIdentity(host, certificate) === undefined };
 }
 
@@ -104,6 +107,7 @@ export class GrpcServer implements RpcServer {
   readonly #security: ServerSecurity | undefined;
   readonly #rolelessPolicy: RolelessPolicy;
   readonly #guests: GuestTrust;
+  readonly #revocations: RevocationGuard | undefined;
   readonly #flows = new CallFlows();
   readonly #connections = new ConnectionLimit(CONNECTIONS, UNAUTHENTICATED_CONNECTIONS);
   /** Each session's identity, cached because parsing a certificate takes longer than most calls. */
@@ -118,6 +122,14 @@ export class GrpcServer implements RpcServer {
     this.#security = options.source === undefined ? undefined : new ServerSecurity(options.source);
     this.#rolelessPolicy = new RolelessPolicy(nodeClock, options);
     this.#guests = new GuestTrust(options.logger);
+    if (options.source !== undefined && options.isRevoked !== undefined)
+      this.#revocations = new RevocationGuard(options.isRevoked, (session, caller) => {
+        options.logger.log("warn", "ended a connection", {
+          owner: callerUri(caller),
+          why: "its certificate is revoked",
+        });
+        (this.#connections.socketOf(session.socket) ?? session).destroy();
+      });
   }
 
   trustGuests(authorities: ReadonlyMap<number, string>): void {
@@ -287,10 +299,11 @@ export class GrpcServer implements RpcServer {
     const isUnknown =
       authenticated instanceof RheaError ||
       (authenticated.isGuest !== true && this.#guests.of(authenticated.clusterId) !== undefined);
-    if (source !== undefined && isUnknown) streamOf(call).session?.close();
-    return authenticated instanceof RheaError
-      ? authenticated
-      : (refusalOf(method, authenticated, own) ?? authenticated);
+    const { session } = streamOf(call);
+    if (source !== undefined && isUnknown) session?.close();
+    if (authenticated instanceof RheaError) return authenticated;
+    const revoked = session && this.#revocations?.check(session, authenticated);
+    return revoked ?? refusalOf(method, authenticated, own) ?? authenticated;
   }
 
   /** Returns the certificate's identity, provided that it is signed by a CA of the cluster that it names. */
@@ -393,6 +406,7 @@ export class GrpcServer implements RpcServer {
     await Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]);
     this.#connections.close();
     this.#flows.close();
+    this.#revocations?.close();
     this.#security?.release();
   }
 }

@@ -4,6 +4,7 @@
  */
 import { RheaError, auditActorOf } from "@rhea/common";
 import type { AuditLog, AuditResult, Net, RpcServer } from "@rhea/common";
+import { KvMethods } from "@rhea/proto";
 import { resultOfFailure } from "./failures.js";
 import { METHOD_RULES } from "./methods.js";
 
@@ -36,7 +37,12 @@ function auditedServer(server: RpcServer, log: AuditLog): RpcServer {
           throw error;
         }
       }),
-    stream: (method, handler) => server.stream(method, handler),
+    stream: (method, handler) =>
+      server.stream(method, (stream) => {
+        if (method.path === KvMethods.KeptRows.path)
+          log.record({ api: "native", ...auditActorOf(stream), operation: "Kv/KeptRows", read: true, outcome: "ok" });
+        handler(stream);
+      }),
     trustGuests: (authorities) => server.trustGuests?.(authorities),
     listen: (address) => server.listen(address),
     close: (graceMs) => server.close(graceMs),

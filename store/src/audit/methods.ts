@@ -50,6 +50,13 @@ function manageKeyspace(request: pb.ManageKeyspaceRequest): AuditTarget | undefi
   return { keyspace: name, keys: loadedKeys(keys), details };
 }
 
+/** One line for each reader, which block 0 opens. */
+function readCut(request: pb.ReadCutRequest): AuditTarget | undefined {
+  return request.blockIndex === 0
+    ? { ...fields("cutId", "regionId", "sinceRevision")(request), read: true }
+    : undefined;
+}
+
 /** None if the store refuses the rows as too many or malformed. */
 function loadedKeys(rows: readonly Uint8Array[]): Uint8Array[] {
   try {
@@ -66,14 +73,15 @@ export const METHOD_RULES: ReadonlyMap<string, Rule<unknown>> = new Map([
     Operations: () => undefined,
     Routes: READ,
     Kept: ({ id, drop, keepMs }) => (id === 0 ? undefined : { details: { id, drop, keepMs } }),
-    KeptRows: READ,
+    // auditedNet records it when the stream opens.
+    KeptRows: () => undefined,
   }),
   ...service(pb.LatencyMethods, { Ping: INTERNAL }),
   ...service(pb.MergeMethods, { Step: INTERNAL, Fates: INTERNAL }),
   ...service(pb.TransactionMethods, { ReadLock: INTERNAL, Step: INTERNAL, Steps: INTERNAL, Locate: INTERNAL }),
   ...service(pb.VerifyMethods, { Digest: INTERNAL, Procedures: INTERNAL, Compare: fields("regionId") }),
-  // The backup agent takes a cut every few seconds.
-  ...service(pb.BackupMethods, { Probe: READ, Hold: READ, Release: READ, Read: READ, Close: READ }),
+  // The backup agent takes a cut every few seconds, and then reads the regions that have changed.
+  ...service(pb.BackupMethods, { Probe: READ, Hold: READ, Release: READ, Read: readCut, Close: READ }),
   ...service(pb.KeyspaceMethods, { Manage: manageKeyspace, Locate: INTERNAL, Relay: INTERNAL }),
   ...service(pb.PdMethods, {
     ClusterInfo: READ,

@@ -1,6 +1,6 @@
 /** How each kind of command and read appears in the audit log. A kind without a row does not compile. */
 import type { AuditTarget } from "@rhea/common";
-import { CommandKind, ReadKind, isRangeCheck, type Command, type Read } from "@rhea/proto";
+import { CommandKind, ReadKind, isRangeCheck, type Command, type Read, type ReadResultInit } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
 import { decodeCut } from "../snapshot-reads/decode-cut.js";
@@ -56,7 +56,7 @@ function partsOfCut({ snapshot }: Read): AuditTarget {
   return { keys: parts.flatMap(({ keys }) => keys), ranges };
 }
 
-/** Where a read has its keys. It gets a line only if it is denied. */
+/** Where a read has its keys. */
 export const READS: Readonly<Record<keyof typeof ReadKind, (read: Read) => AuditTarget>> = {
   READ_NONE: oneKey,
   READ_GET: oneKey,
@@ -91,6 +91,22 @@ function byKind<Name extends string, Row>(kinds: Record<Name, number>, rows: Rec
 }
 const COMMAND_ROWS = byKind(CommandKind, COMMANDS);
 const READ_ROWS = byKind(ReadKind, READS);
+
+/** The page size of `rheactl export`. */
+const BULK_ROWS = 1_000;
+
+/** Whether it is a scan that asks for or returns many rows, or has no limit and fills a page. */
+export function isBulkRead({ kind, limit }: Read, { entries, more }: ReadResultInit): boolean {
+  if (kind !== ReadKind.READ_SCAN && kind !== ReadKind.READ_REVERSE_SCAN) return false;
+  return Math.max(limit, entries?.length ?? 0) >= BULK_ROWS || (limit === 0 && more === true);
+}
+
+/** The keys that a transaction reads or checks without writing them. Undefined if there are none. */
+export function describeReadsOf(command: Command): Described | undefined {
+  if (command.kind !== CommandKind.CMD_TRANSACTION) return undefined;
+  const entries = command.entries.filter((entry) => !isWrite(entry));
+  return entries.length === 0 ? undefined : { operation: "transaction", ...keysOf({ ...command, entries }) };
+}
 
 /** Throws for a malformed read. */
 export function describeRead(read: Read): Described {

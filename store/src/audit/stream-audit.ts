@@ -4,10 +4,10 @@
  */
 import { auditActorOf, errorFromWire } from "@rhea/common";
 import type { AuditActor, AuditLog, AuditResult, RheaError, RpcContext } from "@rhea/common";
-import { CommandResult, decodeCommand, type KvOperation } from "@rhea/proto";
+import { CommandResult, decodeCommand, ReadKind, type KvOperation, type Read, type ReadResultInit } from "@rhea/proto";
 import type { ReplySink } from "../region/reply-sink.js";
 import { resultOfFailure } from "./failures.js";
-import { INVALID, describeCommand, describeRead, type Described } from "./operations.js";
+import { INVALID, describeCommand, describeRead, describeReadsOf, isBulkRead, type Described } from "./operations.js";
 
 type Operation = Pick<KvOperation, "command" | "read">;
 
@@ -24,9 +24,20 @@ export class StreamAudit {
   observe<Sink extends ReplySink>(operation: Operation, sink: Sink): Sink {
     // RequestTimes keeps its newest sinks, which must not keep their whole messages.
     let open: Operation | undefined = operation;
+    const park = this.#log.includesReads === true ? sink.park?.bind(sink) : undefined;
     return {
       ...sink,
+      // A parked read is answered through another sink.
+      ...(park && {
+        park: (...request: Parameters<typeof park>) => {
+          const parked = park(...request);
+          if (open?.read) this.#onRead(open.read, {});
+          open = undefined;
+          return parked;
+        },
+      }),
       read: (id, result) => {
+        if (open?.read) this.#onRead(open.read, result);
         open = undefined;
         sink.read(id, result);
       },
@@ -47,10 +58,24 @@ export class StreamAudit {
     if (operation.read === null || error.code === "PERMISSION_DENIED") this.#record(operation, resultOfFailure(error));
   }
 
+  #onRead(read: Read, result: ReadResultInit): void {
+    if (this.#log.includesReads !== true && !isBulkRead(read, result)) return;
+    // These steps take, renew or release a snapshot. Its rows are read by scans and multi-gets.
+    if (read.kind === ReadKind.READ_SNAPSHOT) return;
+    this.#recordRead({ ...describeRead(read), details: result.entries ? { rows: result.entries.length } : undefined });
+  }
+
+  #recordRead(described: Described | undefined): void {
+    if (described !== undefined)
+      this.#log.record({ api: "native", ...this.#actor, ...described, read: true, outcome: "ok" });
+  }
+
   #record(operation: Operation, result: AuditResult | undefined): void {
     if (result === undefined) return;
     const described = describe(operation, result.outcome === "denied");
     if (described !== undefined) this.#log.record({ api: "native", ...this.#actor, ...described, ...result });
+    if (this.#log.includesReads === true && (result.outcome === "ok" || result.outcome === "condition_failed"))
+      this.#recordRead(describeReadsOf(decodeCommand(operation.command)));
   }
 }
 

@@ -5,6 +5,7 @@ import type { Identity } from "@rhea/raft";
 import type { StoreEngineOptions, StoreEnvironment } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
+import type { RevocationCache } from "../pd-client/revocation-cache.js";
 import type { StoreConfig } from "./config.js";
 import type { RecoveryService } from "../recovery/recovery-service.js";
 
@@ -24,18 +25,20 @@ interface Served {
   readonly engine: StoreEngineCore;
   readonly recovery: RecoveryService;
   readonly identity: Identity;
+  readonly revocations: Pick<RevocationCache, "isRevoked">;
 }
 
 /** Serves the recovery calls, and keeps telling PD where. All other calls fail with UNAVAILABLE: "store NAME `why`". */
 export async function openRecoveryPort(
   config: StoreConfig,
   env: StoreEnvironment,
-  { engine, recovery, identity }: Served,
+  { engine, recovery, identity, revocations }: Served,
   why: string,
 ): Promise<{ readonly address: string; close(): Promise<void> }> {
   const ports = await openMemberPorts(config, {
     ...env,
     hadData: true,
+    isRevoked: revocations.isRevoked,
     hasOnePort: true,
     hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,
     addTo: (server) => {

@@ -36,6 +36,7 @@ import { LearnerCache } from "../pd-client/learner-cache.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
 import { PdClient, type PdClientOptions } from "../pd-client/pd-client.js";
 import { registerStore, whenPdHasRecords } from "../pd-client/registration.js";
+import { RevocationCache } from "../pd-client/revocation-cache.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
 import { TimestampCache } from "../pd-client/timestamp-cache.js";
 import { watchUsedSize } from "../pd-client/used-size.js";
@@ -96,6 +97,7 @@ export interface RunningStore {
   /** Where its identity is. */
   readonly directories: IdentityDirectories;
   readonly users: Pick<UserCache, "tenants">;
+  readonly revocations: Pick<RevocationCache, "isRevoked">;
   /** Whether PD (or the fake) has accepted the store. */
   readonly hasJoined: () => boolean;
   /** Stops participating in Raft at once and releases the directories: for a store that was refused. */
@@ -146,7 +148,8 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
-    const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, users: caches.users };
+    const { users, revocations } = caches;
+    const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, users, revocations };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const latency = closers.keep(new LatencyMonitor(env, storeId, caches.addresses, volumesOf(config, directories)));
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts, latency);
@@ -188,10 +191,11 @@ interface Claimed {
   readonly isNew: boolean;
 }
 
-/** The stores, users, learners and timestamps received from PD, cached on disk for starts without PD. */
+/** The stores, users, revocations, learners and timestamps from PD, cached on disk for starts without PD. */
 interface Caches {
   readonly addresses: AddressCache;
   readonly users: UserCache;
+  readonly revocations: RevocationCache;
   readonly learners: LearnerCache;
   readonly timestamps: TimestampCache;
 }
@@ -256,11 +260,13 @@ async function loadCaches(
   addresses.update((fakePd?.stores ?? []).map(fullStore));
   const users = new UserCache(disk, dataDirectory, logger);
   await users.load();
+  const revocations = new RevocationCache(disk, dataDirectory, logger);
+  await revocations.load();
   const learners = new LearnerCache(disk, dataDirectory, logger);
   await learners.load();
   const timestamps = new TimestampCache(disk, dataDirectory, logger);
   await timestamps.load();
-  return { addresses, users, learners, timestamps };
+  return { addresses, users, revocations, learners, timestamps };
 }
 
 function engineOptions(
@@ -319,7 +325,7 @@ async function openPorts(
   config: StoreConfig,
   { env, fakePd, statusAddress, openEtcdPort }: StoreDependencies,
   claimed: Claimed,
-  { engine, recovery }: Pick<RunningStore, "engine" | "recovery">,
+  { engine, recovery, revocations }: Pick<RunningStore, "engine" | "recovery" | "revocations">,
   latency: LatencyMonitor,
 ) {
   const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
@@ -328,6 +334,7 @@ async function openPorts(
     {
       ...env,
       hadData: !claimed.isNew,
+      isRevoked: revocations.isRevoked,
       hasOnePort: fakePd !== undefined && listed === undefined,
       isWithoutPd: fakePd !== undefined,
       hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,
@@ -353,7 +360,7 @@ async function serveRecovery(
   config: StoreConfig,
   { env, statusAddress }: StoreDependencies,
   claimed: Claimed,
-  parts: Pick<RunningStore, "engine" | "recovery" | "identity">,
+  parts: Pick<RunningStore, "engine" | "recovery" | "identity" | "revocations">,
   closers: Closers,
 ) {
   const why = "is in recovery mode until `rheactl recover` finishes; run it again if it was interrupted";
@@ -383,7 +390,7 @@ async function placeKeyspace(pd: PdChannel, clusterId: number, name: string): Pr
 
 function createPdClient(
   { env, activeMs, onLogLevel, onFatal }: StoreDependencies,
-  { addresses, users, learners, timestamps }: Caches,
+  { addresses, users, revocations, learners, timestamps }: Caches,
   options: Pick<PdClientOptions, "pd" | "engine" | "clusterId" | "store"> &
     Pick<RunningStore, "dataDirectory" | "usedSize">,
   latency: LatencyMonitor,
@@ -392,6 +399,7 @@ function createPdClient(
   const measure = createStoreMeasure({ ...env, ...options, activeMs });
   const onConfig = (clusterConfig: ClusterConfig): void => {
     onLogLevel?.(clusterConfig.logLevel ?? "");
+    if (clusterConfig.revocations !== null) revocations.add(clusterConfig.revocations.list);
     if (clusterConfig.users !== null) users.update(clusterConfig.users.list);
   };
   const listeners = { onConfig, onSlowCause, onRefused: onFatal };

@@ -877,7 +877,10 @@ spec:
                   type: object
                   properties:
                     enabled:
-                      description: Write a JSON line for each write, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false.
+                      description: Write a JSON line for each write, bulk read, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false.
+                      type: boolean
+                    reads:
+                      description: While the audit log is enabled, also write a line for every other read of keys, and for watches. Defaults to false.
                       type: boolean
                 config:
                   description: ConfigSpec tunes the processes. Changes to raft and changelog trigger a rolling restart; changes to logLevel and schedule apply immediately.
@@ -985,6 +988,11 @@ spec:
                       format: int32
                       minimum: 1
                       maximum: 825
+                    revokeAdminCertificatesBefore:
+                      description: Revokes the administrator's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in the Secret NAME-client. Set it to the current time. Removing it does not undo the revocation.
+                      type: string
+                      format: date-time
+                      maxLength: 40
                 users:
                   description: Applications with access to only some keys. Each gets a Secret named NAME-user-USER. Changes apply within seconds, without a restart.
                   type: array
@@ -1007,6 +1015,11 @@ spec:
                         type: integer
                         minimum: 1
                         maximum: 100
+                      revokeCertificatesBefore:
+                        description: Revokes the user's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in its Secret. Set it to the current time. Removing it does not undo the revocation.
+                        type: string
+                        format: date-time
+                        maxLength: 40
                       secretNamespaces:
                         description: Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy.
                         type: array

@@ -128,6 +128,15 @@ spec:
                 passwordLogin:
                   description: Admits clients without a certificate while the keyspace has auth enabled. They must use its own port or server name. Defaults to false.
                   type: boolean
+                tokenTTL:
+                  description: How long the token of a password login is valid, such as 5m or 1h. With 0s, tokens do not expire. A change invalidates all tokens. If unset, the keyspace keeps the setting it has; a new one gets 0s.
+                  type: string
+                  pattern: "^([0-9]{1,6}[sm]|[0-9]{1,4}h|[0-9]{1,3}d){1,3}$"
+                revokeCertificatesBefore:
+                  description: Replaces the operator's CA for this keyspace if it was created before this time (RFC 3339). That revokes all its certificates, closes their connections, and puts a new one in the Secret. Set it to the current time. Removing it does not undo the revocation.
+                  type: string
+                  format: date-time
+                  maxLength: 40
                 clientCA:
                   description: Up to six CA certificates in PEM, such as a company CA, trusted in addition to the operator's. Their clients must use the keyspace's own port or server name.
                   type: string

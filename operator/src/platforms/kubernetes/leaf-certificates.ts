@@ -1,6 +1,7 @@
 /** Decides which certificates a cluster needs, with their names, roles and usages. */
 import { isIP } from "node:net";
 import { callerUri } from "@rhea/common";
+import { RevocationList } from "@rhea/proto";
 import { routeDnsNames } from "../../api/index.js";
 import type { DesiredLeaf } from "../../certificates/index.js";
 import { hasLeft, type Action, type Observed } from "../../plan/index.js";
@@ -27,7 +28,7 @@ const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
  */
 export function desiredLeaves(
   { identity, desired, pausedRollout }: ClusterObjects,
-  { pds, stores, view }: Observed,
+  { pds, stores, view, wallMs }: Observed,
   actions: readonly Action[],
   hasSecret: (name: string) => boolean,
   domain = "cluster.local",
@@ -58,6 +59,16 @@ export function desiredLeaves(
     desired.tls.issuerSecret === undefined
       ? { ipAddresses: [...LOCAL.ipAddresses, "::1"] }
       : { ipAddresses: LOCAL.ipAddresses, toleratedAddresses: ["::1"] };
+  const admin = clientSecretName(identity);
+  const declared = desired.revocations.map(({ user, beforeMs }) => ({
+    role: user === undefined ? "admin" : "client",
+    name: user ?? admin,
+    beforeMs,
+  }));
+  // PD also knows those that were removed from the spec. A certificate from a future time would not be valid yet.
+  const revoked = new RevocationList(
+    [...declared, ...(view?.config.revocations?.list ?? [])].filter(({ beforeMs }) => beforeMs <= wallMs),
+  );
   return [
     ...namesOf(pds, "addPd").map((name) => ({ ...memberLeaf(identity, domain, "pd", name), ...addresses })),
     ...namesOf(stores, "addStore").map((name) => ({
@@ -65,8 +76,8 @@ export function desiredLeaves(
       ...addresses,
     })),
     ...(desired.gateway ? [{ ...gatewayLeaf(identity, domain, desired.gateway.dnsNames), ...addresses }] : []),
-    clientLeaf(identity, clientSecretName(identity), "admin", clientSecretName(identity)),
-    ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name)),
+    clientLeaf(identity, admin, "admin", admin, revoked),
+    ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name, revoked)),
   ].map(withAddressEntries);
 }
 
@@ -86,8 +97,16 @@ function clientLeaf(
   secret: string,
   role: "admin" | "client",
   name: string,
+  revoked: RevocationList,
 ): DesiredLeaf {
-  return { name: secret, commonName: name, dnsNames: [], uri: callerUri({ clusterId, role, name }), usages: "client" };
+  return {
+    name: secret,
+    commonName: name,
+    dnsNames: [],
+    uri: callerUri({ clusterId, role, name }),
+    usages: "client",
+    revokedBeforeMs: revoked.beforeMs({ role, name }),
+  };
 }
 
 /** Only for serving: the gateway calls the stores with its users' certificates. */

@@ -2,7 +2,7 @@
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { rheaContainerStatus } from "../../kube/index.js";
-import { FRESH_POLL_MS, type PdView } from "../../plan/index.js";
+import { FRESH_POLL_MS, type PdView, type Observed } from "../../plan/index.js";
 import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -10,6 +10,7 @@ import type { PdTarget, PlatformDeps } from "./deps.js";
 import type { ReconcilerState } from "./reconciler-state.js";
 import { withoutNumbers } from "./without-numbers.js";
 import { isRheaReady } from "./readiness.js";
+import { describeCertificate } from "../../certificates/index.js";
 
 /** A view is reused for this long, because watch events come in bursts. */
 const REUSE_MS = 400;
@@ -133,6 +134,21 @@ function membersByPreference({ pdPods }: ClusterObjects, { view, pdFailures }: P
   const names = [...pdPods.keys()].sort().sort((a, b) => rank(a) - rank(b));
   const first = names.length === 0 ? 0 : pdFailures % names.length;
   return [...names.slice(first), ...names.slice(0, first)];
+}
+
+/** Describes the certificate that {@link pdAdmin} calls with. */
+export function observeAdministrator(
+  deps: Pick<Deps, "caches">,
+  objects: ClusterObjects,
+): Pick<Observed, "administrator"> {
+  const { cert } = credentialsOf(deps, objects) ?? {};
+  if (cert === undefined) return {};
+  try {
+    const { notBeforeMs } = describeCertificate(cert);
+    return { administrator: { name: clientSecretName(objects.identity), notBeforeMs } };
+  } catch {
+    return {}; // this reconcile replaces an unreadable certificate
+  }
 }
 
 function credentialsOf({ caches }: Pick<Deps, "caches">, { identity }: ClusterObjects): PdTarget["tls"] {

@@ -22,7 +22,7 @@ import { ReconcilerState } from "./reconciler-state.js";
 import { relabelUncachedClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
 import type { ReconcileContext } from "./reconcile-context.js";
-import { detectDeletedPods, pdAdmin, pollPd } from "./pd-connection.js";
+import { detectDeletedPods, pdAdmin, pollPd, observeAdministrator } from "./pd-connection.js";
 import { preemptForData } from "./preemption.js";
 import { isRejection, rememberRefusal, withLastingRefusals } from "./refusals.js";
 import { syncRetention } from "./retention.js";
@@ -90,7 +90,11 @@ export async function reconcileCluster(
   const times = readClocks(clock);
   const objects = pauseRollout(gatherObjects(key, object, caches, deps.settings), templates);
   if (detectDeletedPods(objects, reconcilerState)) return { requeueAfterMs: 0 };
-  const observed = { ...observe(deps, objects, reconcilerState, view, times), ...observeSharedPd(deps, objects) };
+  const observed = {
+    ...observe(deps, objects, reconcilerState, view, times),
+    ...observeSharedPd(deps, objects),
+    ...observeAdministrator(deps, objects),
+  };
   deps.metrics?.recordPd(objects.identity, observed, objects.desired.suspend);
   const planned = plan(observed, objects.desired, times.nowMs);
   if (planned.mode === "Reconcile" && (await relabelUncachedClaims(deps, objects, observed, writer)))

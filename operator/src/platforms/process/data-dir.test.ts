@@ -215,7 +215,10 @@ describe("settings of a process", () => {
   });
 
   it("differ when the audit log is switched on or off, also for a process of an older release", () => {
-    const [off, on] = [startedWith(state, desired), startedWith(state, { ...desired, audit: { enabled: true } })];
+    const [off, on] = [
+      startedWith(state, desired),
+      startedWith(state, { ...desired, audit: { enabled: true, reads: false } }),
+    ];
     assert.equal(describeDifference(off, on), "audit.enabled default -> true");
     assert.equal(describeDifference({}, on), "audit.enabled default -> true");
     assert.equal(describeDifference(on, off), "audit.enabled true -> default");

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { weightOf } from "@rhea/proto";
 import { keyspaceNameOf, type RheaKeyspace } from "../../api/index.js";
 import { keyspaceRestoreJob, problemOf } from "../../backup/index.js";
-import { changedLimits, keyspaceSettings } from "../keyspace-settings.js";
+import { changedLimits, keyspaceSettings, changedTokenTtl } from "../keyspace-settings.js";
 import type { LocalJobs } from "./backups/local-jobs.js";
 import { rheactlCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
@@ -11,7 +11,14 @@ import type { Platform } from "./platform.js";
 
 /** Marks a keyspace while it is being restored. */
 const RESTORE_OWNER = "restoreFrom";
-const KUBERNETES_FIELDS = ["secretName", "deletionPolicy", "passwordLogin", "clientCA", "clientNames"] as const;
+const KUBERNETES_FIELDS = [
+  "secretName",
+  "deletionPolicy",
+  "passwordLogin",
+  "clientCA",
+  "clientNames",
+  "revokeCertificatesBefore",
+] as const;
 
 /**
  * Applies the RheaKeyspace documents of a cluster file. It never deletes a keyspace, whatever `deletionPolicy` says: a
@@ -113,7 +120,7 @@ export class LocalKeyspaces {
 async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<string | undefined> {
   const name = keyspaceNameOf(document);
   const info = await admin.describe(name);
-  const limits = changedLimits(document.spec, info?.settings);
+  const limits = { ...changedLimits(document.spec, info?.settings), ...changedTokenTtl(document.spec, info?.settings) };
   const settings = { ...keyspaceSettings(document.spec), ...limits, weight: weightOf(document.spec) };
   if (info === undefined) {
     await admin.create(name, { settings });

@@ -124,7 +124,7 @@ export function describeDifference(
   wanted: Readonly<Record<string, string>>,
 ): string | undefined {
   // A process of a release without an audit log has it off.
-  const changes = Object.entries({ "audit.enabled": "", ...started })
+  const changes = Object.entries({ "audit.enabled": "", "audit.reads": "", ...started })
     .filter(([key, value]) => wanted[key] !== undefined && wanted[key] !== value)
     .filter(([key, value]) => key !== PD_KEY || !haveCommonAddress(value, wanted[key] ?? ""))
     .map(([key, value]) => `${key} ${shown(value)} -> ${shown(wanted[key])}`);

@@ -249,8 +249,10 @@ export interface FailoverSpec {
 
 /** AuditSpec configures the audit log. A change triggers a rolling restart. */
 export interface AuditSpec {
-  /** Write a JSON line for each write, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false. */
+  /** Write a JSON line for each write, bulk read, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false. */
   readonly enabled?: boolean;
+  /** While the audit log is enabled, also write a line for every other read of keys, and for watches. Defaults to false. */
+  readonly reads?: boolean;
 }
 
 /** RaftSpec configures the timing of the raft groups. */
@@ -305,6 +307,8 @@ export interface TlsSpec {
   readonly issuerSecret?: string;
   /** Validity of pod and client certificates, in days. They are renewed after two thirds of this period, without a restart. Defaults to 90. */
   readonly leafValidDays?: number;
+  /** Revokes the administrator's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in the Secret NAME-client. Set it to the current time. Removing it does not undo the revocation. */
+  readonly revokeAdminCertificatesBefore?: string;
 }
 
 /** ServiceAccountRef names a ServiceAccount. */
@@ -329,6 +333,8 @@ export interface UserSpec {
   readonly name: string;
   /** Share of a busy store's time, relative to other keyspaces and users. Defaults to 1. */
   readonly weight?: number;
+  /** Revokes the user's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in its Secret. Set it to the current time. Removing it does not undo the revocation. */
+  readonly revokeCertificatesBefore?: string;
   /** Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy. */
   readonly secretNamespaces?: readonly string[];
   /** ServiceAccounts whose tokens log in to the gateway as this user. The token's audience must be rheakv.io/NAMESPACE/NAME of this cluster. A ServiceAccount can belong to only one user. */
@@ -2607,7 +2613,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "type": "object",
           "properties": {
             "enabled": {
-              "description": "Write a JSON line for each write, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false.",
+              "description": "Write a JSON line for each write, bulk read, administrative call and refusal. Pods write to standard output, and local processes to logs/NAME.audit.jsonl in the data directory. Defaults to false.",
+              "type": "boolean"
+            },
+            "reads": {
+              "description": "While the audit log is enabled, also write a line for every other read of keys, and for watches. Defaults to false.",
               "type": "boolean"
             }
           }
@@ -2760,6 +2770,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "int32",
               "minimum": 1,
               "maximum": 825
+            },
+            "revokeAdminCertificatesBefore": {
+              "description": "Revokes the administrator's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in the Secret NAME-client. Set it to the current time. Removing it does not undo the revocation.",
+              "type": "string",
+              "format": "date-time",
+              "maxLength": 40
             }
           }
         },
@@ -2791,6 +2807,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "type": "integer",
                 "minimum": 1,
                 "maximum": 100
+              },
+              "revokeCertificatesBefore": {
+                "description": "Revokes the user's certificates that were issued before this time (RFC 3339), closes their connections, and puts a new one in its Secret. Set it to the current time. Removing it does not undo the revocation.",
+                "type": "string",
+                "format": "date-time",
+                "maxLength": 40
               },
               "secretNamespaces": {
                 "description": "Other namespaces in which the operator keeps a copy of the user's Secret up to date. Each must have an empty Secret of the same name, whose annotation rheakv.io/copy-from is this cluster's NAMESPACE/NAME. Removing a namespace does not revoke its copy.",

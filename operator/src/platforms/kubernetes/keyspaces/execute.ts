@@ -26,7 +26,7 @@ import {
   type Step,
   type Readiness,
 } from "./observed.js";
-import { issuerBundle } from "./plan-secrets.js";
+import { issuerBundle, revokedBeforeMs } from "./plan-secrets.js";
 import { keyspaceStatus } from "./status.js";
 
 /** The dependencies of one reconcile. */
@@ -75,13 +75,13 @@ export async function executeStep(
       return withInfo(info);
     }
     case "makeCa": {
-      const { certPem, keyPem } = await makeKeyspaceCa(name, observed.wallMs, rng);
+      const { certPem, keyPem } = await makeKeyspaceCa(name, observed.wallMs, rng, revokedBeforeMs(observed));
       const texts = {
         "ca.crt": issuerBundle(certPem, step.cluster),
         "ca.key": keyPem,
         ...defined({ "old-ca.crt": step.old }),
       };
-      const after = await writeSecret(context, observed, "issuer", texts);
+      const after = await writeSecret(context, observed, "issuer", texts, { "old-ca.crt": null });
       recordEvent(context, observed, "NewCa", `Secret ${keyspaceSecretNames(observed.object).issuer} has a new CA`);
       return after;
     }
@@ -152,13 +152,14 @@ async function patchMetadata(
 
 /**
  * Creates the Secret or patches the observed resourceVersion, so a foreign Secret is never overwritten. Entries that
- * others added stay.
+ * others added stay. Those in `removed` go, unless `texts` has them.
  */
 async function writeSecret(
   context: StepContext,
   observed: ObservedKeyspace,
   role: SecretRole,
   texts: Readonly<Record<string, string>>,
+  removed: Readonly<Record<string, null>> = {},
 ): Promise<ObservedKeyspace> {
   const { object, secrets } = observed;
   const live = secrets[role]?.metadata;
@@ -175,7 +176,7 @@ async function writeSecret(
   const { kube, limits } = requireLeader(context);
   const secret = await (live === undefined
     ? kube.create(RESOURCES.secrets, { apiVersion: "v1", kind: "Secret", type: "Opaque", metadata, data }, limits)
-    : kube.mergePatch(RESOURCES.secrets, key, { metadata, data }, limits));
+    : kube.mergePatch(RESOURCES.secrets, key, { metadata, data: { ...removed, ...data } }, limits));
   return { ...observed, secrets: { ...secrets, [role]: secret } };
 }
 

@@ -86,6 +86,7 @@ export const REASONS = {
   ClusterNotFound: "waiting",
   ClusterPaused: "waiting",
   NoEndpoints: "waiting",
+  RevocationPending: "waiting",
   NoAnswer: "unknown",
   ChangeFailed: "failing",
   ClusterNotWatched: "stalled",

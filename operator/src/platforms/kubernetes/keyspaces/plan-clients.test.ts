@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { clientSettingsOf } from "@rhea/proto";
 import { KEYSPACES } from "./observed.js";
 import { KeyspaceFixture, infoOf } from "./testing/keyspace-fixture.js";
@@ -54,5 +55,36 @@ describe("a RheaKeyspace's client settings", () => {
   it("are reported on an older cluster, which still serves the keyspace", async () => {
     const fixture = await start();
     assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["SettingUnsupported", [1, false]]);
+  });
+});
+
+describe("a RheaKeyspace's credentials", () => {
+  it("get a token lifetime once, which stays when the field is removed", async () => {
+    const fixture = await new KeyspaceFixture().start({ tokenTTL: "1h30m" });
+    await fixture.reconcile();
+    assert.deepEqual([await fixture.reconcile(), fixture.writes], ["Ready", []]);
+    fixture.api.edit(KEYSPACES, "a", { spec: { tokenTTL: null } });
+    assert.deepEqual([await fixture.reconcile(), fixture.info?.settings?.tokenTtlMs], ["Ready", 5_400_000]);
+  });
+
+  it("are revoked with both CAs of a rotation, once the time has come, and for good @slow", async () => {
+    const fixture = await new KeyspaceFixture().start();
+    const trusted = () =>
+      (fixture.info?.settings?.clientCas?.certificates ?? []).map((der) => new X509Certificate(der));
+    const works = (pem: string) => trusted().some((ca) => new X509Certificate(pem).verify(ca.publicKey));
+    const nextCertificate = async (advanceMs: number, reason = "Ready") => {
+      fixture.wallMs += advanceMs;
+      assert.equal(await fixture.reconcile(), reason);
+      return fixture.secret()["tls.crt"]!;
+    };
+    const leaked = [await nextCertificate(0), await nextCertificate(3_000 * 86_400_000)];
+    const revokeCertificatesBefore = new Date(fixture.wallMs + 500).toISOString();
+    fixture.api.edit(KEYSPACES, "a", { spec: { revokeCertificatesBefore } });
+    await nextCertificate(0, "RevocationPending");
+    assert.deepEqual([trusted().length, leaked.map(works)], [2, [true, true]]);
+    const fresh = await nextCertificate(1_000);
+    fixture.api.edit(KEYSPACES, "a", { spec: { revokeCertificatesBefore: null } });
+    assert.equal(await nextCertificate(0), fresh);
+    assert.deepEqual([...leaked, fresh].map(works), [false, false, true]);
   });
 });

@@ -1,5 +1,5 @@
 /** Plans a RheaKeyspace's two Secrets: its client CA, and the certificate that clients mount. Pure. */
-import { keyspaceNameOf } from "../../../api/index.js";
+import { keyspaceNameOf, revocationTimeMs } from "../../../api/index.js";
 import { checkKeyspaceLeaf, readKeyspaceCa, type KeyspaceCa } from "../../../certificates/index.js";
 import { KEYSPACE_LABEL, clientFilesOfKeyspace, keyspaceSecretNames } from "../../../specs/index.js";
 import { isSubset } from "../subset.js";
@@ -21,6 +21,27 @@ function caOf(observed: ObservedKeyspace): KeyspaceCa | string | undefined {
     : undefined;
 }
 
+/** The time of `spec.revokeCertificatesBefore`, once it has arrived. */
+export function revokedBeforeMs({ object: { spec }, wallMs }: ObservedKeyspace): number | undefined {
+  const ms = spec.revokeCertificatesBefore === undefined ? Infinity : revocationTimeMs(spec.revokeCertificatesBefore);
+  return ms <= wallMs ? ms : undefined;
+}
+
+/** The whole CA goes, because tenants can issue certificates with its key. */
+function isRevoked(ca: KeyspaceCa, observed: ObservedKeyspace): boolean {
+  return ca.notBeforeMs < (revokedBeforeMs(observed) ?? -Infinity);
+}
+
+/** Reports a revocation that has not taken effect. */
+export function checkRevocation(observed: ObservedKeyspace): Readiness | undefined {
+  if (observed.object.spec.revokeCertificatesBefore === undefined || revokedBeforeMs(observed) !== undefined)
+    return undefined;
+  return readiness(
+    "RevocationPending",
+    "no certificate is revoked yet: spec.revokeCertificatesBefore is in the future",
+  );
+}
+
 function leafOf(observed: ObservedKeyspace) {
   const state = secretState(observed, "client");
   const { "tls.crt": certPem = "", "tls.key": keyPem = "" } = state.kind === "ours" ? state.texts : {};
@@ -28,14 +49,15 @@ function leafOf(observed: ObservedKeyspace) {
 }
 
 /**
- * The CAs that the keyspace should trust. Empty once the CA's Secret is deleted, which revokes access at once.
+ * The CAs that the keyspace should trust. Empty once the CA is revoked or its Secret is deleted.
  * Undefined if that Secret is unreadable or foreign, which must not lock clients out.
  */
 export function wantedCas(observed: ObservedKeyspace): readonly Uint8Array[] | undefined {
   const { kind } = secretState(observed, "issuer");
   if (kind === "absent" || kind === "terminating") return [];
   const ca = caOf(observed);
-  return typeof ca === "object" ? ca.trusted : undefined;
+  if (typeof ca !== "object") return undefined;
+  return isRevoked(ca, observed) ? [] : ca.trusted;
 }
 
 /** Says why one of these Secrets cannot be written; undefined if all can. */
@@ -73,6 +95,7 @@ export function planSecrets(observed: ObservedKeyspace, cluster: ObservedCluster
     const { issuer } = keyspaceSecretNames(observed.object);
     return readiness("IssuerDamaged", `Secret ${issuer}: ${ca}: restore it, or delete it to get a new CA`);
   }
+  if (isRevoked(ca, observed)) return { kind: "makeCa", old: undefined, cluster };
   if (ca.isDue) return { kind: "makeCa", old: ca.certPem, cluster };
   const isGood = checkKeyspaceLeaf(leafOf(observed), ca, observed.wallMs) === "good";
   return secretConflictOf(observed, ["client"]) ?? (isGood ? undefined : { kind: "issue", ca, cluster });

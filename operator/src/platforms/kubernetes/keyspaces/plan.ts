@@ -4,7 +4,7 @@ import { weightOf } from "@rhea/proto";
 import { clusterNamespaceOf, namespaceProblem, reservedNameProblem } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
-import { keyspaceSettings } from "../../keyspace-settings.js";
+import { keyspaceSettings, changedTokenTtl } from "../../keyspace-settings.js";
 import {
   ownerText,
   readiness,
@@ -15,7 +15,7 @@ import {
   type Readiness,
 } from "./observed.js";
 import { checkClientFields, clientChanges } from "./plan-clients.js";
-import { secretConflictOf, planSecrets, planRenewals } from "./plan-secrets.js";
+import { secretConflictOf, planSecrets, planRenewals, checkRevocation } from "./plan-secrets.js";
 
 /** Returns the next step, or the Ready condition if there is none. */
 export function planKeyspace(observed: ObservedKeyspace): Step | Readiness {
@@ -101,6 +101,8 @@ function planKeyspaceItself(observed: ObservedKeyspace, cluster: ObservedCluster
     planSecrets(observed, cluster) ??
     planWeight(object, info) ??
     checkClientFields(object.spec, info) ??
+    planTokenTtl(observed, cluster, info) ??
+    checkRevocation(observed) ??
     readinessOf(info, cluster)
   );
 }
@@ -163,6 +165,12 @@ function planWeight({ spec }: RheaKeyspaceObject, info: KeyspaceInfo): Step | Re
     "WeightUnsupported",
     `the version of RheaCluster ${spec.clusterName} does not support weights: upgrade it, or remove spec.weight`,
   );
+}
+
+/** An older cluster refuses this step, which the status then reports. So everything else comes first. */
+function planTokenTtl(observed: ObservedKeyspace, cluster: ObservedCluster, info: KeyspaceInfo): Step | undefined {
+  const change = changedTokenTtl(observed.object.spec, info.settings);
+  return change && (planRenewals(observed, cluster) ?? { kind: "configure", keyspace: info, change });
 }
 
 function casOf({ settings }: KeyspaceInfo): readonly Uint8Array[] {

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { CREDENTIALS_LEVEL, KeyspaceAction } from "@rhea/proto";
+import { eventsOf } from "../testing/caller.js";
+import { Rig } from "../testing/test-cluster.js";
+
+const BAD_TOKEN = "16 etcdserver: invalid auth token";
+const ROOT = { name: "root", password: "pw" };
+const KEY = { key: "k" };
+const TTL_MS = 5_000;
+
+async function start(tokenTtlMs: number) {
+  const rig = await Rig.start({ tokenTtlMs });
+  const client = rig.at(4);
+  await client.must("UserAdd", ROOT);
+  await client.must("UserGrantRole", { user: "root", role: "root" });
+  await client.must("AuthEnable", {});
+  const logIn = async (token?: string) => ({ token: (await client.must("Authenticate", ROOT, { token })).token });
+  return { rig, client, logIn, first: await logIn() };
+}
+
+const setTtl = (rig: Rig, tokenTtlMs: number) =>
+  rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, settings: { tokenTtlMs } });
+
+describe("a keyspace's login token @slow", () => {
+  it("expires on every store although it is in use, and cannot be extended", async () => {
+    const { rig, client, logIn, first } = await start(TTL_MS);
+    await rig.time.advance(TTL_MS - 1_000);
+    await client.must("Put", KEY, first);
+    await rig.time.advance(1_000);
+    for (const token of [first.token, first.token?.replace(".", ".9"), first.token?.replace(/\.\d+\./, ".")])
+      for (const storeId of [1, 2, 4])
+        for (const method of ["Put", "Range"] as const)
+          assert.equal((await rig.at(storeId).ask(method, KEY, { token })).error, BAD_TOKEN);
+    assert.match((await client.watch(KEY, first)).responses[0]?.cancelReason ?? "", /invalid auth token/);
+    await client.must("AuthDisable", {}, await logIn(first.token));
+    await client.must("Put", KEY, first);
+  });
+
+  it("leaves open streams running when it expires, but adds no watcher to them", async () => {
+    const { rig, client, logIn, first } = await start(TTL_MS);
+    const { id } = await client.must("LeaseGrant", { ttl: 60 }, first);
+    const [watch, renewals] = [await client.watch(KEY, first), client.begin("LeaseKeepAlive", { id }, first)];
+    await rig.time.advance(TTL_MS);
+    await client.must("Put", KEY, await logIn());
+    renewals.send({ id });
+    await rig.time.until("both respond", () => eventsOf(watch).length === 1 && renewals.responses.length === 2);
+    assert.equal((await client.ask("LeaseKeepAlive", { id }, first)).error, BAD_TOKEN);
+    assert.match((await watch.send({ createRequest: KEY }).answer()).error ?? "", /^14 .*token has expired/);
+  });
+
+  it("is permanent without a lifetime, and ends for good when the lifetime changes", async () => {
+    const { rig, client, logIn, first } = await start(0);
+    const watch = await client.watch(KEY, first);
+    await setTtl(rig, 0);
+    assert.deepEqual(await logIn(), first);
+    for (const ttlMs of [TTL_MS, 0]) {
+      await setTtl(rig, ttlMs);
+      assert.equal((await client.ask("Range", KEY, first)).error, BAD_TOKEN);
+    }
+    assert.match((await watch.answer()).error ?? "", /access to the keyspace has changed/);
+  });
+
+  it("gets no lifetime below a second, or while a store is too old to enforce it", async () => {
+    const rig = await Rig.start();
+    await assert.rejects(setTtl(rig, 300), /at least 1 s/);
+    rig.featureLevel = CREDENTIALS_LEVEL - 1;
+    await assert.rejects(setTtl(rig, TTL_MS), /needs feature level/);
+  });
+});

@@ -1,0 +1,32 @@
+/** Validates new certificate revocations. They cannot be undone, so none may lock out a holder for good. */
+import { RheaError, type Caller } from "@rhea/common";
+import { CREDENTIALS_LEVEL, RevocationList, needsLevel, type Revocation } from "@rhea/proto";
+
+const ROLES = ["client", "admin", "operator"];
+/** How far the caller's clock may be ahead. */
+const CLOCK_SKEW_MS = 5 * 60_000;
+
+interface Context {
+  readonly caller: Caller | undefined;
+  readonly featureLevel: number;
+  readonly wallMs: number;
+}
+
+/** Throws VERSION_UNSUPPORTED, INVALID_ARGUMENT or OPERATION_REFUSED. */
+export function checkRevocations(list: readonly Revocation[], { caller, featureLevel, wallMs }: Context): void {
+  if (list.length > 0 && featureLevel < CREDENTIALS_LEVEL)
+    throw new RheaError("VERSION_UNSUPPORTED", needsLevel("revoking certificates", CREDENTIALS_LEVEL, featureLevel));
+  for (const { role, name, beforeMs } of list) {
+    const invalid = (why: string) =>
+      new RheaError("INVALID_ARGUMENT", `cluster config: revocation of ${JSON.stringify(name.slice(0, 50))}: ${why}`);
+    if (!ROLES.includes(role)) throw invalid(`role must be one of ${ROLES.join(", ")}`);
+    if (!/^[a-z0-9.-]{1,253}$/.test(name)) throw invalid("name must be the last part of the certificate's URI");
+    if (beforeMs === 0 || beforeMs > wallMs + CLOCK_SKEW_MS)
+      throw invalid(`beforeMs is ${beforeMs}; give a Unix time in ms that is not in the future`);
+  }
+  if (caller !== undefined && new RevocationList(list).revokes(caller))
+    throw new RheaError(
+      "OPERATION_REFUSED",
+      `cluster config: this would revoke the caller's own certificate: issue a new one for ${caller.name}, and call with that`,
+    );
+}

@@ -50,17 +50,16 @@ describe("moving between etcd and a keyspace", function () {
   const at = (name: string) => join(cluster.folder, name);
   const flags = () => ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60s"];
 
-  /** Runs `rheactl keyspace`, and `meanwhile` when it has begun to load. Gives all that it says. */
+  /** Runs `rheactl keyspace`, and `meanwhile` when it begins to load. Gives all that it says. */
   async function keyspace(line: string, meanwhile?: () => Promise<unknown>, input = ""): Promise<string> {
     const said = new PassThrough();
-    let done: Promise<unknown> | undefined;
     const meddling = async (target: Target): Promise<Admin> => {
       const admin = connectAdmin(target);
-      const load: KeyspaceAdmin["load"] = async (...args) => {
-        await (done ??= meanwhile?.() ?? Promise.resolve());
-        return admin.keyspaces.load(...args);
+      const create: KeyspaceAdmin["create"] = async (...args) => {
+        await meanwhile?.();
+        return admin.keyspaces.create(...args);
       };
-      return { ...admin, keyspaces: { ...admin.keyspaces, load } };
+      return { ...admin, keyspaces: { ...admin.keyspaces, create } };
     };
     const outside = { env: {}, cwd: "/", projectRoot: "/", stdin: Readable.from([input]), stdout: said, stderr: said };
     const time = { now: () => performance.now(), sleep: (ms: number) => setTimeout(ms) };
@@ -89,6 +88,9 @@ describe("moving between etcd and a keyspace", function () {
       assert.deepEqual(await contentOf(back, past), await contentOf(url, past));
     assert.match(await etcdctl(back, `lease timetolive ${lease} --keys`), /TTL\(600s\).*\[leased\]/);
     assert.match(await keyspace(`restore b ${at("out.db")}`), /serves 241 keys/);
+    const restored = await urlOf("b");
+    assert.deepEqual((await contentOf(restored, revision + 1_000)).kvs, kvs);
+    await assert.rejects(contentOf(restored, revision), /has been compacted/);
     assert.match(await keyspace("list"), /\na +serving +\d+ +241 .*\nb +serving /);
     assert.match(await keyspace("delete b --yes"), /is deleted/);
   });
@@ -105,8 +107,8 @@ describe("moving between etcd and a keyspace", function () {
     await assertSameAccess(await startEtcd(at("back"), at("rhea.db")));
 
     const from = `--from ${etcd} --from-user root:rootpw`;
-    writeFileSync(at("passwords"), "app:äpp:pw\n");
-    assert.match(await keyspace(`import a ${from} --passwords-file ${at("passwords")}`), /no password.*"cert", "root"/);
+    writeFileSync(at("passwords"), "root:other\n");
+    assert.match(await keyspace(`import a ${from} --passwords-file ${at("passwords")}`), /^RESULT\n.*auth is on/);
     const imported = await urlOf("a");
     await assert.rejects(etcdctl(imported, `get /app/a ${ROOT}`), /authentication failed/);
     assert.match(await keyspace("passwd a root", undefined, "rootpw\n"), /has a new password/);
@@ -116,7 +118,7 @@ describe("moving between etcd and a keyspace", function () {
     assert.match(await keyspace(`import b ${from}`, granting), /users or roles changed meanwhile/);
     const asReader = `import c --from ${etcd} --from-user app:äpp:pw`;
     assert.match(await keyspace(asReader), /PERMISSION_DENIED.*root role/);
-    assert.match(await keyspace(`${asReader} --without-auth`), /full access/);
+    assert.match(await keyspace(`${asReader} --without-auth`), /need a snapshot[^]*full access/);
     assert.equal(await etcdctl(await urlOf("c"), "get /private/b"), "/private/b\n2\n");
 
     await cluster.stop();
@@ -143,6 +145,9 @@ describe("moving between etcd and a keyspace", function () {
     assert.match(await keyspace(`import a --from 127.0.0.1:1,${source}`), /^RESULT\nkeyspace a serves 242 keys/);
     const imported = await urlOf("a");
     assert.deepEqual(await contentOf(imported), { revision: revision + 1, kvs });
+    await etcdctl(imported, `snapshot save ${at("history.db")}`);
+    for (const url of [imported, await startEtcd(at("back"), at("history.db"))])
+      assert.deepEqual(await contentOf(url, 2), { revision: revision + 1, kvs: (await contentOf(source, 2)).kvs });
     assert.match(await leaseAt(imported), /TTL\(600s\)/);
 
     const from = `--from ${source}`;
@@ -153,12 +158,15 @@ describe("moving between etcd and a keyspace", function () {
       await keyspace(`import d ${from}`, doing(`lease revoke ${lease}`)),
       /^RESULT\nkeyspace d serves 241 keys and 0 leases/,
     );
-    assert.match(await leaseAt(await urlOf("d")), /already expired/);
+    const pruned = await urlOf("d");
+    assert.match(await leaseAt(pruned), /already expired/);
+    assert.deepEqual((await contentOf(pruned, revision)).kvs, kvs);
+    await assert.rejects(contentOf(await urlOf("c"), revision), /has been compacted/);
     assert.doesNotMatch(await keyspace("list"), /\nb +(serving|loading)/);
 
     for (const line of ["user add root:secret", "user grant-role root root", "auth enable"])
       await etcdctl(source, line);
     assert.match(await keyspace(`import e ${from}`), /PERMISSION_DENIED.*--from-user/);
-    assert.match(await keyspace(`import e ${from} --from-user root:secret`), /authentication on[^]* serves 241 keys/);
+    assert.match(await keyspace(`import e ${from} --from-user root:secret`), /serves 241 keys.*auth is on/);
   });
 });

@@ -25,11 +25,25 @@ function withSettings(command: Command, isNew = true): Command {
     );
 }
 
-function withLoading(command: Command): Command {
-  return withSettings(command)
-    .option("--bump-revision <n>", "begin this far above the source's revision", "1")
+function withAuth(command: Command): Command {
+  return command
     .option("--passwords-file <file>", "set these passwords before it serves; one user:password per line")
     .option("--without-auth", "copy no users or roles and leave auth off: every client has full access");
+}
+
+function withLoading(command: Command): Command {
+  return withAuth(withSettings(command))
+    .option("--bump-revision <n>", "begin this far above the source's revision; above 1, no history is kept", "1")
+    .option("--without-history", "copy only the current keys, so watchers must list again");
+}
+
+function withSource(command: Command): Command {
+  return command
+    .requiredOption("--from <endpoints>", "etcd's client URLs, with commas between them")
+    .option("--from-cacert <file>", "CA bundle to verify it with")
+    .option("--from-cert <file>", "your certificate for it")
+    .option("--from-key <file>", "that certificate's private key")
+    .option("--from-user <name[:password]>", "a user with the root role; default password: RHEA_FROM_PASSWORD");
 }
 
 export function addKeyspaceCommands(program: Command, run: Runner): void {
@@ -62,13 +76,15 @@ export function addKeyspaceCommands(program: Command, run: Runner): void {
   withLoading(keyspace.command("restore <name> <file>"))
     .description("create a keyspace from a file of etcdctl snapshot save")
     .action(run(lazy(async () => (await import("./keyspaces/restore.js")).restore)));
-  withLoading(keyspace.command("import <name>"))
-    .description("create a keyspace from a running etcd; stop its writers first")
-    .requiredOption("--from <endpoints>", "its client URLs, with commas between them")
-    .option("--from-cacert <file>", "CA bundle to verify it with")
-    .option("--from-cert <file>", "your certificate for it")
-    .option("--from-key <file>", "that certificate's private key")
-    .option("--from-user <name[:password]>", "a user with the root role; default password: RHEA_FROM_PASSWORD")
+  withSource(withLoading(keyspace.command("import <name>")))
+    .description("create a keyspace from a running etcd; stop its writers first, or use --follow")
+    .option("--follow", "keep copying its changes until keyspace cutover; run it again to resume")
     .option("--force", "open the keyspace even if the source was written to meanwhile; those writes are missing")
     .action(run(lazy(async () => (await import("./keyspaces/import.js")).importKeyspace)));
+  withAuth(withSource(keyspace.command("cutover <name>")))
+    .description("stop the writes of the etcd that a keyspace follows, and open the keyspace")
+    .option("--switch <command>", "shell command that moves the clients; runs while neither side takes writes")
+    .option("--switch-timeout <time>", "undo the cutover if that command takes longer; default: 1m")
+    .option("--undo", "let etcd take writes again after a cutover that did not finish")
+    .action(run(lazy(async () => (await import("./keyspaces/cutover.js")).cutover)));
 }

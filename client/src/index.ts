@@ -81,6 +81,7 @@ export type {
   KeyspaceSettings,
   KeyspaceSettingsInit,
   ReplacedKeyspace,
+  ReplayPosition,
 } from "@rhea/proto";
 export type { KeyspaceAuthInit } from "@rhea/proto";
 export { keyspaceAt } from "@rhea/proto";

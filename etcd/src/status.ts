@@ -117,6 +117,8 @@ export const ERRORS = {
     CODE.unavailable,
     "rhea: this keyspace is being restored; retry, or run rheactl restore again if it was interrupted",
   ),
+  /** UNAVAILABLE, so that clients that are switched over before it opens keep their watches and leases. */
+  following: new EtcdError(CODE.unavailable, "rhea: this keyspace follows an etcd, and serves after its cutover"),
   loading: new EtcdError(CODE.failedPrecondition, "rhea: this keyspace is still being imported"),
 } as const;
 

@@ -258,7 +258,6 @@ export interface KeyspaceSettings {
   maxTxnOps: number | null;
   passwordLogin: boolean | null;
   clientNames: ClientNames | null;
-  tokenTtlMs: number | null;
 }
 export interface KeyspaceSettingsInit {
   readonly quotaBytes?: number | null | undefined;
@@ -270,7 +269,6 @@ export interface KeyspaceSettingsInit {
   readonly maxTxnOps?: number | null | undefined;
   readonly passwordLogin?: boolean | null | undefined;
   readonly clientNames?: ClientNamesInit | null | undefined;
-  readonly tokenTtlMs?: number | null | undefined;
 }
 export declare const KeyspaceSettings: MessageCodec<KeyspaceSettings, KeyspaceSettingsInit>;
 export interface ClientNames {
@@ -310,6 +308,9 @@ export interface KeyspaceInfo {
   isAuthEnabled: boolean;
   owner: string;
   replaced: ReplacedKeyspace | null;
+  replayed: ReplayPosition | null;
+  follows: string | null;
+  cutoverId: number | null;
 }
 export interface KeyspaceInfoInit {
   readonly name?: string | undefined;
@@ -327,8 +328,20 @@ export interface KeyspaceInfoInit {
   readonly isAuthEnabled?: boolean | undefined;
   readonly owner?: string | undefined;
   readonly replaced?: ReplacedKeyspaceInit | null | undefined;
+  readonly replayed?: ReplayPositionInit | null | undefined;
+  readonly follows?: string | null | undefined;
+  readonly cutoverId?: number | null | undefined;
 }
 export declare const KeyspaceInfo: MessageCodec<KeyspaceInfo, KeyspaceInfoInit>;
+export interface ReplayPosition {
+  revision: number;
+  sub: number;
+}
+export interface ReplayPositionInit {
+  readonly revision?: number | undefined;
+  readonly sub?: number | undefined;
+}
+export declare const ReplayPosition: MessageCodec<ReplayPosition, ReplayPositionInit>;
 export interface ReplacedKeyspace {
   hasRows: boolean;
   wasAuthEnabled: boolean;
@@ -347,6 +360,9 @@ export declare const KeyspaceAction: {
   readonly KEYSPACE_SET_PASSWORD: 11;
   readonly KEYSPACE_LOAD: 4;
   readonly KEYSPACE_OPEN: 5;
+  readonly KEYSPACE_REPLAY: 20;
+  readonly KEYSPACE_COMPARE: 21;
+  readonly KEYSPACE_SET_CUTOVER: 22;
 };
 export type KeyspaceAction = (typeof KeyspaceAction)[keyof typeof KeyspaceAction];
 export interface KeyspaceAuth {
@@ -379,6 +395,11 @@ export interface ManageKeyspaceRequest {
   replacesId: number | null;
   originId: number | null;
   endedLeases: Uint8Array[];
+  position: ReplayPosition | null;
+  follows: string | null;
+  cutoverId: number | null;
+  compactedRevision: number | null;
+  keyCount: number | null;
 }
 export interface ManageKeyspaceRequestInit {
   readonly clusterId?: number | undefined;
@@ -397,6 +418,11 @@ export interface ManageKeyspaceRequestInit {
   readonly replacesId?: number | null | undefined;
   readonly originId?: number | null | undefined;
   readonly endedLeases?: readonly Uint8Array[] | undefined;
+  readonly position?: ReplayPositionInit | null | undefined;
+  readonly follows?: string | null | undefined;
+  readonly cutoverId?: number | null | undefined;
+  readonly compactedRevision?: number | null | undefined;
+  readonly keyCount?: number | null | undefined;
 }
 export declare const ManageKeyspaceRequest: MessageCodec<ManageKeyspaceRequest, ManageKeyspaceRequestInit>;
 export interface LocateKeyspaceRequest {
@@ -547,6 +573,10 @@ export interface KeyspaceRecord {
   authRevision: number;
   tokenSecret: Uint8Array;
   sweepsAgain: boolean;
+  replayed: ReplayPosition | null;
+  follows: string | null;
+  cutoverId: number | null;
+  openedRevision: number | null;
   replaced: ReplacedKeyspace | null;
   originId: number | null;
   isAlarmManual: boolean;
@@ -563,6 +593,10 @@ export interface KeyspaceRecordInit {
   readonly authRevision?: number | undefined;
   readonly tokenSecret?: Uint8Array | undefined;
   readonly sweepsAgain?: boolean | undefined;
+  readonly replayed?: ReplayPositionInit | null | undefined;
+  readonly follows?: string | null | undefined;
+  readonly cutoverId?: number | null | undefined;
+  readonly openedRevision?: number | null | undefined;
   readonly replaced?: ReplacedKeyspaceInit | null | undefined;
   readonly originId?: number | null | undefined;
   readonly isAlarmManual?: boolean | undefined;
@@ -1699,7 +1733,6 @@ export interface ClusterConfig {
   regionBalanceLimit: number | null;
   logLevel: string | null;
   users: Users | null;
-  revocations: Revocations | null;
   learners: number | null;
   loadSplitKeysPerSecond: number | null;
   loadSplitAfterMs: number | null;
@@ -1729,7 +1762,6 @@ export interface ClusterConfigInit {
   readonly regionBalanceLimit?: number | null | undefined;
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
-  readonly revocations?: RevocationsInit | null | undefined;
   readonly learners?: number | null | undefined;
   readonly loadSplitKeysPerSecond?: number | null | undefined;
   readonly loadSplitAfterMs?: number | null | undefined;
@@ -1774,24 +1806,6 @@ export interface GrantInit {
   readonly access?: string | undefined;
 }
 export declare const Grant: MessageCodec<Grant, GrantInit>;
-export interface Revocations {
-  list: Revocation[];
-}
-export interface RevocationsInit {
-  readonly list?: readonly RevocationInit[] | undefined;
-}
-export declare const Revocations: MessageCodec<Revocations, RevocationsInit>;
-export interface Revocation {
-  role: string;
-  name: string;
-  beforeMs: number;
-}
-export interface RevocationInit {
-  readonly role?: string | undefined;
-  readonly name?: string | undefined;
-  readonly beforeMs?: number | undefined;
-}
-export declare const Revocation: MessageCodec<Revocation, RevocationInit>;
 export interface SetClusterConfigRequest {
   header: PdHeader | null;
   config: ClusterConfig | null;

@@ -483,7 +483,6 @@ function readKeyspaceSettings(r) {
   let $maxTxnOps = null;
   let $passwordLogin = null;
   let $clientNames = null;
-  let $tokenTtlMs = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -496,13 +495,12 @@ function readKeyspaceSettings(r) {
       case 56: $maxTxnOps = r.uint32(); break;
       case 64: $passwordLogin = r.bool(); break;
       case 74: { const end = r.enter(); $clientNames = readClientNames(r); r.leave(end); break; }
-      case 160: $tokenTtlMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames, tokenTtlMs: $tokenTtlMs };
+  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames };
 }
-function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames, tokenTtlMs: $tokenTtlMs }, w = new Writer()) {
+function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames }, w = new Writer()) {
   if ($quotaBytes != null) w.uint32(8).uint64($quotaBytes);
   if ($historyMs != null) w.uint32(16).uint64($historyMs);
   if ($progressMs != null) w.uint32(24).uint64($progressMs);
@@ -512,7 +510,6 @@ function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs,
   if ($maxTxnOps != null) w.uint32(56).uint32($maxTxnOps);
   if ($passwordLogin != null) w.uint32(64).bool($passwordLogin);
   if ($clientNames != null) writeClientNames($clientNames, w.uint32(74).fork()).ldelim();
-  if ($tokenTtlMs != null) w.uint32(160).uint64($tokenTtlMs);
   return w;
 }
 export const KeyspaceSettings = { encode: writeKeyspaceSettings, decode: (bytes) => readKeyspaceSettings(readerOf(bytes)) };
@@ -569,6 +566,9 @@ function readKeyspaceInfo(r) {
   let $isAuthEnabled = false;
   let $owner = "";
   let $replaced = null;
+  let $replayed = null;
+  let $follows = null;
+  let $cutoverId = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -587,12 +587,15 @@ function readKeyspaceInfo(r) {
       case 104: $isAuthEnabled = r.bool(); break;
       case 114: $owner = r.stringVerify(); break;
       case 122: { const end = r.enter(); $replaced = readReplacedKeyspace(r); r.leave(end); break; }
+      case 242: { const end = r.enter(); $replayed = readReplayPosition(r); r.leave(end); break; }
+      case 250: $follows = r.stringVerify(); break;
+      case 256: $cutoverId = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced };
+  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId };
 }
-function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced }, w = new Writer()) {
+function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId }, w = new Writer()) {
   if ($name != null && $name !== "") w.uint32(10).string($name);
   if ($state != null && $state !== 0) w.uint32(16).int32($state);
   if ($id != null && $id !== 0) w.uint32(24).uint64($id);
@@ -608,9 +611,32 @@ function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $reg
   if ($isAuthEnabled != null && $isAuthEnabled !== false) w.uint32(104).bool($isAuthEnabled);
   if ($owner != null && $owner !== "") w.uint32(114).string($owner);
   if ($replaced != null) writeReplacedKeyspace($replaced, w.uint32(122).fork()).ldelim();
+  if ($replayed != null) writeReplayPosition($replayed, w.uint32(242).fork()).ldelim();
+  if ($follows != null) w.uint32(250).string($follows);
+  if ($cutoverId != null) w.uint32(256).uint64($cutoverId);
   return w;
 }
 export const KeyspaceInfo = { encode: writeKeyspaceInfo, decode: (bytes) => readKeyspaceInfo(readerOf(bytes)) };
+
+function readReplayPosition(r) {
+  let $revision = 0;
+  let $sub = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $revision = r.uint64(); break;
+      case 16: $sub = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { revision: $revision, sub: $sub };
+}
+function writeReplayPosition({ revision: $revision, sub: $sub }, w = new Writer()) {
+  if ($revision != null && $revision !== 0) w.uint32(8).uint64($revision);
+  if ($sub != null && $sub !== 0) w.uint32(16).uint32($sub);
+  return w;
+}
+export const ReplayPosition = { encode: writeReplayPosition, decode: (bytes) => readReplayPosition(readerOf(bytes)) };
 
 function readReplacedKeyspace(r) {
   let $hasRows = false;
@@ -632,7 +658,7 @@ function writeReplacedKeyspace({ hasRows: $hasRows, wasAuthEnabled: $wasAuthEnab
 }
 export const ReplacedKeyspace = { encode: writeReplacedKeyspace, decode: (bytes) => readReplacedKeyspace(readerOf(bytes)) };
 
-export const KeyspaceAction = {"KEYSPACE_DESCRIBE":0,"KEYSPACE_CREATE":1,"KEYSPACE_CONFIGURE":2,"KEYSPACE_DELETE":3,"KEYSPACE_LOAD_AUTH":10,"KEYSPACE_SET_PASSWORD":11,"KEYSPACE_LOAD":4,"KEYSPACE_OPEN":5};
+export const KeyspaceAction = {"KEYSPACE_DESCRIBE":0,"KEYSPACE_CREATE":1,"KEYSPACE_CONFIGURE":2,"KEYSPACE_DELETE":3,"KEYSPACE_LOAD_AUTH":10,"KEYSPACE_SET_PASSWORD":11,"KEYSPACE_LOAD":4,"KEYSPACE_OPEN":5,"KEYSPACE_REPLAY":20,"KEYSPACE_COMPARE":21,"KEYSPACE_SET_CUTOVER":22};
 
 function readKeyspaceAuth(r) {
   let $isEnabled = false;
@@ -677,6 +703,11 @@ function readManageKeyspaceRequest(r) {
   let $replacesId = null;
   let $originId = null;
   let $endedLeases = [];
+  let $position = null;
+  let $follows = null;
+  let $cutoverId = null;
+  let $compactedRevision = null;
+  let $keyCount = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -696,12 +727,17 @@ function readManageKeyspaceRequest(r) {
       case 184: $replacesId = r.uint64(); break;
       case 192: $originId = r.uint64(); break;
       case 202: $endedLeases.push(r.bytes()); break;
+      case 242: { const end = r.enter(); $position = readReplayPosition(r); r.leave(end); break; }
+      case 250: $follows = r.stringVerify(); break;
+      case 256: $cutoverId = r.uint64(); break;
+      case 264: $compactedRevision = r.uint64(); break;
+      case 272: $keyCount = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases };
+  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount };
 }
-function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases }, w = new Writer()) {
+function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash, replacesId: $replacesId, originId: $originId, endedLeases: $endedLeases, position: $position, follows: $follows, cutoverId: $cutoverId, compactedRevision: $compactedRevision, keyCount: $keyCount }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($name != null && $name !== "") w.uint32(18).string($name);
   if ($action != null && $action !== 0) w.uint32(24).int32($action);
@@ -718,6 +754,11 @@ function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action
   if ($replacesId != null) w.uint32(184).uint64($replacesId);
   if ($originId != null) w.uint32(192).uint64($originId);
   if ($endedLeases != null) for (let i = 0; i < $endedLeases.length; i++) w.uint32(202).bytes($endedLeases[i]);
+  if ($position != null) writeReplayPosition($position, w.uint32(242).fork()).ldelim();
+  if ($follows != null) w.uint32(250).string($follows);
+  if ($cutoverId != null) w.uint32(256).uint64($cutoverId);
+  if ($compactedRevision != null) w.uint32(264).uint64($compactedRevision);
+  if ($keyCount != null) w.uint32(272).uint64($keyCount);
   return w;
 }
 export const ManageKeyspaceRequest = { encode: writeManageKeyspaceRequest, decode: (bytes) => readManageKeyspaceRequest(readerOf(bytes)) };
@@ -1006,6 +1047,10 @@ function readKeyspaceRecord(r) {
   let $replaced = null;
   let $originId = null;
   let $isAlarmManual = false;
+  let $replayed = null;
+  let $follows = null;
+  let $cutoverId = null;
+  let $openedRevision = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1023,12 +1068,16 @@ function readKeyspaceRecord(r) {
       case 98: { const end = r.enter(); $replaced = readReplacedKeyspace(r); r.leave(end); break; }
       case 104: $originId = r.uint64(); break;
       case 112: $isAlarmManual = r.bool(); break;
+      case 242: { const end = r.enter(); $replayed = readReplayPosition(r); r.leave(end); break; }
+      case 250: $follows = r.stringVerify(); break;
+      case 256: $cutoverId = r.uint64(); break;
+      case 264: $openedRevision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual };
+  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, openedRevision: $openedRevision, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual };
 }
-function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual }, w = new Writer()) {
+function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, openedRevision: $openedRevision }, w = new Writer()) {
   if ($state != null && $state !== 0) w.uint32(8).int32($state);
   if ($id != null && $id !== 0) w.uint32(16).uint64($id);
   if ($settings != null) writeKeyspaceSettings($settings, w.uint32(26).fork()).ldelim();
@@ -1043,6 +1092,10 @@ function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owne
   if ($replaced != null) writeReplacedKeyspace($replaced, w.uint32(98).fork()).ldelim();
   if ($originId != null) w.uint32(104).uint64($originId);
   if ($isAlarmManual != null && $isAlarmManual !== false) w.uint32(112).bool($isAlarmManual);
+  if ($replayed != null) writeReplayPosition($replayed, w.uint32(242).fork()).ldelim();
+  if ($follows != null) w.uint32(250).string($follows);
+  if ($cutoverId != null) w.uint32(256).uint64($cutoverId);
+  if ($openedRevision != null) w.uint32(264).uint64($openedRevision);
   return w;
 }
 export const KeyspaceRecord = { encode: writeKeyspaceRecord, decode: (bytes) => readKeyspaceRecord(readerOf(bytes)) };
@@ -3105,7 +3158,6 @@ function readClusterConfig(r) {
   let $hotRegionLoad = null;
   let $scatterLimit = null;
   let $slowStoreEvictLimit = null;
-  let $revocations = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3136,13 +3188,12 @@ function readClusterConfig(r) {
       case 200: $hotRegionLoad = r.uint32(); break;
       case 208: $scatterLimit = r.uint32(); break;
       case 216: $slowStoreEvictLimit = r.uint32(); break;
-      case 322: { const end = r.enter(); $revocations = readRevocations(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, revocations: $revocations, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit, revocations: $revocations }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -3170,7 +3221,6 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($hotRegionLoad != null) w.uint32(200).uint32($hotRegionLoad);
   if ($scatterLimit != null) w.uint32(208).uint32($scatterLimit);
   if ($slowStoreEvictLimit != null) w.uint32(216).uint32($slowStoreEvictLimit);
-  if ($revocations != null) writeRevocations($revocations, w.uint32(322).fork()).ldelim();
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -3234,46 +3284,6 @@ function writeGrant({ prefix: $prefix, access: $access }, w = new Writer()) {
   return w;
 }
 export const Grant = { encode: writeGrant, decode: (bytes) => readGrant(readerOf(bytes)) };
-
-function readRevocations(r) {
-  let $list = [];
-  while (r.pos < r.len) {
-    const tag = r.tag();
-    switch (tag) {
-      case 10: { const end = r.enter(); $list.push(readRevocation(r)); r.leave(end); break; }
-      default: r.skipField(tag);
-    }
-  }
-  return { list: $list };
-}
-function writeRevocations({ list: $list }, w = new Writer()) {
-  if ($list != null) for (let i = 0; i < $list.length; i++) writeRevocation($list[i], w.uint32(10).fork()).ldelim();
-  return w;
-}
-export const Revocations = { encode: writeRevocations, decode: (bytes) => readRevocations(readerOf(bytes)) };
-
-function readRevocation(r) {
-  let $role = "";
-  let $name = "";
-  let $beforeMs = 0;
-  while (r.pos < r.len) {
-    const tag = r.tag();
-    switch (tag) {
-      case 10: $role = r.stringVerify(); break;
-      case 18: $name = r.stringVerify(); break;
-      case 24: $beforeMs = r.uint64(); break;
-      default: r.skipField(tag);
-    }
-  }
-  return { role: $role, name: $name, beforeMs: $beforeMs };
-}
-function writeRevocation({ role: $role, name: $name, beforeMs: $beforeMs }, w = new Writer()) {
-  if ($role != null && $role !== "") w.uint32(10).string($role);
-  if ($name != null && $name !== "") w.uint32(18).string($name);
-  if ($beforeMs != null && $beforeMs !== 0) w.uint32(24).uint64($beforeMs);
-  return w;
-}
-export const Revocation = { encode: writeRevocation, decode: (bytes) => readRevocation(readerOf(bytes)) };
 
 function readSetClusterConfigRequest(r) {
   let $header = null;

@@ -50,6 +50,8 @@ export const KEYSPACES_LEVEL = 7;
 export const KEYSPACE_AUTH_LEVEL = 8;
 /** From this level on a keyspace can replace another in one step, record its origin, and drop leases while it loads. */
 export const KEYSPACE_REPLACE_LEVEL = 9;
+/** From this level on a keyspace can be loaded with its history, and follow a running etcd. */
+export const KEYSPACE_REPLAY_LEVEL = 10;
 /** From this level on a NOSPACE alarm that a client has activated stays until a client disarms it. */
 export const MANUAL_ALARM_LEVEL = 10;
 /** From this level on counters can be raised, and a cluster can be closed for a restore. */

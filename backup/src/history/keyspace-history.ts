@@ -80,7 +80,7 @@ export class KeyspaceTracker implements Tracker<KeyspaceSummary> {
     return {
       identity: [record.id, record.state, record.isAuthEnabled].join(),
       record,
-      revision: Math.max(1, record.compactedRevision),
+      revision: Math.max(1, record.compactedRevision, record.openedRevision ?? 0),
       rows: rows.sort((a, b) => (a.key < b.key ? -1 : 1)),
     };
   }

@@ -1,8 +1,9 @@
 /**
- * Reads from a running etcd for an import. Unlike `EtcdChannel`, which writes to Rhea's own keyspaces, it faces foreign
+ * Calls a running etcd for an import. Unlike `EtcdChannel`, which writes to Rhea's own keyspaces, it faces foreign
  * servers: it uses grpc-js, limits the size of responses, and checks that all endpoints belong to one cluster.
  */
 import { isIP } from "node:net";
+import { addAbortSignal } from "node:stream";
 import { Client, Metadata, credentials, status, type ChannelCredentials, type ServiceError } from "@grpc/grpc-js";
 import { RheaError, asBuffer, type ErrorCode } from "@rhea/common";
 import { checkServerIdentity } from "@rhea/rpc";
@@ -11,12 +12,11 @@ import {
   AuthenticateResponse,
   WatchRequest,
   WatchResponse,
-  type Event,
   type MessageCodec,
   type ResponseHeader,
   type WatchCreateRequestInit,
 } from "@rhea/proto/etcd";
-import type { CommandContext } from "../commands/context.js";
+import { isTransient, type CommandContext } from "../commands/context.js";
 import { readFlagFile } from "./settings.js";
 
 export interface FromOptions {
@@ -30,10 +30,20 @@ export interface FromOptions {
 const MAX_RESPONSE_BYTES = 64 << 20;
 const LOG_IN = "Auth/Authenticate";
 const ROUNDS = 3;
+const TICKS_PER_TIMEOUT = 4;
 const RETRY_DELAY_MS = 300;
+const CHANNEL_OPTIONS = {
+  "grpc.max_receive_message_length": MAX_RESPONSE_BYTES,
+  "grpc.max_reconnect_backoff_ms": 1_000,
+  "grpc-node.flow_control_window": 4 << 20,
+} as const;
 /** Error codes by gRPC status. Any other status is OPERATION_REFUSED. */
 const CODES: Partial<Record<status, ErrorCode>> = {
   [status.UNAVAILABLE]: "UNAVAILABLE",
+  // A stopping member ends its calls with these too.
+  [status.CANCELLED]: "UNAVAILABLE",
+  [status.INTERNAL]: "UNAVAILABLE",
+  [status.DATA_LOSS]: "CORRUPTION",
   [status.DEADLINE_EXCEEDED]: "DEADLINE_EXCEEDED",
   [status.RESOURCE_EXHAUSTED]: "BATCH_TOO_LARGE",
   [status.OUT_OF_RANGE]: "COMPACTED",
@@ -43,6 +53,11 @@ const CODES: Partial<Record<status, ErrorCode>> = {
 };
 const STALE_TOKEN = /invalid auth token|revision of auth store is old/;
 const NEEDS_USER = /user name is empty|permission denied/;
+
+interface Encoded {
+  finish(): Uint8Array;
+}
+type Decoder<T> = Pick<MessageCodec<T, never>, "decode">;
 
 const identity = (bytes: Buffer): Buffer => bytes;
 
@@ -59,13 +74,12 @@ export class EtcdClient {
   constructor(context: CommandContext, options: FromOptions) {
     this.#context = context;
     this.#user = userOf(options.fromUser, context.cli.env["RHEA_FROM_PASSWORD"]);
-    const limits = { "grpc.max_receive_message_length": MAX_RESPONSE_BYTES };
     this.#endpoints = options.from
       .split(",")
       .map((url) => ({ url, ...endpointOf(context.cli.cwd, url, options) }))
       .map(({ url, address, security }) => ({
         url,
-        client: new Client(address, security, { ...limits, ...sniOptions(address) }),
+        client: new Client(address, security, { ...CHANNEL_OPTIONS, ...sniOptions(address) }),
       }));
   }
 
@@ -91,8 +105,8 @@ export class EtcdClient {
   /** `method`: such as `KV/Range`. It must be harmless to repeat. */
   async call<T extends { header: ResponseHeader | null }>(
     method: string,
-    request: { finish(): Uint8Array },
-    responseCodec: Pick<MessageCodec<T, never>, "decode">,
+    request: Encoded,
+    responseCodec: Decoder<T>,
   ): Promise<T & { header: ResponseHeader }> {
     const bytes = asBuffer(request.finish());
     const path = `/etcdserverpb.${method}`;
@@ -105,34 +119,97 @@ export class EtcdClient {
       const decoded = responseCodec.decode(reply ?? Buffer.alloc(0));
       const { header } = decoded;
       if (header === null) throw new Error("its answer has no header");
-      if ((this.#clusterId ??= header.clusterId) !== header.clusterId)
-        throw new Error("it is of another cluster than the endpoint before it");
+      this.#checkCluster(header);
       return { ...decoded, header };
     });
   }
 
   /**
-   * Delivers watch events, revision by revision, until `onEvents` returns false. After a failure the watch restarts.
+   * The responses of one watcher, of which a compacted one is the last. Progress requests tell an idle watch from a dead
+   * connection. Fails as {@link EtcdClient.stream} does.
    */
-  async watch(createRequest: WatchCreateRequestInit, onEvents: (events: readonly Event[]) => boolean): Promise<void> {
-    await this.#withRetries("Watch/Watch", async (client, metadata, deadline) => {
-      const stream = client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", identity, identity, metadata, {
-        deadline,
-      });
-      // Cancelling the stream emits an error event, which must not end the process.
-      stream.on("error", () => undefined);
-      stream.write(asBuffer(WatchRequest.encode({ createRequest }).finish()));
-      try {
-        for await (const bytes of stream) {
-          const { canceled, cancelReason, events } = WatchResponse.decode(bytes as Buffer);
-          if (canceled) throw new Error(cancelReason === "" ? "the revision has been compacted" : cancelReason);
-          if (events.length > 0 && !onEvents(events)) return;
-        }
-        throw new Error("it has ended the watch");
-      } finally {
-        stream.cancel();
+  async *watch(createRequest: WatchCreateRequestInit, signal?: AbortSignal): AsyncGenerator<WatchResponse> {
+    const ping = asBuffer(WatchRequest.encode({ progressRequest: {} }).finish());
+    const request = WatchRequest.encode({ createRequest });
+    for await (const response of this.stream("Watch/Watch", request, WatchResponse, signal, ping)) {
+      const { canceled, cancelReason, compactRevision } = response;
+      if (canceled && compactRevision === 0) {
+        const code = STALE_TOKEN.test(cancelReason) ? "UNAVAILABLE" : "OPERATION_REFUSED";
+        throw new RheaError(code, `etcd has canceled the watch: ${cancelReason}`);
       }
-    });
+      yield response;
+      if (canceled) return;
+    }
+    throw new RheaError("UNAVAILABLE", "etcd has ended the watch");
+  }
+
+  /**
+   * A streaming call, which fails if etcd is silent for the timeout. It is not retried, so make another call first: that
+   * finds a live endpoint and renews the token.
+   */
+  async *stream<T extends { header: ResponseHeader | null }>(
+    method: string,
+    request: Encoded,
+    responseCodec: Decoder<T>,
+    signal?: AbortSignal,
+    ping?: Buffer,
+  ): AsyncGenerator<T> {
+    const { index, client, metadata } = this.#route(method);
+    const { timeoutMs } = this.#context;
+    // A partitioned member then ends the stream.
+    metadata.set("hasleader", "true");
+    const stream = client.makeBidiStreamRequest(`/etcdserverpb.${method}`, identity, identity, metadata);
+    // Cancelling the stream emits an error event, which must not end the process.
+    stream.on("error", () => undefined);
+    stream.write(asBuffer(request.finish()));
+    if (ping === undefined) stream.end();
+    let silentTicks = 0;
+    const timer = setInterval(() => {
+      if (++silentTicks > TICKS_PER_TIMEOUT)
+        stream.destroy(Object.assign(new Error(`no response for ${timeoutMs} ms`), { code: status.DEADLINE_EXCEEDED }));
+      else if (ping !== undefined && silentTicks > 1) stream.write(ping);
+    }, timeoutMs / TICKS_PER_TIMEOUT);
+    try {
+      for await (const bytes of signal === undefined ? stream : addAbortSignal(signal, stream)) {
+        const response = responseCodec.decode(bytes as Buffer);
+        if (response.header !== null) this.#checkCluster(response.header);
+        // The consumer's time does not count.
+        silentTicks = -Infinity;
+        yield response;
+        silentTicks = 0;
+      }
+    } catch (cause) {
+      throw signal?.aborted === true ? new RheaError("CANCELLED", "interrupted") : this.#onFailure(index, cause);
+    } finally {
+      clearInterval(timer);
+      stream.cancel();
+    }
+  }
+
+  #checkCluster({ clusterId }: ResponseHeader): void {
+    if ((this.#clusterId ??= clusterId) !== clusterId)
+      throw new Error("it is of another cluster than the endpoint before it");
+  }
+
+  #route(method: string): { index: number; client: Client; metadata: Metadata } {
+    const endpoint = this.#endpoints[this.#nextIndex % this.#endpoints.length];
+    if (endpoint === undefined) throw new RheaError("INVALID_ARGUMENT", "--from names no endpoint");
+    const metadata = new Metadata();
+    if (this.#token !== "" && method !== LOG_IN) metadata.set("token", this.#token);
+    return { index: this.#nextIndex, client: endpoint.client, metadata };
+  }
+
+  /** Converts the error, and moves on to the next endpoint if this one is unreachable. */
+  #onFailure(index: number, cause: unknown): RheaError {
+    const { code = status.UNKNOWN, message, details = message } = cause as Error & Partial<ServiceError>;
+    const what = `etcd at ${this.#endpoints[index % this.#endpoints.length]?.url ?? ""}: ${details}`;
+    if (NEEDS_USER.test(details)) {
+      const advice = "give --from-user or --from-cert of a user with the root role";
+      return new RheaError("PERMISSION_DENIED", `${what}: ${advice}`, { cause });
+    }
+    const error = new RheaError(CODES[code] ?? "OPERATION_REFUSED", what, { cause });
+    if (isTransient(error)) this.#nextIndex = Math.max(this.#nextIndex, index + 1);
+    return error;
   }
 
   async #withRetries<T>(
@@ -141,25 +218,14 @@ export class EtcdClient {
   ): Promise<T> {
     const { cli, timeoutMs } = this.#context;
     for (let left = ROUNDS * this.#endpoints.length - 1; ; left--) {
-      const [index, token] = [this.#nextIndex, method === LOG_IN ? "" : this.#token];
-      const endpoint = this.#endpoints[index % this.#endpoints.length];
-      if (endpoint === undefined) throw new RheaError("INVALID_ARGUMENT", "--from names no endpoint");
-      const metadata = new Metadata();
-      if (token !== "") metadata.set("token", token);
+      const { index, client, metadata } = this.#route(method);
       try {
-        return await attempt(endpoint.client, metadata, Date.now() + timeoutMs);
+        return await attempt(client, metadata, Date.now() + timeoutMs);
       } catch (cause) {
-        const { code = status.UNKNOWN, message, details = message } = cause as Error & Partial<ServiceError>;
-        const isTransient = code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
-        if (left > 0 && token !== "" && STALE_TOKEN.test(details)) await this.logIn();
-        else if (left > 0 && isTransient) {
-          this.#nextIndex = Math.max(this.#nextIndex, index + 1);
-          await cli.sleep(RETRY_DELAY_MS);
-        } else if (NEEDS_USER.test(details)) {
-          const advice = "give --from-user or --from-cert of a user who may read all keys";
-          throw new RheaError("PERMISSION_DENIED", `etcd at ${endpoint.url}: ${details}: ${advice}`, { cause });
-        } else
-          throw new RheaError(CODES[code] ?? "OPERATION_REFUSED", `etcd at ${endpoint.url}: ${details}`, { cause });
+        const error = this.#onFailure(index, cause);
+        if (left > 0 && method !== LOG_IN && STALE_TOKEN.test(error.message)) await this.logIn();
+        else if (left > 0 && isTransient(error)) await cli.sleep(RETRY_DELAY_MS);
+        else throw error;
       }
     }
   }

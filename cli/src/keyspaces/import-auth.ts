@@ -5,6 +5,7 @@ import {
   AuthNameRequest,
   AuthNamesResponse,
   AuthRoleGetResponse,
+  AuthStatusResponse,
   Empty,
   type StoredRole,
   type StoredUser,
@@ -24,6 +25,18 @@ export async function readAccounts(etcd: EtcdClient): Promise<Pick<ImageAuth, "u
     roles.push({ name, permissions: perm });
   }
   return { users, roles };
+}
+
+/** A value that changes with the users, roles and auth switch. On etcd 3.4 it misses a change of password. */
+export async function authVersion(etcd: EtcdClient): Promise<string> {
+  try {
+    const { enabled, authRevision } = await etcd.call("Auth/AuthStatus", Empty.encode({}), AuthStatusResponse);
+    return JSON.stringify([enabled, authRevision]);
+  } catch (thrown) {
+    const { code } = RheaError.from(thrown);
+    if (code !== "VERSION_UNSUPPORTED" && code !== "PERMISSION_DENIED") throw thrown;
+    return JSON.stringify([await etcd.logIn(), await readAccounts(etcd)]);
+  }
 }
 
 async function list(etcd: EtcdClient, method: string): Promise<string[]> {

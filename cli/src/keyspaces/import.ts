@@ -1,71 +1,81 @@
 /** `keyspace import`: a running etcd, read at one revision, as the source of a new keyspace. */
-import { isDeepStrictEqual } from "node:util";
 import { RheaError } from "@rhea/common";
 import type { LoadSource } from "@rhea/etcd/files";
-import {
-  Empty,
-  EventType,
-  LeaseLeasesResponse,
-  LeaseRequest,
-  LeaseTimeToLiveResponse,
-  RangeRequest,
-  RangeResponse,
-  type KeyValue,
-  type RangeRequestInit,
-} from "@rhea/proto/etcd";
+import { EventType, type KeyValue } from "@rhea/proto/etcd";
 import type { CommandContext } from "../commands/context.js";
 import type { Progress } from "../diagnostics.js";
 import { EtcdClient, type FromOptions } from "./etcd-client.js";
-import { readAccounts } from "./import-auth.js";
+import { ALL_KEYS, countKeys, currentHeader, keysAt, leaseIds, readLeases } from "./etcd-reads.js";
+import { follow } from "./follow.js";
+import { authVersion, readAccounts } from "./import-auth.js";
 import { runLoad, type LoadOptions } from "./load.js";
+import { SnapshotDownload } from "./snapshot-download.js";
 
 interface ImportOptions extends LoadOptions, FromOptions {
   readonly force?: boolean;
+  readonly follow?: boolean;
 }
 
-const ZERO = Buffer.of(0);
-const ALL_KEYS = { key: ZERO, rangeEnd: ZERO } as const;
-/** etcd builds a page in memory whatever its size, so pages begin small and grow while values are small. */
-const PAGE = { firstKeys: 16, maxKeys: 1_000, growth: 4, bytes: 8 << 20 };
-const LEASE_CONCURRENCY = 32;
+type Contents = Omit<LoadSource, "finish"> & { readonly revision: number };
 
 export async function importKeyspace(context: CommandContext, name: string, options: ImportOptions): Promise<void> {
+  if (options.follow === true) checkFollowFlags(options);
   const etcd = new EtcdClient(context, options);
+  const download = new SnapshotDownload(context, etcd);
   try {
-    await runLoad(context, name, options, (progress) => openSource(etcd, progress, options));
+    if (options.follow === true) await follow(context, etcd, name, options);
+    else await runLoad(context, name, options, (progress) => openSource(etcd, download, progress, options));
   } finally {
+    download.close();
     etcd.close();
   }
 }
 
-const range = (etcd: EtcdClient, request: RangeRequestInit) =>
-  etcd.call("KV/Range", RangeRequest.encode(request), RangeResponse);
+function checkFollowFlags({ force, withoutHistory, bumpRevision, withoutAuth, passwordsFile }: ImportOptions): void {
+  const invalid = (why: string) => new RheaError("INVALID_ARGUMENT", `--follow ${why}`);
+  if (force === true || withoutHistory === true || bumpRevision !== "1")
+    throw invalid("keeps every write and revision, so it takes no --force, --without-history or --bump-revision");
+  if (withoutAuth === true || passwordsFile !== undefined)
+    throw invalid("leaves users and roles to rheactl keyspace cutover: pass --without-auth or --passwords-file there");
+}
 
-async function openSource(etcd: EtcdClient, progress: Progress, options: ImportOptions): Promise<LoadSource> {
-  const isEnabled = await etcd.logIn();
-  const { header, count } = await range(etcd, { ...ALL_KEYS, countOnly: true });
-  const { revision } = header;
-  const readAuth = async () => (options.withoutAuth === true ? { users: [], roles: [] } : readAccounts(etcd));
-  const accounts = await readAuth();
-  progress.show("reading the leases");
-  // List the leases after fixing the revision, so that every key's lease is either listed or has ended.
-  const leases = await unexpiredLeases(etcd, await leaseIds(etcd));
+async function openSource(
+  etcd: EtcdClient,
+  download: SnapshotDownload,
+  progress: Progress,
+  options: ImportOptions,
+): Promise<LoadSource> {
+  const isAuthEnabled = await etcd.logIn();
+  const readAuthVersion = async () => (options.withoutAuth === true ? "" : authVersion(etcd));
+  const authBefore = await readAuthVersion();
+  let contents: Contents;
+  try {
+    contents = await download.read(progress);
+    if (contents.auth === undefined) throw new Error("it does not record auth");
+  } catch (thrown) {
+    download.close();
+    contents = await readThroughApi(etcd, isAuthEnabled, options);
+    progress.warn(
+      `history and passwords are left out, because they need a snapshot: ${RheaError.from(thrown).message}`,
+    );
+  }
+  const { revision, leases } = contents;
+  let late: KeyValue[] | string = [];
   return {
-    keyCount: count,
-    auth: { isEnabled, revision: 1, ...accounts },
-    leases,
-    keys: () => keysAt(etcd, revision),
+    ...contents,
     async finish() {
-      const newest = (await range(etcd, { key: ZERO, countOnly: true })).header.revision;
-      let finding = newest > revision ? await writesBetween(etcd, revision, newest) : undefined;
-      if (!isDeepStrictEqual(await readAuth(), accounts)) finding ??= "the source's users or roles changed meanwhile";
+      const newest = (await currentHeader(etcd)).revision;
+      if (newest > revision) late = await expiriesBetween(etcd, revision, newest);
+      let finding = typeof late === "string" ? late : undefined;
+      if ((await readAuthVersion()) !== authBefore) finding ??= "the source's users or roles changed meanwhile";
       if (finding === undefined) return Math.max(revision, newest);
       const what = `${finding}: it was read at revision ${revision} and is now at ${newest}`;
       if (options.force !== true)
-        throw new RheaError("OPERATION_REFUSED", `${what}: stop its writers first, or add --force`);
+        throw new RheaError("OPERATION_REFUSED", `${what}: stop its writers first, or add --follow or --force`);
       progress.warn(`WARNING: ${what}; the keyspace lacks those writes`, { revision, newest });
       return Math.max(revision, newest);
     },
+    lateChanges: () => (typeof late === "string" ? undefined : late),
     async endedLeases() {
       const remaining = new Set(await leaseIds(etcd));
       return leases.map(({ id }) => id).filter((id) => !remaining.has(id));
@@ -73,56 +83,32 @@ async function openSource(etcd: EtcdClient, progress: Progress, options: ImportO
   };
 }
 
-async function leaseIds(etcd: EtcdClient): Promise<bigint[]> {
-  return (await etcd.call("Lease/LeaseLeases", Empty.encode({}), LeaseLeasesResponse)).leases.map(({ id }) => id);
+/** For a user without the root role, a server without snapshots, or a machine without space for one. */
+async function readThroughApi(etcd: EtcdClient, isEnabled: boolean, options: ImportOptions): Promise<Contents> {
+  const { revision, keyCount } = await countKeys(etcd);
+  const accounts = options.withoutAuth === true ? { users: [], roles: [] } : await readAccounts(etcd);
+  // List the leases after fixing the revision, so that every key's lease is either listed or has ended.
+  const leases = await readLeases(etcd, await leaseIds(etcd));
+  const auth = { isEnabled, revision: 1, ...accounts };
+  return { revision, keyCount, auth, leases, keys: () => keysAt(etcd, revision) };
 }
 
-async function unexpiredLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<LoadSource["leases"]> {
-  const leases = [];
-  for (let at = 0; at < ids.length; at += LEASE_CONCURRENCY) {
-    const timeToLive = (id: bigint) =>
-      etcd.call("Lease/LeaseTimeToLive", LeaseRequest.encode({ id }), LeaseTimeToLiveResponse);
-    for (const { id, ttl, grantedTtl } of await Promise.all(ids.slice(at, at + LEASE_CONCURRENCY).map(timeToLive))) {
-      // Import the granted TTL, not the remaining one, because each renewal resets a lease to this value.
-      if (ttl >= 0) leases.push({ id, ttlSeconds: grantedTtl });
-    }
-  }
-  return leases;
-}
-
-async function* keysAt(etcd: EtcdClient, revision: number): AsyncGenerator<KeyValue> {
-  let key: Uint8Array = ZERO;
-  for (let limit = PAGE.firstKeys; ;) {
-    let page: RangeResponse;
-    try {
-      page = await range(etcd, { key, rangeEnd: ZERO, revision, limit });
-    } catch (thrown) {
-      const { code, message } = RheaError.from(thrown);
-      if (code === "COMPACTED") throw new RheaError(code, `${message}: stop its writers first`, { cause: thrown });
-      if (limit === 1 || (code !== "BATCH_TOO_LARGE" && code !== "DEADLINE_EXCEEDED")) throw thrown;
-      limit = Math.ceil(limit / PAGE.growth ** 2);
-      continue;
-    }
-    yield* page.kvs;
-    const last = page.kvs.at(-1);
-    if (!page.more || last === undefined) return;
-    key = Buffer.concat([last.key, ZERO]);
-    const bytes = page.kvs.reduce((sum, one) => sum + one.key.length + one.value.length, 0);
-    limit = Math.min(PAGE.maxKeys, limit * PAGE.growth, Math.ceil((limit * PAGE.bytes) / bytes));
-  }
-}
-
-/** Describes the writes to the source between two revisions. Undefined if the only changes were leases ending. */
-async function writesBetween(etcd: EtcdClient, revision: number, newest: number): Promise<string | undefined> {
-  // 0 stands for a put, and for the deletion of a key that had no lease.
+/** The deletions between two revisions, if the only changes were leases ending. Otherwise a description. */
+async function expiriesBetween(etcd: EtcdClient, revision: number, newest: number): Promise<KeyValue[] | string> {
+  const written = "the source was written to meanwhile";
   const ended = new Set<bigint>();
+  const deletions: KeyValue[] = [];
   try {
-    await etcd.watch({ ...ALL_KEYS, startRevision: revision + 1, prevKv: true }, (events) => {
-      for (const { type, prevKv } of events) ended.add(type === EventType.DELETE ? (prevKv?.lease ?? 0n) : 0n);
-      return !ended.has(0n) && (events.at(-1)?.kv?.modRevision ?? 0) < newest;
-    });
-    const isWritten = ended.has(0n) || (await unexpiredLeases(etcd, [...ended])).length > 0;
-    return isWritten ? "the source was written to meanwhile" : undefined;
+    for await (const { events } of etcd.watch({ ...ALL_KEYS, startRevision: revision + 1, prevKv: true })) {
+      for (const { type, kv, prevKv } of events) {
+        if (type !== EventType.DELETE || kv === null || prevKv === null || prevKv.lease === 0n) return written;
+        ended.add(prevKv.lease);
+        if (kv.modRevision <= newest) deletions.push(kv);
+      }
+      if ((events.at(-1)?.kv?.modRevision ?? 0) >= newest)
+        return (await readLeases(etcd, [...ended])).length > 0 ? written : deletions;
+    }
+    throw new Error("the revision has been compacted");
   } catch (thrown) {
     return `the source has changed meanwhile, and does not say how (${RheaError.from(thrown).message})`;
   }

@@ -11,7 +11,7 @@ export interface AuthOptions {
 }
 
 /** By user name. */
-type Passwords = ReadonlyMap<string, string>;
+export type Passwords = ReadonlyMap<string, string>;
 
 const ROOT_ONLY: ImageAuth = {
   isEnabled: true,

@@ -1,7 +1,15 @@
 /** What `keyspace restore` and `keyspace import` share: flags, progress and the result. */
 import { RheaError } from "@rhea/common";
 import { checkFit, loadKeyspace, type LoadSource } from "@rhea/etcd/files";
-import { KEYSPACE_LOAD_LIMITS, KeyspaceInfo, KeyspaceState, toBytes } from "@rhea/proto";
+import {
+  KEYSPACE_LOAD_LIMITS,
+  KEYSPACE_REPLAY_LEVEL,
+  KeyspaceInfo,
+  KeyspaceState,
+  needsLevel,
+  toBytes,
+  type KeyspaceSettingsInit,
+} from "@rhea/proto";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, type Progress } from "../diagnostics.js";
 import { authToLoad, readPasswords, type AuthOptions } from "./load-auth.js";
@@ -10,6 +18,7 @@ import { settingsOf, type SettingsOptions } from "./settings.js";
 
 export interface LoadOptions extends SettingsOptions, AuthOptions {
   readonly bumpRevision: string;
+  readonly withoutHistory?: boolean;
 }
 
 /** `openSource` is called once the flags are known to be good and the name to be free. */
@@ -29,22 +38,16 @@ export async function runLoad(
     .then(async (source) => {
       const { auth, warning } = await authToLoad(name, source.auth, passwords, options);
       if (warning !== undefined) progress.warn(warning);
-      progress.clear();
-      const planned = toBytes(KeyspaceInfo, { name, settings, isAuthEnabled: auth?.isEnabled });
-      await warnIfInaccessible(context, KeyspaceInfo.decode(planned));
-      const showChecked = progressBar(context, progress, "checking keys");
-      await checkFit(
-        { ...source, auth },
-        {
-          settings,
-          onWarning: (message) => progress.warn(message),
-          onProgress: (keys) => showChecked(keys, source.keyCount),
-        },
-      );
+      const wanted = options.withoutHistory === true || bumpRevision > 1 ? undefined : source.history;
+      const misfit = await checkSource(context, progress, { name, settings }, { ...source, auth, history: wanted });
+      const problem = wanted && ((await replayLevelProblem(context, "it")) ?? misfit);
+      if (problem !== undefined) progress.warn(`the history is left out, so watchers must list again: ${problem}`);
+      const history = problem === undefined ? wanted : undefined;
       const update = progressBar(context, progress, "loading keys");
-      const onProgress = ({ keys }: { readonly keys: number }) => update(keys, source.keyCount);
+      const onProgress = ({ keys }: { readonly keys: number }) =>
+        update(keys, history?.versionCount ?? source.keyCount);
       return interruptible(context.cli, ({ signal }) =>
-        loadKeyspace(keyspaces, name, { ...source, auth }, { settings, bumpRevision, signal, onProgress }),
+        loadKeyspace(keyspaces, name, { ...source, auth, history }, { settings, bumpRevision, signal, onProgress }),
       );
     })
     .finally(() => progress.clear());
@@ -57,7 +60,32 @@ export async function runLoad(
   await print(context, { keyspace: recordOf(info), ...counts }, ["RESULT"], [[text]]);
 }
 
-function requireNameUnused(info: KeyspaceInfo | undefined): void {
+/** Undefined if the cluster can load history. */
+export async function replayLevelProblem(context: CommandContext, what: string): Promise<string | undefined> {
+  const { featureLevel } = await (await context.admin()).clusterInfo();
+  return featureLevel < KEYSPACE_REPLAY_LEVEL ? needsLevel(what, KEYSPACE_REPLAY_LEVEL, featureLevel) : undefined;
+}
+
+/** Runs {@link checkFit} with progress, and warns if no client could connect. */
+export async function checkSource(
+  context: CommandContext,
+  progress: Progress,
+  { name, settings }: { readonly name: string; readonly settings: KeyspaceSettingsInit },
+  source: Omit<LoadSource, "finish">,
+): Promise<string | undefined> {
+  progress.clear();
+  const planned = toBytes(KeyspaceInfo, { name, settings, isAuthEnabled: source.auth?.isEnabled });
+  await warnIfInaccessible(context, KeyspaceInfo.decode(planned));
+  const showChecked = progressBar(context, progress, "checking keys");
+  return checkFit(source, {
+    settings,
+    onWarning: (message) => progress.warn(message),
+    onProgress: (keys) => showChecked(keys, source.keyCount),
+  });
+}
+
+/** Throws ALREADY_EXISTS. */
+export function requireNameUnused(info: KeyspaceInfo | undefined): void {
   if (info === undefined) return;
   const { name, state } = info;
   const advice =

@@ -26,9 +26,24 @@ export function recordOf(info: KeyspaceInfo) {
   return { ...rest, state: STATES[state], settings: { ...numbers, ...clientSettingsOf(settings), clientCas: pems } };
 }
 
-function rowOf({ name, state, revision, keys, bytes, settings, leaderStoreId, isOutOfSpace }: KeyspaceInfo) {
+function stateText({ state, follows, cutoverId }: KeyspaceInfo): string {
+  if (state !== KeyspaceState.KEYSPACE_LOADING || follows === null) return STATES[state];
+  return cutoverId === null ? "following" : "cutover";
+}
+
+function rowOf(info: KeyspaceInfo) {
+  const { name, revision, keys, bytes, settings, leaderStoreId, isOutOfSpace } = info;
   const size = `${bytesText(bytes)} of ${bytesText(settings?.quotaBytes ?? 0)}`;
-  return [name, STATES[state], revision, keys, size, leaderStoreId, weightOf(settings), isOutOfSpace ? "NOSPACE" : ""];
+  return [
+    name,
+    stateText(info),
+    revision,
+    keys,
+    size,
+    leaderStoreId,
+    weightOf(settings),
+    isOutOfSpace ? "NOSPACE" : "",
+  ];
 }
 
 /** Throws NOT_FOUND. */
@@ -129,6 +144,11 @@ export async function deleteKeyspace(
   const info = await existing(keyspaces, name);
   const { owner, keys } = info;
   if (owner !== "") warn(context, `keyspace ${name} belongs to ${owner}, which should delete it itself`, { owner });
+  if (info.cutoverId !== null)
+    warn(
+      context,
+      `keyspace ${name} is in a cutover: without rheactl keyspace cutover --undo, its etcd may refuse writes`,
+    );
   const question = `Keyspace ${name} and its ${keys} keys will be gone for good. Type its name to continue: `;
   if (!yes && (await promptUser(context.cli, question)) !== name)
     throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");

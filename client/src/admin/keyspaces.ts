@@ -14,6 +14,7 @@ import {
   keyspaceAt,
   KEYSPACE_CLIENTS_LEVEL,
   KEYSPACE_REPLACE_LEVEL,
+  KEYSPACE_REPLAY_LEVEL,
   needsClientsLevel,
   CREDENTIALS_LEVEL,
   needsLevel,
@@ -30,6 +31,8 @@ import { checkWeights } from "./weights.js";
 export interface KeyspaceRef {
   readonly name: string;
   readonly id: number;
+  /** Needed to load, compare or open a keyspace that follows an etcd: see {@link KeyspaceAdmin.setCutover}. */
+  readonly cutoverId?: number | null | undefined;
 }
 
 /** What a keyspace is created with. */
@@ -46,6 +49,8 @@ export interface NewKeyspace {
   readonly replacesId?: number | undefined;
   /** The id of the keyspace that this one restores, for later restores. Needs `forLoading` and feature level 9. */
   readonly originId?: number | undefined;
+  /** Identifies the running etcd that it follows until a cutover. Needs `forLoading` and feature level 10. */
+  readonly follows?: string | undefined;
 }
 
 /** What is left out stays as it is. */
@@ -88,6 +93,35 @@ export interface KeyspaceAdmin {
     options?: CallOptions,
   ): Promise<KeyspaceInfo>;
   /**
+   * Loads history, in place of `load`'s keys and with the same limits. `keys` are the encoded `KeyValue`s of the puts
+   * and deletions that follow `position`, in order. They complete the history up to `revision`. Changes that the
+   * keyspace has are skipped. Needs feature level 10. Rejects with NOT_FOUND, OPERATION_REFUSED (also for a gap).
+   */
+  replay(
+    keyspace: KeyspaceRef,
+    changes: {
+      readonly position?: { readonly revision: number; readonly sub: number };
+      readonly keys?: readonly Uint8Array[];
+      readonly revision?: number;
+      readonly compactedRevision?: number;
+    },
+    options?: CallOptions,
+  ): Promise<KeyspaceInfo>;
+  /**
+   * Rejects with OPERATION_REFUSED unless the replayed history has these encoded `KeyValue`s at `revision`, and
+   * `keyCount` keys in all. Needs feature level 10.
+   */
+  compare(
+    keyspace: KeyspaceRef,
+    expected: { readonly revision: number; readonly keys?: readonly Uint8Array[]; readonly keyCount?: number },
+    options?: CallOptions,
+  ): Promise<KeyspaceInfo>;
+  /**
+   * Names the only cutover that may open a keyspace that follows an etcd, or none, and removes the leases, users and
+   * roles of an earlier one. Needs feature level 10. Rejects with NOT_FOUND, and OPERATION_REFUSED once it serves.
+   */
+  setCutover(keyspace: KeyspaceRef, cutoverId: number | undefined, options?: CallOptions): Promise<KeyspaceInfo>;
+  /**
    * Gives a loading keyspace all its users and roles and its auth switch, once. Needs feature level 8. Rejects with
    * NOT_FOUND, OPERATION_REFUSED.
    */
@@ -99,6 +133,7 @@ export interface KeyspaceAdmin {
   setPasswordHash(keyspace: KeyspaceRef, user: string, hash: string, options?: CallOptions): Promise<KeyspaceInfo>;
   /**
    * Ends the loading. It serves from `revision` on, which is above that of every key; all before counts as compacted.
+   * After `replay` the history stays, and `revision` may be its last.
    */
   open(keyspace: KeyspaceRef, revision: number, options?: CallOptions): Promise<KeyspaceInfo>;
 }
@@ -131,13 +166,20 @@ export function keyspaceCalls(pd: PdClient, withTimeout: WithTimeout, dependenci
     async delete({ name, id }, options) {
       await manage({ name, id, action: KeyspaceAction.KEYSPACE_DELETE }, options);
     },
-    load: ({ name, id }, rows, options) => manage({ ...rows, name, id, action: KeyspaceAction.KEYSPACE_LOAD }, options),
-    loadAuth: ({ name, id }, auth, options) =>
-      manage({ name, id, action: KeyspaceAction.KEYSPACE_LOAD_AUTH, auth }, options),
+    load: ({ name, id, cutoverId }, rows, options) =>
+      manage({ ...rows, name, id, cutoverId, action: KeyspaceAction.KEYSPACE_LOAD }, options),
+    replay: ({ name, id }, changes, options) =>
+      manage({ ...changes, name, id, action: KeyspaceAction.KEYSPACE_REPLAY }, options),
+    compare: ({ name, id, cutoverId }, expected, options) =>
+      manage({ ...expected, name, id, cutoverId, action: KeyspaceAction.KEYSPACE_COMPARE }, options),
+    setCutover: ({ name, id }, cutoverId, options) =>
+      manage({ name, id, cutoverId, action: KeyspaceAction.KEYSPACE_SET_CUTOVER }, options),
+    loadAuth: ({ name, id, cutoverId }, auth, options) =>
+      manage({ name, id, cutoverId, action: KeyspaceAction.KEYSPACE_LOAD_AUTH, auth }, options),
     setPasswordHash: ({ name, id }, user, passwordHash, options) =>
       manage({ name, id, action: KeyspaceAction.KEYSPACE_SET_PASSWORD, user, passwordHash }, options),
-    open: ({ name, id }, revision, options) =>
-      manage({ name, id, action: KeyspaceAction.KEYSPACE_OPEN, revision }, options),
+    open: ({ name, id, cutoverId }, revision, options) =>
+      manage({ name, id, cutoverId, action: KeyspaceAction.KEYSPACE_OPEN, revision }, options),
   };
 }
 
@@ -157,6 +199,7 @@ function levelNeededBy(request: ManageKeyspaceRequestInit): { level: number; wha
   if ((request.settings?.tokenTtlMs ?? 0) > 0) return { level: CREDENTIALS_LEVEL, what: "a token lifetime" };
   if (typeof (request.replacesId ?? request.originId) === "number")
     return { level: KEYSPACE_REPLACE_LEVEL, what: "replacesId or originId" };
+  if (typeof request.follows === "string") return { level: KEYSPACE_REPLAY_LEVEL, what: "following an etcd" };
   if ((request.endedLeases?.length ?? 0) > 0)
     return { level: KEYSPACE_REPLACE_LEVEL, what: "dropping leases that ended during the copy" };
   return needsClientsLevel(request.settings)

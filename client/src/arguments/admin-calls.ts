@@ -162,6 +162,7 @@ const NEW_KEYSPACE = shape(
     forLoading: [flag, "loading"],
     replacesId: unsigned,
     originId: unsigned,
+    follows: string,
   },
   [
     ...MISPLACED,
@@ -179,6 +180,9 @@ const ROWS = shape(
   { leases: arrayOf(bytes), keys: [arrayOf(bytes), "kvs entries"], endedLeases: arrayOf(bytes) },
   MISPLACED,
 );
+const position = shape({ revision: unsigned, sub: unsigned });
+const CHANGES = shape({ position, keys: arrayOf(bytes), revision: unsigned, compactedRevision: unsigned }, MISPLACED);
+const EXPECTED = shape({ revision: unsigned, keys: arrayOf(bytes), keyCount: unsigned }, MISPLACED, ["revision"]);
 const AUTH = shape({ isEnabled: flag, revision: unsigned, users: arrayOf(bytes), roles: arrayOf(bytes) }, MISPLACED);
 const keyspace = shape({ name: string, id: unsigned }, [], ["name", "id"]);
 
@@ -189,6 +193,9 @@ export const KEYSPACE_CALLS = {
   configure: asyncCall({ keyspace, change: KEYSPACE_CHANGE, options: REQUEST }),
   delete: asyncCall({ keyspace, options: REQUEST }),
   load: asyncCall({ keyspace, rows: ROWS, options: REQUEST }),
+  replay: asyncCall({ keyspace, changes: CHANGES, options: REQUEST }),
+  compare: asyncCall({ keyspace, expected: EXPECTED, options: REQUEST }),
+  setCutover: asyncCall({ keyspace, cutoverId: optional(unsigned), options: REQUEST }),
   loadAuth: asyncCall({ keyspace, auth: AUTH, options: REQUEST }),
   setPasswordHash: asyncCall({ keyspace, user: string, hash: string, options: REQUEST }),
   open: asyncCall({ keyspace, revision: unsigned, options: REQUEST }),

@@ -17,7 +17,7 @@ const DENIALS = textsOf(
   ERRORS.foreignCertificate,
 );
 const INTERRUPTED: readonly number[] = [CODE.cancelled, CODE.deadlineExceeded, CODE.internal, CODE.unavailable];
-const WITHOUT_EFFECT = textsOf(ERRORS.malformed, ERRORS.restoring, ERRORS.replacing);
+const WITHOUT_EFFECT = textsOf(ERRORS.malformed, ERRORS.restoring, ERRORS.replacing, ERRORS.following);
 /** Matches the calls that take no user name. For them, "user not found" refers to the caller. */
 const NAMES_NO_USER = /^(?!.*\/User(?!List|Add))/;
 const CODE_NAMES = new Map<number, string>(

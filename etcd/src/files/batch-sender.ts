@@ -1,15 +1,36 @@
 /** Groups rows into batches and keeps a few in flight, so that reading the source, replication and apply overlap. */
-import { KEYSPACE_LOAD_LIMITS } from "@rhea/proto";
+import { RheaError } from "@rhea/common";
+import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS } from "@rhea/proto";
+import { KeyValue } from "@rhea/proto/etcd";
+import { quoteKey } from "../state/load-checks.js";
 
 const BATCH_BYTES = 512 << 10;
 const MAX_IN_FLIGHT = 4;
+/** Independent of the keyspace's own limit, which may have been lowered after the key was written. */
+export const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);
 
-type Send = (rows: Uint8Array[], bytes: number) => Promise<void>;
+/** Throws VALUE_TOO_LARGE. */
+export function encodeKey(keyValue: KeyValue): Uint8Array {
+  const row = KeyValue.encode(keyValue).finish();
+  if (row.length < MAX_ROW_BYTES) return row;
+  const what = `key ${quoteKey(keyValue.key)} has ${row.length} bytes with its value`;
+  throw new RheaError(
+    "VALUE_TOO_LARGE",
+    `${what}, and a keyspace takes under ${MAX_ROW_BYTES}: delete it at the source`,
+  );
+}
+
+/** Whether a batch of `rows` must be sent before another row would bring it to `bytes`. */
+export function isBatchFull(rows: number, bytes: number): boolean {
+  return rows > 0 && (rows + 1 >= KEYSPACE_LOAD_LIMITS.rows || bytes > BATCH_BYTES);
+}
+
+type Send = (rows: Uint8Array[]) => Promise<unknown>;
 
 /** Await each call before the next. A failed batch makes a later `add` or `flush` reject. */
 export class BatchSender {
   readonly #send: Send;
-  readonly #inFlight: Promise<void>[] = [];
+  readonly #inFlight: Promise<unknown>[] = [];
   #rows: Uint8Array[] = [];
   #bytes = 0;
 
@@ -18,8 +39,7 @@ export class BatchSender {
   }
 
   async add(row: Uint8Array): Promise<void> {
-    if (this.#rows.length + 1 >= KEYSPACE_LOAD_LIMITS.rows || this.#bytes + row.length > BATCH_BYTES)
-      await this.#sendBatch();
+    if (isBatchFull(this.#rows.length, this.#bytes + row.length)) await this.#sendBatch();
     this.#rows.push(row);
     this.#bytes += row.length;
   }
@@ -38,7 +58,7 @@ export class BatchSender {
   async #sendBatch(): Promise<void> {
     if (this.#rows.length === 0) return;
     if (this.#inFlight.length >= MAX_IN_FLIGHT) await this.#inFlight.shift();
-    const sent = this.#send(this.#rows, this.#bytes);
+    const sent = this.#send(this.#rows);
     // It may fail before it is awaited.
     sent.catch(() => undefined);
     this.#inFlight.push(sent);

@@ -34,6 +34,20 @@ describe("the check before a keyspace is loaded", () => {
     await assert.rejects(check([11 << 20], { quotaBytes: 1 << 20 }), { code: "VALUE_TOO_LARGE", message });
   });
 
+  it("says why the history would not load although the keys do", async () => {
+    const problemOf = (earlierBytes: number, lease = 0n) => {
+      const live = { key: Buffer.from("k"), value: Buffer.of(1), createRevision: 2, modRevision: 3, version: 2, lease };
+      const versions = () => [{ ...live, modRevision: 2, value: Buffer.alloc(earlierBytes) }, live];
+      const history = { revision: 3, compactedRevision: 0, versionCount: 2, versions };
+      const source = { keyCount: 1, auth: undefined, leases: [], keys: () => [live], history };
+      return checkFit(source, { settings: { quotaBytes: 1 << 20 }, onWarning: (message) => assert.fail(message) });
+    };
+    assert.equal(await problemOf(5), undefined);
+    assert.match(String(await problemOf(1 << 20)), /pass --quota 3Mi/);
+    assert.match(String(await problemOf(11 << 20)), /earlier value of "k"/);
+    assert.match(String(await problemOf(5, 7n)), /leases of "k"/);
+  });
+
   it("ignores keys that are left out because their lease is gone", async () => {
     assert.equal(await check([1_900_000], { quotaBytes: 1 << 20 }, 7n), "");
   });

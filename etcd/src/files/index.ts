@@ -9,13 +9,20 @@ export { readSnapshot, type Snapshot } from "./read-snapshot.js";
 export type { Image, ImageAuth, ImageLease, ImageVersion } from "../image.js";
 export { snapshotFile } from "./write-snapshot.js";
 export {
+  dropLeases,
   fillKeyspace,
+  loadAuth,
+  loadHistory,
   loadKeyspace,
+  loadLeases,
+  stopIfInterrupted,
   type LoadOptions,
   type LoadResult,
   type LoadSource,
   type LoadTarget,
 } from "./load-keyspace.js";
+export { BatchSender, encodeKey } from "./batch-sender.js";
+export { Replayer, type History, type ReplayBatch } from "./replayer.js";
 export { checkFit } from "./check-fit.js";
 export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
 export { ROW } from "../state/rows.js";

@@ -19,6 +19,7 @@ function load(rig: Rig, source: LoadSource, featureLevel = 8) {
     },
     loadAuth: (_, auth) => Promise.all([1, 2].map(() => manage({ auth, action: Action.KEYSPACE_LOAD_AUTH }))),
     load: (_, rows) => manage({ ...rows, action: Action.KEYSPACE_LOAD }),
+    replay: (_, batch) => manage({ ...batch, action: Action.KEYSPACE_REPLAY }),
     open: (_, revision) => manage({ revision, action: Action.KEYSPACE_OPEN }),
     delete: async () => {
       await manage({ action: Action.KEYSPACE_DELETE });

@@ -2,15 +2,15 @@
 import { RheaError } from "@rhea/common";
 import {
   KEYSPACE_LOAD_LIMITS,
-  KEYSPACE_SETTINGS,
   toBytes,
   type KeyspaceAuthInit,
   type KeyspaceInfo,
   type KeyspaceSettingsInit,
 } from "@rhea/proto";
-import { KeyValue, LeaseGrantRequest, LeaseRequest, StoredRole, StoredUser } from "@rhea/proto/etcd";
+import { LeaseGrantRequest, LeaseRequest, StoredRole, StoredUser, type KeyValue } from "@rhea/proto/etcd";
 import type { ImageAuth, ImageLease } from "../image.js";
-import { BatchSender } from "./batch-sender.js";
+import { BatchSender, encodeKey } from "./batch-sender.js";
+import { Replayer, replayHistory, type History, type ReplayBatch } from "./replayer.js";
 
 /** An etcd at one revision. */
 export interface LoadSource {
@@ -19,11 +19,15 @@ export interface LoadSource {
   readonly auth: ImageAuth | undefined;
   readonly leases: readonly ImageLease[];
   keys(): Iterable<KeyValue> | AsyncIterable<KeyValue>;
+  /** Loaded in place of `keys`. It needs feature level 10, and the lease of every live key. */
+  readonly history?: History | undefined;
   /**
    * Called after everything is loaded. Resolves to the source's newest revision, or throws if the loaded data must not
    * be served.
    */
   finish(): Promise<number>;
+  /** Called after `finish`: all changes between `history` and the newest revision, or undefined to go without them. */
+  lateChanges?(): readonly KeyValue[] | undefined;
   /** For a source that keeps running, called after `finish`: those of `leases` that have ended since they were read. */
   endedLeases?(): Promise<readonly bigint[]>;
 }
@@ -36,6 +40,7 @@ export interface LoadTarget {
     keyspace: KeyspaceInfo,
     rows: { leases?: Uint8Array[]; keys?: Uint8Array[]; endedLeases?: Uint8Array[] },
   ): Promise<KeyspaceInfo>;
+  replay(keyspace: KeyspaceInfo, batch: ReplayBatch): Promise<KeyspaceInfo>;
   open(keyspace: KeyspaceInfo, revision: number): Promise<KeyspaceInfo>;
   delete(keyspace: KeyspaceInfo): Promise<void>;
 }
@@ -46,8 +51,8 @@ export interface LoadOptions {
   /** The keyspace begins this far above the source's revision; at least 1. */
   readonly bumpRevision: number;
   readonly signal?: AbortSignal | undefined;
-  /** Gets the totals that the keyspace has acknowledged. */
-  readonly onProgress?: ((loaded: { readonly keys: number; readonly bytes: number }) => void) | undefined;
+  /** Gets the number of keys loaded so far. With history, it counts their versions. */
+  readonly onProgress?: ((loaded: { readonly keys: number }) => void) | undefined;
 }
 
 export interface LoadResult {
@@ -63,8 +68,6 @@ export interface LoadResult {
 
 /** The size limit of one load request. */
 const CALL_BYTES = 2 << 20;
-/** Independent of the keyspace's own limit, which may have been lowered after the key was written. */
-export const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);
 const MAX_REVISION = KEYSPACE_LOAD_LIMITS.revision;
 
 /**
@@ -83,11 +86,13 @@ export async function loadKeyspace(
   try {
     const counts = await fillKeyspace(keyspaces, created, source, options);
     const sourceRevision = await source.finish();
+    const isHistoryWhole = await replayLateChanges(keyspaces, created, source, sourceRevision);
     const pruned = await dropLeases(keyspaces, created, (await source.endedLeases?.()) ?? []);
     const { keys, leases } = pruned ?? counts;
     const revision = Math.max(sourceRevision, pruned?.revision ?? 0) + bumpRevision;
     if (revision > MAX_REVISION)
       throw new RheaError("INVALID_ARGUMENT", `it would begin at revision ${revision}, over ${MAX_REVISION}`);
+    if (!isHistoryWhole) await keyspaces.replay(created, { revision, compactedRevision: revision });
     stopIfInterrupted(signal);
     isOpening = true;
     const info = await keyspaces.open(created, revision);
@@ -113,11 +118,61 @@ export async function fillKeyspace(
   options: Pick<LoadOptions, "signal" | "onProgress">,
 ): Promise<Omit<LoadResult, "info" | "sourceRevision">> {
   const accounts = await loadAuth(keyspaces, created, source.auth);
-  return { ...(await loadKeys(keyspaces, created, source, options)), ...accounts };
+  await loadLeases(keyspaces, created, source.leases);
+  const { history, keyCount } = source;
+  const { sent, leftOut, arrived } =
+    history === undefined
+      ? await loadKeys(keyspaces, created, source, options)
+      : { sent: keyCount, leftOut: 0, arrived: (await loadHistory(keyspaces, created, history, options)).keys };
+  if (sent + leftOut !== keyCount || arrived !== sent) {
+    const figures = `the source has ${keyCount}, ${sent} were sent, ${leftOut} left out, and ${arrived} arrived`;
+    throw new RheaError("CORRUPTION", `the keys do not add up: ${figures}`);
+  }
+  return { keys: sent, leases: source.leases.length, leftOut, ...accounts };
+}
+
+/** Sends the part of `history` that the keyspace lacks. */
+export function loadHistory(
+  keyspaces: Pick<LoadTarget, "replay">,
+  keyspace: KeyspaceInfo,
+  history: History,
+  { signal, onProgress }: Pick<LoadOptions, "signal" | "onProgress">,
+): Promise<KeyspaceInfo> {
+  const send = (batch: ReplayBatch): Promise<KeyspaceInfo> => {
+    stopIfInterrupted(signal);
+    return keyspaces.replay(keyspace, batch);
+  };
+  return replayHistory(send, history, keyspace.replayed?.revision ?? 1, (keys) => onProgress?.({ keys }));
+}
+
+/** Resolves to false if the loaded history lacks changes up to `newest`, so that no watch may resume from it. */
+async function replayLateChanges(keyspaces: LoadTarget, created: KeyspaceInfo, source: LoadSource, newest: number) {
+  if (source.history === undefined || source.history.revision === newest) return true;
+  const changes = source.lateChanges?.();
+  if (changes === undefined) return false;
+  const replayer = new Replayer((batch) => keyspaces.replay(created, batch), source.history.revision);
+  for (const change of changes) await replayer.add(change);
+  await replayer.complete(newest);
+  return true;
+}
+
+/** Each lease gets its full TTL when the keyspace opens. */
+export async function loadLeases(
+  keyspaces: LoadTarget,
+  created: KeyspaceInfo,
+  leases: readonly ImageLease[],
+): Promise<void> {
+  const sender = new BatchSender((rows) => keyspaces.load(created, { leases: rows }));
+  for (const { id, ttlSeconds } of leases) await sender.add(toBytes(LeaseGrantRequest, { id, ttl: ttlSeconds }));
+  await sender.flush();
 }
 
 /** Resolves to the keyspace without these leases and their keys, or to undefined if there are none. */
-async function dropLeases(keyspaces: LoadTarget, created: KeyspaceInfo, ids: readonly bigint[]) {
+export async function dropLeases(
+  keyspaces: LoadTarget,
+  created: KeyspaceInfo,
+  ids: readonly bigint[],
+): Promise<KeyspaceInfo | undefined> {
   let info: KeyspaceInfo | undefined;
   for (let at = 0; at < ids.length; at += KEYSPACE_LOAD_LIMITS.rows) {
     const endedLeases = ids.slice(at, at + KEYSPACE_LOAD_LIMITS.rows).map((id) => toBytes(LeaseRequest, { id }));
@@ -126,11 +181,17 @@ async function dropLeases(keyspaces: LoadTarget, created: KeyspaceInfo, ids: rea
   return info;
 }
 
-function stopIfInterrupted(signal: AbortSignal | undefined): void {
+/** Throws CANCELLED. */
+export function stopIfInterrupted(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw new RheaError("CANCELLED", "interrupted");
 }
 
-async function loadAuth(keyspaces: LoadTarget, created: KeyspaceInfo, auth: ImageAuth | undefined) {
+/** Sends all users and roles, and counts them. */
+export async function loadAuth(
+  keyspaces: LoadTarget,
+  created: KeyspaceInfo,
+  auth: ImageAuth | undefined,
+): Promise<Pick<LoadResult, "users" | "roles">> {
   const users = auth?.users.map((user) => toBytes(StoredUser, user)) ?? [];
   const roles = auth?.roles.map((role) => toBytes(StoredRole, role)) ?? [];
   const bytes = [...users, ...roles].reduce((sum, { length }) => sum + length, 0);
@@ -150,52 +211,25 @@ async function loadKeys(
   source: LoadSource,
   { signal, onProgress }: Pick<LoadOptions, "signal" | "onProgress">,
 ) {
-  const counts = { keys: 0, leases: source.leases.length, leftOut: 0 };
-  const loaded = { keys: 0, bytes: 0 };
-  const senderOf = (kind: "leases" | "keys") =>
-    new BatchSender(async (rows, bytes) => {
-      stopIfInterrupted(signal);
-      const { keys } = await keyspaces.load(created, { [kind]: rows });
-      loaded.keys = Math.max(loaded.keys, keys);
-      loaded.bytes += bytes;
-      onProgress?.({ ...loaded });
-    });
-  const [leases, keys] = [senderOf("leases"), senderOf("keys")];
+  const counts = { sent: 0, leftOut: 0, arrived: 0 };
+  const sender = new BatchSender(async (rows) => {
+    stopIfInterrupted(signal);
+    const { keys } = await keyspaces.load(created, { keys: rows });
+    counts.arrived = Math.max(counts.arrived, keys);
+    onProgress?.({ keys: counts.arrived });
+  });
   const leaseIds = new Set(source.leases.map(({ id }) => id));
   try {
-    for (const { id, ttlSeconds } of source.leases)
-      await leases.add(toBytes(LeaseGrantRequest, { id, ttl: ttlSeconds }));
-    // Batches may overtake each other, and a key needs its lease.
-    await leases.flush();
     for await (const keyValue of source.keys()) {
       if (keyValue.lease !== 0n && !leaseIds.has(keyValue.lease)) counts.leftOut++;
       else {
-        await keys.add(encodeKey(keyValue));
-        counts.keys++;
+        await sender.add(encodeKey(keyValue));
+        counts.sent++;
       }
     }
-    await keys.flush();
+    await sender.flush();
   } finally {
-    await Promise.all([leases.settled(), keys.settled()]);
-  }
-  if (counts.keys + counts.leftOut !== source.keyCount || loaded.keys !== counts.keys) {
-    const figures = `the source has ${source.keyCount}, ${counts.keys} were sent, ${counts.leftOut} left out, and ${loaded.keys} arrived`;
-    throw new RheaError("CORRUPTION", `the keys do not add up: ${figures}`);
+    await sender.settled();
   }
   return counts;
-}
-
-/** Quotes the start of a key for a message. */
-export function quoteKey(key: Uint8Array): string {
-  return JSON.stringify(Buffer.from(key.subarray(0, 200)).toString());
-}
-
-function encodeKey(keyValue: KeyValue): Uint8Array {
-  const row = KeyValue.encode(keyValue).finish();
-  if (row.length < MAX_ROW_BYTES) return row;
-  const what = `key ${quoteKey(keyValue.key)} has ${row.length} bytes with its value`;
-  throw new RheaError(
-    "VALUE_TOO_LARGE",
-    `${what}, and a keyspace takes under ${MAX_ROW_BYTES}: delete it at the source`,
-  );
 }

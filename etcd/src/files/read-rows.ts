@@ -5,6 +5,7 @@ import { KeyValue } from "@rhea/proto/etcd";
 import type { Row } from "../host.js";
 import type { Image, ImageAuth, ImageLease } from "../image.js";
 import { AuthStore } from "../state/auth-store.js";
+import { leastRevisionOf } from "../state/keyspace-state.js";
 import { ROW, leaseOfKey, versionOfRow } from "../state/rows.js";
 import { LiveRows } from "./live-rows.js";
 import type { LoadSource } from "./load-keyspace.js";
@@ -52,7 +53,7 @@ export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContent
   if (lastKey === "") return undefined;
   if (record === undefined) throw corrupt("its record is missing");
   const { state, id, originId, owner, settings, replaced, compactedRevision } = record;
-  const [revision, current] = [Math.max(newest, compactedRevision), live.finish()];
+  const [revision, current] = [Math.max(newest, leastRevisionOf(record)), live.finish()];
   return {
     state,
     id,

@@ -1,4 +1,4 @@
-/** The present keys, leases, users and roles of a snapshot file, or of a member's database, of etcd 3.4 or later. */
+/** The keys, history, leases, users and roles of a snapshot file, or of a member's database, of etcd 3.4 or later. */
 import { createHash } from "node:crypto";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { KeyValue, StoredLease } from "@rhea/proto/etcd";
@@ -6,6 +6,7 @@ import type { ImageAuth, ImageLease } from "../image.js";
 import { readAuth } from "./auth-buckets.js";
 import { BoltReader, damaged, decodeRow, type FileBytes } from "./bolt-reader.js";
 import { LiveRows } from "./live-rows.js";
+import type { History } from "./replayer.js";
 import { parseRevisionKey } from "./revision-key.js";
 
 export interface Snapshot {
@@ -22,6 +23,7 @@ export interface Snapshot {
   readonly keyCount: number;
   /** Reads the file again. The newest version of each key that is not deleted, in the order of their revisions. */
   keys(): Iterable<KeyValue>;
+  readonly history: History;
 }
 
 const HASH_BYTES = 32;
@@ -37,7 +39,8 @@ const MAX_ROWS = 10_000_000;
 export function readSnapshot(file: FileBytes): Snapshot {
   const bolt = new BoltReader(file);
   const hasHash = checkHash(file);
-  let revision = compactedRevision(file, bolt);
+  const compactedRevision = readCompactedRevision(file, bolt);
+  let revision = Math.max(1, compactedRevision);
   const live = new LiveRows();
   for (const row of versionRows(file, bolt)) {
     const version = parseVersion(file, row);
@@ -56,6 +59,18 @@ export function readSnapshot(file: FileBytes): Snapshot {
     auth,
     leases: readLeases(file, bolt),
     keyCount: present.length,
+    history: {
+      revision,
+      compactedRevision,
+      versionCount: live.rowCount,
+      *versions() {
+        for (const row of versionRows(file, bolt)) {
+          const { revision: modRevision, keyValue } = parseVersion(file, row);
+          // etcd stores a deletion without its revision.
+          if (keyValue.key.length > 0) yield { ...keyValue, modRevision };
+        }
+      },
+    },
     *keys() {
       let [index, found] = [0, 0];
       for (const row of versionRows(file, bolt)) {
@@ -80,11 +95,11 @@ function checkHash(file: FileBytes): boolean {
 }
 
 /**
- * The compacted revision, at least 1. It can exceed every stored revision, because compaction may have removed the
+ * The compacted revision, or 0. It can exceed every stored revision, because compaction may have removed the
  * newest versions.
  */
-function compactedRevision(file: FileBytes, bolt: BoltReader): number {
-  let revision = 1;
+function readCompactedRevision(file: FileBytes, bolt: BoltReader): number {
+  let revision = 0;
   for (const { key, value } of bolt.bucket("meta") ?? []) {
     if (!["finishedCompactRev", "scheduledCompactRev"].includes(toLatin1(key))) continue;
     const position = parseRevisionKey(value);

@@ -36,6 +36,7 @@ import { hashUpTo } from "../state/compaction.js";
 import { heapBytesOfKey } from "../state/keyspace-state.js";
 import { checkManagement, describe } from "../state/manage.js";
 import { requireRevision } from "../state/range.js";
+import { compare } from "../state/replay.js";
 import { ROW, versionOfRow } from "../state/rows.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
@@ -302,9 +303,12 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
   const request = decode(ManageKeyspaceRequest, bytes);
   if (outbox.call.caller !== null || request.name !== name) throw ERRORS.permissionDenied;
   checkManagement(request, group.featureLevel);
-  if (request.action === KeyspaceAction.KEYSPACE_LOAD && group.isShortOfSpace)
+  const isGrowing =
+    request.action === KeyspaceAction.KEYSPACE_LOAD ||
+    (request.action === KeyspaceAction.KEYSPACE_REPLAY && request.keys.length > 0);
+  if (isGrowing && group.isShortOfSpace)
     throw new EtcdError(CODE.failedPrecondition, `keyspace ${name}: its stores have too little free disk space`);
-  if (request.action === KeyspaceAction.KEYSPACE_LOAD && !replica.heap.mayGrow(replica))
+  if (isGrowing && !replica.heap.mayGrow(replica))
     throw new EtcdError(
       CODE.failedPrecondition,
       `keyspace ${name}: one of its stores has too little memory for more keys: see their logs`,
@@ -319,7 +323,10 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
       needsLevel(`keyspace ${name}: this`, KEYSPACE_AUTH_LEVEL, group.featureLevel),
     );
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.health.catchUp();
-  else yield* context.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
+  else if (request.action === KeyspaceAction.KEYSPACE_COMPARE) {
+    yield* replica.health.catchUp();
+    yield* compare(state, request);
+  } else yield* context.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
   const { regionId, leaderStoreId } = group;
   const stored = state.record.settings;
   const settings =

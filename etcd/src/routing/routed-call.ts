@@ -36,7 +36,7 @@ const REJECTION_DELAY_MS = 50;
 /** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
 const RELAY_MS = 5 / 2 ** 20;
 /** Clients retry these UNAVAILABLE errors. A retry here would only replace the message with a timeout's. */
-const SAME_ON_ALL_REPLICAS = new Set([UNTRUSTED_CA.message, ERRORS.replacing.message]);
+const SAME_ON_ALL_REPLICAS = new Set([UNTRUSTED_CA.message, ERRORS.replacing.message, ERRORS.following.message]);
 
 /** What routing needs from the store. */
 export interface RoutingContext {

@@ -65,6 +65,7 @@ export class Authorizer {
 export function requireAccess(state: KeyspaceState, caller: KeyspaceCaller | null): void {
   const phase = state.record.state;
   if (phase === Phase.KEYSPACE_LOADING && state.record.replaced !== null) throw ERRORS.replacing;
+  if (phase === Phase.KEYSPACE_LOADING && state.record.follows !== null) throw ERRORS.following;
   if (phase !== Phase.KEYSPACE_SERVING) throw phase === Phase.KEYSPACE_LOADING ? ERRORS.loading : ERRORS.absent;
   if (caller === null || caller.authority === "") return;
   if (caller.authority !== NO_CERTIFICATE && !state.trusts(caller.authority)) throw ERRORS.foreignCertificate;

@@ -24,6 +24,10 @@ export function compact({ state, request, caller }: ApplyContext): void {
   if (revision === 0 && compactedRevision === 0) return;
   if (revision <= compactedRevision) throw ERRORS.compacted;
   if (revision > state.revision) throw ERRORS.futureRevision;
+  compactTo(state, revision);
+}
+
+export function compactTo(state: KeyspaceState, revision: number): void {
   // A running sweep continues. If it restarted at each compaction, it might never reach the last keys.
   const sweepFrom = state.record.sweepFrom ?? EMPTY_BYTES;
   state.update({ compactedRevision: revision, sweepFrom, sweepsAgain: sweepFrom.length > 0 });

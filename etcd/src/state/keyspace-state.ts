@@ -16,7 +16,7 @@ import { VersionPrefetcher } from "./version-prefetcher.js";
 
 export interface Lease {
   readonly id: bigint;
-  readonly ttlSeconds: number;
+  ttlSeconds: number;
   /** The expiry time on the group's replicated clock, in milliseconds. */
   endsAt: number;
   readonly keys: Set<History>;
@@ -45,6 +45,11 @@ const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
 /** Identifies a client CA in forwarded calls and log entries. */
 export const digestOf = (certificate: Uint8Array): string =>
   createHash("sha256").update(certificate).digest("base64url").slice(0, 22);
+
+/** The revision can exceed every stored version: after an import, or if compaction has removed a final tombstone. */
+export function leastRevisionOf({ compactedRevision, replayed, openedRevision }: KeyspaceRecord): number {
+  return Math.max(compactedRevision, replayed?.revision ?? 0, openedRevision ?? 0);
+}
 
 export function changeOf(history: History, version: Version): Change {
   const previous = version.count === 1 ? undefined : liveAt(history, version.revision - 1);
@@ -213,9 +218,9 @@ export class KeyspaceState {
     this.#written = 0;
   }
 
-  /** Adds a key from another etcd, with its original revisions. */
-  import(kv: KeyValue): void {
-    this.#write(toLatin1(kv.key), kv, this.#versions);
+  /** Adds a version from another etcd, with its original revisions. */
+  import(kv: KeyValue, sub = this.#versions): void {
+    this.#write(toLatin1(kv.key), kv, sub);
     this.#revision = Math.max(this.#revision, kv.modRevision);
   }
 
@@ -289,15 +294,13 @@ export class KeyspaceState {
   #cacheLease(id: bigint, { ttlSeconds, endsAt }: KeyspaceLease): void {
     const known = this.leases.get(id);
     if (known === undefined) this.leases.set(id, { id, ttlSeconds, endsAt, keys: new Set() });
-    else known.endsAt = endsAt;
+    else [known.ttlSeconds, known.endsAt] = [ttlSeconds, endsAt];
     this.earliestLeaseEnd = Math.min(this.earliestLeaseEnd, endsAt);
   }
 
   #cacheRecord(record: KeyspaceRecord): void {
     this.#record = record;
     this.#authorities = new Set(record.settings?.clientCas?.certificates.map(digestOf));
-    // The compacted revision can exceed every stored version: after an import, or if compaction has removed a final
-    // tombstone.
-    this.#revision = Math.max(this.#revision, record.compactedRevision);
+    this.#revision = Math.max(this.#revision, leastRevisionOf(record));
   }
 }

@@ -7,6 +7,7 @@ import {
   KEYSPACE_CLIENTS_LEVEL,
   KEYSPACE_LOAD_LIMITS,
   KEYSPACE_REPLACE_LEVEL,
+  KEYSPACE_REPLAY_LEVEL,
   KEYSPACE_SETTINGS,
   KeyspaceAction,
   KeyspaceState as Phase,
@@ -26,8 +27,9 @@ import { classifyCa } from "./client-access.js";
 import type { ApplyContext } from "./command.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { LEASE_TTL, endLease, startLease } from "./lease-commands.js";
+import { invalid, isValidPut, refused, requireLoading, requireRoom } from "./load-checks.js";
 import { loadAuth, setPassword } from "./manage-auth.js";
-import { ROW_OVERHEAD } from "./rows.js";
+import { REPLAY_START, isPlaceholder, replay, requireCutover, setCutover, unloadLease } from "./replay.js";
 import { checkTokenTtl, revokeTokens } from "./tokens.js";
 
 const LIMITS = {
@@ -40,11 +42,11 @@ const LIMITS = {
 } as const;
 const NUMBERS = ["quotaBytes", "historyMs", "progressMs", "maxRequestBytes", "maxTxnOps", "tokenTtlMs"] as const;
 const ACTIONS: readonly number[] = Object.values(KeyspaceAction);
-
-const invalid = ({ name }: ManageKeyspaceRequest, why: string) =>
-  new EtcdError(CODE.invalidArgument, `keyspace ${name}: ${why}`);
-const refused = ({ name }: ManageKeyspaceRequest, why: string) =>
-  new EtcdError(CODE.failedPrecondition, `keyspace ${name}: ${why}`);
+const REPLAY_ACTIONS: readonly number[] = [
+  KeyspaceAction.KEYSPACE_REPLAY,
+  KeyspaceAction.KEYSPACE_COMPARE,
+  KeyspaceAction.KEYSPACE_SET_CUTOVER,
+];
 
 /**
  * Validates a request before it is proposed. The receiving store checks too, because an older leader would propose
@@ -71,6 +73,17 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
   checkTokenTtl(request, featureLevel);
   checkClientSettings(request, featureLevel);
   checkReplacement(request, featureLevel);
+  checkReplay(request, featureLevel);
+}
+
+function checkReplay(request: ManageKeyspaceRequest, featureLevel: number): void {
+  const { name, action, follows, forLoading, replacesId, cutoverId } = request;
+  if (follows !== null && (!forLoading || replacesId !== null || follows.length > LIMITS.nameLength))
+    throw invalid(request, `follows needs forLoading, no replacesId, and at most ${LIMITS.nameLength} characters`);
+  if (cutoverId !== null && !Number.isSafeInteger(cutoverId)) throw invalid(request, `${cutoverId} is no id`);
+  if (featureLevel >= KEYSPACE_REPLAY_LEVEL || (follows === null && !REPLAY_ACTIONS.includes(action))) return;
+  const what = `keyspace ${name}: loading an etcd's history`;
+  throw new EtcdError(CODE.unimplemented, needsLevel(what, KEYSPACE_REPLAY_LEVEL, featureLevel));
 }
 
 function checkReplacement(request: ManageKeyspaceRequest, featureLevel: number): void {
@@ -124,18 +137,24 @@ export function* manage({ state, request: bytes, timestamp, secret }: ApplyConte
     if (record.isOutOfSpace && !state.keepsAlarm) state.update({ isOutOfSpace: false });
   } else if (record.replaced?.hasRows === true)
     throw refused(request, "the rows of the keyspace that it replaces are still being deleted: retry soon");
-  else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, timestamp);
-  else if (request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH) yield* loadAuth(state, request, secret);
   else if (request.action === KeyspaceAction.KEYSPACE_SET_PASSWORD) setPassword(state, request);
-  else yield* open(state, request, timestamp);
+  else if (request.action === KeyspaceAction.KEYSPACE_REPLAY) yield* replay(state, request);
+  else if (request.action === KeyspaceAction.KEYSPACE_SET_CUTOVER) yield* setCutover(state, request);
+  else {
+    requireCutover(state, request);
+    if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, timestamp);
+    else if (request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH) yield* loadAuth(state, request, secret);
+    else yield* open(state, request, timestamp);
+  }
 }
 
 function create(state: KeyspaceState, request: ManageKeyspaceRequest): void {
-  const { name, id, owner, settings, forLoading, replacesId, originId } = request;
+  const { name, id, owner, settings, forLoading, replacesId, originId, follows } = request;
   const { record } = state;
   const phase = forLoading ? Phase.KEYSPACE_LOADING : Phase.KEYSPACE_SERVING;
   const created = { state: phase, id, originId, owner: owner ?? "", settings: merged(null, settings), authRevision: 1 };
-  if (record.state === Phase.KEYSPACE_ABSENT) state.reset(created);
+  if (record.state === Phase.KEYSPACE_ABSENT)
+    state.reset({ ...created, follows, replayed: follows === null ? null : REPLAY_START });
   else if (record.id === replacesId && record.id !== id && record.state !== Phase.KEYSPACE_DELETING) {
     // The name is never absent, so nothing can create an empty keyspace in between. The compacted revision keeps the
     // old revision once its rows are gone. During a deletion, replicas that have restarted no longer agree on it.
@@ -170,32 +189,33 @@ function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null
 }
 
 function* load(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: number): Work<void> {
-  if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(request, "it is not being loaded");
+  requireLoading(state, request);
+  if (state.record.replayed !== null && request.keys.length > 0) throw refused(request, "it is loaded with history");
   const leases = request.leases.map((bytes) => decode(LeaseGrantRequest, bytes));
   const endedLeases = request.endedLeases.map((bytes) => decode(LeaseRequest, bytes));
   const isNew = ({ key }: KeyValue): boolean => state.index.get(toLatin1(key)) === undefined;
   const keys = request.keys.map((bytes) => decode(KeyValue, bytes)).filter(isNew);
   const loadedLeaseIds = new Set(leases.map(({ id }) => id));
   if (leases.some(({ id, ttl }) => id === 0n || ttl > LEASE_TTL.max)) throw invalid(request, "a lease is malformed");
-  for (const { key, createRevision, modRevision, version, lease } of keys) {
-    const isValid = createRevision >= 1 && createRevision <= modRevision && modRevision < LIMITS.revision;
-    if (key.length === 0 || !isValid || version < 1 || version > LIMITS.revision)
-      throw invalid(request, `a key with revision ${modRevision} is malformed`);
+  for (const kv of keys) {
+    const { modRevision, lease } = kv;
+    if (!isValidPut(kv)) throw invalid(request, `a key with revision ${modRevision} is malformed`);
     if (lease !== 0n && !state.leases.has(lease) && !loadedLeaseIds.has(lease))
       throw invalid(request, `a key is held by lease ${lease.toString(16)}, which was not loaded`);
   }
-  const growth = keys.reduce((sum, { key, value }) => sum + 2 * key.length + value.length + ROW_OVERHEAD, 0);
-  if (state.bytes + growth + leases.length * ROW_OVERHEAD > state.quotaBytes)
-    throw refused(request, `the data exceed its quota of ${state.quotaBytes} bytes: start again with a larger one`);
-  for (const { id, ttl } of leases)
-    if (!state.leases.has(id)) startLease(state, id, Math.max(ttl, LEASE_TTL.min), timestamp);
+  requireRoom(state, request, keys);
+  for (const { id, ttl } of leases) {
+    const known = state.leases.get(id);
+    if (known === undefined || isPlaceholder(known)) startLease(state, id, Math.max(ttl, LEASE_TTL.min), timestamp);
+  }
   for (const kv of keys) {
     if (isNew(kv)) state.import(kv);
     yield;
   }
   for (const { id } of endedLeases) {
     const lease = state.leases.get(id);
-    if (lease !== undefined) yield* endLease(state, lease);
+    if (lease !== undefined && state.record.follows !== null) unloadLease(state, lease);
+    else if (lease !== undefined) yield* endLease(state, lease);
     yield;
   }
 }
@@ -203,19 +223,34 @@ function* load(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: 
 /** Opens a loaded keyspace. Leases restart, because nobody could renew them before. */
 function* open(state: KeyspaceState, request: ManageKeyspaceRequest, timestamp: number): Work<void> {
   if (state.record.state !== Phase.KEYSPACE_LOADING) return;
-  if (request.revision <= state.revision)
+  const { replayed } = state.record;
+  if (request.revision < state.revision + Number(replayed === null))
     throw invalid(request, `it cannot begin at revision ${request.revision}: its keys reach ${state.revision}`);
+  if (replayed !== null && replayed.sub > 0) throw refused(request, `revision ${replayed.revision + 1} is incomplete`);
+  if ([...state.leases.values()].some(isPlaceholder)) throw refused(request, "a key's lease was not loaded");
   for (const { id, ttlSeconds } of state.leases.values()) {
     startLease(state, id, ttlSeconds, timestamp);
     yield;
   }
-  state.update({ state: Phase.KEYSPACE_SERVING, compactedRevision: request.revision, replaced: null });
+  const start = replayed === null ? { compactedRevision: request.revision } : { openedRevision: request.revision };
+  state.update({
+    ...start,
+    state: Phase.KEYSPACE_SERVING,
+    replaced: null,
+    replayed: null,
+    follows: null,
+    cutoverId: null,
+  });
 }
 
 /** The fields of a KeyspaceInfo that come from the replicated state. */
 export function describe(state: KeyspaceState): KeyspaceInfoInit {
   const { state: phase, id, owner, settings, compactedRevision, isOutOfSpace, isAuthEnabled, replaced } = state.record;
+  const { replayed, follows, cutoverId } = state.record;
   const stats = {
+    replayed,
+    follows,
+    cutoverId,
     revision: state.revision,
     keys: state.index.liveKeys,
     leases: state.leases.size,

@@ -44,7 +44,7 @@ function manageKeyspace(request: pb.ManageKeyspaceRequest): AuditTarget | undefi
   if (action === pb.KeyspaceAction.KEYSPACE_DESCRIBE) return undefined;
   const details = {
     action: ACTIONS.get(action)?.replace("KEYSPACE_", "").toLowerCase(),
-    ...fields("owner", "user", "forLoading", "replacesId", "revision")(request).details,
+    ...fields("owner", "user", "forLoading", "replacesId", "follows", "cutoverId", "revision")(request).details,
     settings: settings && { ...settings, clientCas: settings.clientCas?.certificates.length },
   };
   return { keyspace: name, keys: loadedKeys(keys), details };

@@ -1,0 +1,70 @@
+/**
+ * Stops an etcd's writes with its CORRUPT alarm. NOSPACE would let deletions, lease expiry and puts in nested
+ * transactions through. An alarm's member ID can be any number, so it carries the ID of the cutover that raised it.
+ */
+import { randomInt } from "node:crypto";
+import type { KeyspaceRef } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { AlarmAction, AlarmRequest, AlarmResponse, AlarmType, HeaderResponse, LeaseRequest } from "@rhea/proto/etcd";
+import type { EtcdClient } from "./etcd-client.js";
+
+/** A cutover's ID has the high bits of its keyspace's ID, and random low bits. */
+const IDS_PER_KEYSPACE = 2 ** 24;
+
+const prefixOf = (id: number): number => id - (id % IDS_PER_KEYSPACE);
+
+export const newCutoverId = ({ id }: KeyspaceRef): number => prefixOf(id) + randomInt(1, IDS_PER_KEYSPACE);
+
+async function alarm(etcd: EtcdClient, action: AlarmAction, memberId = 0): Promise<number[]> {
+  const request = AlarmRequest.encode({ action, memberId, alarm: AlarmType.CORRUPT });
+  return (await etcd.call("Maintenance/Alarm", request, AlarmResponse)).alarms.map((one) => one.memberId);
+}
+
+export async function raiseFence(etcd: EtcdClient, cutoverId: number): Promise<void> {
+  if ((await alarm(etcd, AlarmAction.ACTIVATE, cutoverId)).includes(cutoverId)) return;
+  throw new RheaError(
+    "OPERATION_REFUSED",
+    "the source has no CORRUPT alarm: stop its writers, and import it without --follow",
+  );
+}
+
+export async function liftFence(etcd: EtcdClient, cutoverId: number): Promise<void> {
+  await alarm(etcd, AlarmAction.DEACTIVATE, cutoverId);
+}
+
+/** The IDs of this keyspace's cutovers that fence etcd, and whether etcd has any other CORRUPT alarm. */
+export async function listFences(
+  etcd: EtcdClient,
+  { id }: KeyspaceRef,
+): Promise<{ own: number[]; hasOthers: boolean }> {
+  const all = await alarm(etcd, AlarmAction.GET);
+  const own = all.filter((memberId) => prefixOf(memberId) === prefixOf(id));
+  return { own, hasOthers: own.length < all.length };
+}
+
+/** Resolves to the keyspace's own fences. */
+export async function requireNoOtherAlarm(etcd: EtcdClient, keyspace: KeyspaceRef): Promise<number[]> {
+  const { own, hasOthers } = await listFences(etcd, keyspace);
+  if (!hasOthers) return own;
+  const why = "it is damaged, or was cut over to another keyspace";
+  throw new RheaError("OPERATION_REFUSED", `etcd has a CORRUPT alarm already (see etcdctl alarm list): ${why}`);
+}
+
+/** Rejects unless the cutover's alarm is raised, and etcd does refuse a write. */
+export async function requireFenced(etcd: EtcdClient, keyspace: KeyspaceRef, cutoverId: number): Promise<void> {
+  const [own, isRefused] = await Promise.all([requireNoOtherAlarm(etcd, keyspace), refusesWrites(etcd)]);
+  if (own.includes(cutoverId) && isRefused) return;
+  throw new RheaError("OPERATION_REFUSED", "etcd's alarm was disarmed during the cutover");
+}
+
+/** No lease has the ID 0, so revoking it is a write without effect. */
+async function refusesWrites(etcd: EtcdClient): Promise<boolean> {
+  try {
+    await etcd.call("Lease/LeaseRevoke", LeaseRequest.encode({ id: 0n }), HeaderResponse);
+    return false;
+  } catch (thrown) {
+    const { code, message } = RheaError.from(thrown);
+    if (code !== "CORRUPTION" && !message.includes("lease not found")) throw thrown;
+    return code === "CORRUPTION";
+  }
+}

@@ -25,6 +25,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   watch: () => import("./watch.js"),
   etcd: () => import("./etcd.js"),
   "check-perf": () => import("./check-perf.js"),
+  migration: () => import("./migration.js"),
   gateway: () => import("./gateway.js"),
   tenants: () => import("./tenants.js"),
   dashboard: () => import("./dashboard.js"),

@@ -64,6 +64,10 @@ export class KeyspaceCluster {
     return [...this.#ready].map((store) => this.endpointOf(store));
   }
 
+  get pdAddresses(): readonly string[] {
+    return this.#hand.pdAddresses;
+  }
+
   /** `host:port` of a store's etcd API. */
   endpointOf(store: string): string {
     return this.#ports.get(store)?.etcd ?? assert.fail(`there is no ${store}`);
@@ -114,9 +118,9 @@ export class KeyspaceCluster {
     await this.start([PD, ...stores.slice(0, count)]);
     const isWhole = async () => {
       const { routes } = await (await this.admin()).regions();
-      return routes[0]?.region?.peers.filter(({ role }) => role === PeerRole.VOTER).length === 3;
+      return routes[0]?.region?.peers.filter(({ role }) => role === PeerRole.VOTER).length === Math.min(3, count);
     };
-    await until("the first region has three voters", isWhole, WAIT_LIMIT_MS);
+    await until("the first region has all its voters", isWhole, WAIT_LIMIT_MS);
   }
 
   /** Resolves when the stores among them are ready. */

@@ -58,7 +58,41 @@ export async function startEtcd(dataDir: string, snapshot?: string): Promise<str
   if (snapshot !== undefined) await etcdutl("snapshot", "restore", snapshot, ...member);
   const ports = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`, `--listen-peer-urls=${peer}`];
   const haste = ["--heartbeat-interval=20", "--election-timeout=100", "--bcrypt-cost=4"];
-  const child = spawn("etcd", [...member, ...ports, ...haste], { stdio: ["ignore", "ignore", "pipe"] });
+  await startMember([...member, ...ports, ...haste]);
+  return url;
+}
+
+export interface EtcdCluster {
+  /** Each member's `host:port` for clients. */
+  readonly addresses: readonly string[];
+  /** Kills all members, and starts them again. */
+  restart(): Promise<void>;
+}
+
+/** Starts an empty cluster with etcd's default settings. */
+export async function startEtcdCluster(folder: string, count: number): Promise<EtcdCluster> {
+  const addresses = await freeAddresses(2 * count);
+  const peers = addresses.splice(count).map((address) => `http://${address}`);
+  const flags = peers.map((peer, at) => [
+    `--name=m${at}`,
+    `--data-dir=${folder}/m${at}`,
+    `--initial-cluster=${peers.map((url, index) => `m${index}=${url}`).join()}`,
+    ...["initial-advertise", "listen"].map((kind) => `--${kind}-peer-urls=${peer}`),
+    ...["advertise", "listen"].map((kind) => `--${kind}-client-urls=http://${addresses[at] ?? ""}`),
+  ]);
+  let members = await Promise.all(flags.map(startMember));
+  return {
+    addresses,
+    async restart() {
+      for (const member of members) member.kill("SIGKILL");
+      for (const member of members) await running.get(member);
+      members = await Promise.all(flags.map(startMember));
+    },
+  };
+}
+
+async function startMember(flags: readonly string[]): Promise<ChildProcess> {
+  const child = spawn("etcd", flags, { stdio: ["ignore", "ignore", "pipe"] });
   running.set(child, once(child, "close"));
   let said = "";
   child.stderr.on("data", (chunk: Buffer) => (said += chunk.toString()));
@@ -67,10 +101,10 @@ export async function startEtcd(dataDir: string, snapshot?: string): Promise<str
     return said.includes("ready to serve client requests");
   };
   await until("etcd serves", isReady, 60_000);
-  return url;
+  return child;
 }
 
-/** Ends all that {@link startEtcd} started. */
+/** Ends all members that were started. */
 export async function stopEtcds(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
   for (const child of running.keys()) child.kill(signal);
   await Promise.all(running.values());

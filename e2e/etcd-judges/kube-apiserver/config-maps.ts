@@ -43,19 +43,24 @@ export async function list(server: Apiserver, query = ""): Promise<{ items: stri
 
 /**
  * Returns an array that grows with each event after `version`. A failed watch is an unhandled rejection, which ends the
- * run.
+ * run, unless `signal` has ended the watch.
  */
-export function watch(server: Apiserver, version: string): WatchEvent[] {
+export function watch(server: Apiserver, version: string, signal?: AbortSignal): WatchEvent[] {
   const events: WatchEvent[] = [];
   const path = `${CONFIG_MAPS}?watch=1&allowWatchBookmarks=true&resourceVersion=${version}`;
-  void server.open("GET", path).then(async (response) => {
-    assert.equal(response.statusCode, 200);
-    for await (const line of createInterface(response)) {
-      const event = JSON.parse(line) as WatchEvent;
-      assert.notEqual(event.type, "ERROR", line);
-      if (event.type !== "BOOKMARK") events.push(event);
-    }
-  });
+  void server
+    .open("GET", path, undefined, signal)
+    .then(async (response) => {
+      assert.equal(response.statusCode, 200);
+      for await (const line of createInterface(response)) {
+        const event = JSON.parse(line) as WatchEvent;
+        assert.notEqual(event.type, "ERROR", line);
+        if (event.type !== "BOOKMARK") events.push(event);
+      }
+    })
+    .catch((error: unknown) => {
+      if (signal?.aborted !== true) throw error;
+    });
   return events;
 }
 

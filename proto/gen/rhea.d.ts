@@ -258,6 +258,7 @@ export interface KeyspaceSettings {
   maxTxnOps: number | null;
   passwordLogin: boolean | null;
   clientNames: ClientNames | null;
+  tokenTtlMs: number | null;
 }
 export interface KeyspaceSettingsInit {
   readonly quotaBytes?: number | null | undefined;
@@ -269,6 +270,7 @@ export interface KeyspaceSettingsInit {
   readonly maxTxnOps?: number | null | undefined;
   readonly passwordLogin?: boolean | null | undefined;
   readonly clientNames?: ClientNamesInit | null | undefined;
+  readonly tokenTtlMs?: number | null | undefined;
 }
 export declare const KeyspaceSettings: MessageCodec<KeyspaceSettings, KeyspaceSettingsInit>;
 export interface ClientNames {
@@ -648,6 +650,8 @@ export declare const CommandKind: {
   readonly CMD_LOCK: 13;
   readonly CMD_KEEP_LEASE: 14;
   readonly CMD_UNLOCK: 15;
+  readonly CMD_BREAK_LOCK: 48;
+  readonly CMD_RENEW: 19;
   readonly CMD_EXECUTE: 16;
   readonly CMD_COMPARE_AND_WRITE_ALL: 17;
   readonly CMD_TRANSACTION: 18;
@@ -700,24 +704,44 @@ export declare const TxnOp: {
   readonly TXN_DELETE: 8;
   readonly TXN_CHECK_REVISION: 16;
   readonly TXN_CHECK_LOCK: 32;
+  readonly TXN_CHECK_RANGE: 64;
 };
 export type TxnOp = (typeof TxnOp)[keyof typeof TxnOp];
+export interface RangeSummary {
+  keys: number;
+  digest: Uint8Array;
+}
+export interface RangeSummaryInit {
+  readonly keys?: number | undefined;
+  readonly digest?: Uint8Array | undefined;
+}
+export declare const RangeSummary: MessageCodec<RangeSummary, RangeSummaryInit>;
 export interface TxnValue {
   value: Uint8Array | null;
+  revision: number;
 }
 export interface TxnValueInit {
   readonly value?: Uint8Array | null | undefined;
+  readonly revision?: number | undefined;
 }
 export declare const TxnValue: MessageCodec<TxnValue, TxnValueInit>;
 export interface TxnResult {
   values: TxnValue[];
   tokens: number[];
   failedEntry: number | null;
+  revisions: number[];
+  ranges: RangeSummary[];
+  endKey: Uint8Array;
+  putKeys: Uint8Array[];
 }
 export interface TxnResultInit {
   readonly values?: readonly TxnValueInit[] | undefined;
   readonly tokens?: readonly number[] | undefined;
   readonly failedEntry?: number | null | undefined;
+  readonly revisions?: readonly number[] | undefined;
+  readonly ranges?: readonly RangeSummaryInit[] | undefined;
+  readonly endKey?: Uint8Array | undefined;
+  readonly putKeys?: readonly Uint8Array[] | undefined;
 }
 export declare const TxnResult: MessageCodec<TxnResult, TxnResultInit>;
 export declare const TxnStepKind: {
@@ -740,12 +764,14 @@ export interface TxnStep {
   primaryKey: Uint8Array;
   tokens: number[];
   sharesReads: boolean;
+  withRevisions: boolean;
   urgent: boolean;
   values: TxnValue[];
   startKey: Uint8Array;
   term: number;
   failure: TxnFailure;
   failedEntry: number | null;
+  ranges: RangeSummary[];
 }
 export interface TxnStepInit {
   readonly kind?: TxnStepKind | undefined;
@@ -753,12 +779,14 @@ export interface TxnStepInit {
   readonly primaryKey?: Uint8Array | undefined;
   readonly tokens?: readonly number[] | undefined;
   readonly sharesReads?: boolean | undefined;
+  readonly withRevisions?: boolean | undefined;
   readonly urgent?: boolean | undefined;
   readonly values?: readonly TxnValueInit[] | undefined;
   readonly startKey?: Uint8Array | undefined;
   readonly term?: number | undefined;
   readonly failure?: TxnFailure | undefined;
   readonly failedEntry?: number | null | undefined;
+  readonly ranges?: readonly RangeSummaryInit[] | undefined;
 }
 export declare const TxnStep: MessageCodec<TxnStep, TxnStepInit>;
 export interface TxnIntent {
@@ -780,14 +808,32 @@ export interface TxnShare {
   id: string;
   primaryKey: Uint8Array;
   kind: TxnShareKind;
+  range: SharedRange | null;
 }
 export interface TxnShareInit {
   readonly id?: string | undefined;
   readonly primaryKey?: Uint8Array | undefined;
   readonly kind?: TxnShareKind | undefined;
+  readonly range?: SharedRangeInit | null | undefined;
 }
 export declare const TxnShare: MessageCodec<TxnShare, TxnShareInit>;
-export declare const TxnShareKind: { readonly SHARE_VALUE: 0; readonly SHARE_ABSENCE: 1; readonly SHARE_LOCK: 2 };
+export interface SharedRange {
+  endKey: Uint8Array;
+  expiresAt: number;
+  version: number;
+}
+export interface SharedRangeInit {
+  readonly endKey?: Uint8Array | undefined;
+  readonly expiresAt?: number | undefined;
+  readonly version?: number | undefined;
+}
+export declare const SharedRange: MessageCodec<SharedRange, SharedRangeInit>;
+export declare const TxnShareKind: {
+  readonly SHARE_VALUE: 0;
+  readonly SHARE_ABSENCE: 1;
+  readonly SHARE_LOCK: 2;
+  readonly SHARE_RANGE: 3;
+};
 export type TxnShareKind = (typeof TxnShareKind)[keyof typeof TxnShareKind];
 export interface TxnRecord {
   id: string;
@@ -809,6 +855,24 @@ export interface TxnStepRequestInit {
   readonly command?: Uint8Array | undefined;
 }
 export declare const TxnStepRequest: MessageCodec<TxnStepRequest, TxnStepRequestInit>;
+export interface TxnSteps {
+  clusterId: number;
+  steps: TxnBatchedStep[];
+}
+export interface TxnStepsInit {
+  readonly clusterId?: number | undefined;
+  readonly steps?: readonly TxnBatchedStepInit[] | undefined;
+}
+export declare const TxnSteps: MessageCodec<TxnSteps, TxnStepsInit>;
+export interface TxnBatchedStep {
+  id: number;
+  command: Uint8Array;
+}
+export interface TxnBatchedStepInit {
+  readonly id?: number | undefined;
+  readonly command?: Uint8Array | undefined;
+}
+export declare const TxnBatchedStep: MessageCodec<TxnBatchedStep, TxnBatchedStepInit>;
 export interface LocateLeaderRequest {
   clusterId: number;
   key: Uint8Array;
@@ -843,8 +907,10 @@ export interface Command {
   verify: VerifyCommand | null;
   quarantine: QuarantineCommand | null;
   lock: LockCommand | null;
+  ifRevision: number | null;
   procedure: ProcedureName | null;
   crossRegion: boolean;
+  withRevisions: boolean;
   txn: TxnStep | null;
 }
 export interface CommandInit {
@@ -865,8 +931,10 @@ export interface CommandInit {
   readonly verify?: VerifyCommandInit | null | undefined;
   readonly quarantine?: QuarantineCommandInit | null | undefined;
   readonly lock?: LockCommandInit | null | undefined;
+  readonly ifRevision?: number | null | undefined;
   readonly procedure?: ProcedureNameInit | null | undefined;
   readonly crossRegion?: boolean | undefined;
+  readonly withRevisions?: boolean | undefined;
   readonly txn?: TxnStepInit | null | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
@@ -917,10 +985,12 @@ export declare const LockOwner: MessageCodec<LockOwner, LockOwnerInit>;
 export interface LockWait {
   waitMs: number;
   waitedMs: number;
+  fencingToken: number;
 }
 export interface LockWaitInit {
   readonly waitMs?: number | undefined;
   readonly waitedMs?: number | undefined;
+  readonly fencingToken?: number | undefined;
 }
 export declare const LockWait: MessageCodec<LockWait, LockWaitInit>;
 export interface SplitCommand {
@@ -1069,6 +1139,8 @@ export declare const ReadKind: {
   readonly READ_REVERSE_SCAN: 5;
   readonly READ_LATEST_SEQUENCE: 6;
   readonly READ_LOCK: 7;
+  readonly READ_WATCH_LOCK: 14;
+  readonly READ_SCAN_LOCKS: 15;
   readonly READ_RESERVE: 20;
   readonly READ_RESERVED_KEYS: 21;
   readonly READ_TTL: 8;
@@ -1257,6 +1329,7 @@ export interface KeyChange {
   previousOmitted: boolean;
   transactionId: string;
   expiryGroup: string;
+  keptRevision: number;
 }
 export interface KeyChangeInit {
   readonly step?: number | undefined;
@@ -1267,6 +1340,7 @@ export interface KeyChangeInit {
   readonly previousOmitted?: boolean | undefined;
   readonly transactionId?: string | undefined;
   readonly expiryGroup?: string | undefined;
+  readonly keptRevision?: number | undefined;
 }
 export declare const KeyChange: MessageCodec<KeyChange, KeyChangeInit>;
 export interface ChangesPage {
@@ -1302,6 +1376,7 @@ export interface ScanCursor {
   lastKey: Uint8Array;
   reverse: boolean;
   forWatch: boolean;
+  summary: RangeSummary | null;
 }
 export interface ScanCursorInit {
   readonly clusterId?: number | undefined;
@@ -1310,8 +1385,22 @@ export interface ScanCursorInit {
   readonly lastKey?: Uint8Array | undefined;
   readonly reverse?: boolean | undefined;
   readonly forWatch?: boolean | undefined;
+  readonly summary?: RangeSummaryInit | null | undefined;
 }
 export declare const ScanCursor: MessageCodec<ScanCursor, ScanCursorInit>;
+export interface RangeToken {
+  clusterId: number;
+  key: Uint8Array;
+  endKey: Uint8Array;
+  summary: RangeSummary | null;
+}
+export interface RangeTokenInit {
+  readonly clusterId?: number | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly endKey?: Uint8Array | undefined;
+  readonly summary?: RangeSummaryInit | null | undefined;
+}
+export declare const RangeToken: MessageCodec<RangeToken, RangeTokenInit>;
 export interface KvOperation {
   id: number;
   command: Uint8Array;
@@ -1733,6 +1822,7 @@ export interface ClusterConfig {
   regionBalanceLimit: number | null;
   logLevel: string | null;
   users: Users | null;
+  revocations: Revocations | null;
   learners: number | null;
   loadSplitKeysPerSecond: number | null;
   loadSplitAfterMs: number | null;
@@ -1762,6 +1852,7 @@ export interface ClusterConfigInit {
   readonly regionBalanceLimit?: number | null | undefined;
   readonly logLevel?: string | null | undefined;
   readonly users?: UsersInit | null | undefined;
+  readonly revocations?: RevocationsInit | null | undefined;
   readonly learners?: number | null | undefined;
   readonly loadSplitKeysPerSecond?: number | null | undefined;
   readonly loadSplitAfterMs?: number | null | undefined;
@@ -1806,6 +1897,24 @@ export interface GrantInit {
   readonly access?: string | undefined;
 }
 export declare const Grant: MessageCodec<Grant, GrantInit>;
+export interface Revocations {
+  list: Revocation[];
+}
+export interface RevocationsInit {
+  readonly list?: readonly RevocationInit[] | undefined;
+}
+export declare const Revocations: MessageCodec<Revocations, RevocationsInit>;
+export interface Revocation {
+  role: string;
+  name: string;
+  beforeMs: number;
+}
+export interface RevocationInit {
+  readonly role?: string | undefined;
+  readonly name?: string | undefined;
+  readonly beforeMs?: number | undefined;
+}
+export declare const Revocation: MessageCodec<Revocation, RevocationInit>;
 export interface SetClusterConfigRequest {
   header: PdHeader | null;
   config: ClusterConfig | null;

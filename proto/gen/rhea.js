@@ -483,6 +483,7 @@ function readKeyspaceSettings(r) {
   let $maxTxnOps = null;
   let $passwordLogin = null;
   let $clientNames = null;
+  let $tokenTtlMs = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -495,12 +496,13 @@ function readKeyspaceSettings(r) {
       case 56: $maxTxnOps = r.uint32(); break;
       case 64: $passwordLogin = r.bool(); break;
       case 74: { const end = r.enter(); $clientNames = readClientNames(r); r.leave(end); break; }
+      case 160: $tokenTtlMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames };
+  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames, tokenTtlMs: $tokenTtlMs };
 }
-function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames }, w = new Writer()) {
+function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames, tokenTtlMs: $tokenTtlMs }, w = new Writer()) {
   if ($quotaBytes != null) w.uint32(8).uint64($quotaBytes);
   if ($historyMs != null) w.uint32(16).uint64($historyMs);
   if ($progressMs != null) w.uint32(24).uint64($progressMs);
@@ -510,6 +512,7 @@ function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs,
   if ($maxTxnOps != null) w.uint32(56).uint32($maxTxnOps);
   if ($passwordLogin != null) w.uint32(64).bool($passwordLogin);
   if ($clientNames != null) writeClientNames($clientNames, w.uint32(74).fork()).ldelim();
+  if ($tokenTtlMs != null) w.uint32(160).uint64($tokenTtlMs);
   return w;
 }
 export const KeyspaceSettings = { encode: writeKeyspaceSettings, decode: (bytes) => readKeyspaceSettings(readerOf(bytes)) };
@@ -1163,7 +1166,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_BREAK_LOCK":48,"CMD_RENEW":19,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -1206,21 +1209,44 @@ function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $rem
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
 
-export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16,"TXN_CHECK_LOCK":32};
+export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16,"TXN_CHECK_LOCK":32,"TXN_CHECK_RANGE":64};
+
+function readRangeSummary(r) {
+  let $keys = 0;
+  let $digest = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $keys = r.uint64(); break;
+      case 18: $digest = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { keys: $keys, digest: $digest };
+}
+function writeRangeSummary({ keys: $keys, digest: $digest }, w = new Writer()) {
+  if ($keys != null && $keys !== 0) w.uint32(8).uint64($keys);
+  if ($digest != null && $digest.length > 0) w.uint32(18).bytes($digest);
+  return w;
+}
+export const RangeSummary = { encode: writeRangeSummary, decode: (bytes) => readRangeSummary(readerOf(bytes)) };
 
 function readTxnValue(r) {
   let $value = null;
+  let $revision = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $value = r.bytes(); break;
+      case 16: $revision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value };
+  return { value: $value, revision: $revision };
 }
-function writeTxnValue({ value: $value }, w = new Writer()) {
+function writeTxnValue({ value: $value, revision: $revision }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
+  if ($revision != null && $revision !== 0) w.uint32(16).uint64($revision);
   return w;
 }
 export const TxnValue = { encode: writeTxnValue, decode: (bytes) => readTxnValue(readerOf(bytes)) };
@@ -1229,6 +1255,10 @@ function readTxnResult(r) {
   let $values = [];
   let $tokens = [];
   let $failedEntry = null;
+  let $revisions = [];
+  let $ranges = [];
+  let $endKey = NO_BYTES;
+  let $putKeys = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1236,15 +1266,24 @@ function readTxnResult(r) {
       case 16: $tokens.push(r.uint64()); break;
       case 18: { const end = r.enter(); while (r.pos < r.len) $tokens.push(r.uint64()); r.leave(end); break; }
       case 24: $failedEntry = r.uint32(); break;
+      case 32: $revisions.push(r.uint64()); break;
+      case 34: { const end = r.enter(); while (r.pos < r.len) $revisions.push(r.uint64()); r.leave(end); break; }
+      case 42: { const end = r.enter(); $ranges.push(readRangeSummary(r)); r.leave(end); break; }
+      case 50: $endKey = r.bytes(); break;
+      case 58: $putKeys.push(r.bytes()); break;
       default: r.skipField(tag);
     }
   }
-  return { values: $values, tokens: $tokens, failedEntry: $failedEntry };
+  return { values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys };
 }
-function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failedEntry }, w = new Writer()) {
+function writeTxnResult({ values: $values, tokens: $tokens, failedEntry: $failedEntry, revisions: $revisions, ranges: $ranges, endKey: $endKey, putKeys: $putKeys }, w = new Writer()) {
   if ($values != null) for (let i = 0; i < $values.length; i++) writeTxnValue($values[i], w.uint32(10).fork()).ldelim();
   if ($tokens != null && $tokens.length > 0) { w.uint32(18).fork(); for (const v of $tokens) w.uint64(v); w.ldelim(); }
   if ($failedEntry != null) w.uint32(24).uint32($failedEntry);
+  if ($revisions != null && $revisions.length > 0) { w.uint32(34).fork(); for (const v of $revisions) w.uint64(v); w.ldelim(); }
+  if ($ranges != null) for (let i = 0; i < $ranges.length; i++) writeRangeSummary($ranges[i], w.uint32(42).fork()).ldelim();
+  if ($endKey != null && $endKey.length > 0) w.uint32(50).bytes($endKey);
+  if ($putKeys != null) for (let i = 0; i < $putKeys.length; i++) w.uint32(58).bytes($putKeys[i]);
   return w;
 }
 export const TxnResult = { encode: writeTxnResult, decode: (bytes) => readTxnResult(readerOf(bytes)) };
@@ -1264,6 +1303,8 @@ function readTxnStep(r) {
   let $failure = 0;
   let $failedEntry = null;
   let $sharesReads = false;
+  let $withRevisions = false;
+  let $ranges = [];
   let $urgent = false;
   while (r.pos < r.len) {
     const tag = r.tag();
@@ -1279,13 +1320,15 @@ function readTxnStep(r) {
       case 64: $failure = r.int32(); break;
       case 96: $failedEntry = r.uint32(); break;
       case 104: $sharesReads = r.bool(); break;
+      case 112: $withRevisions = r.bool(); break;
+      case 122: { const end = r.enter(); $ranges.push(readRangeSummary(r)); r.leave(end); break; }
       case 160: $urgent = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, urgent: $urgent, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry };
+  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, sharesReads: $sharesReads, withRevisions: $withRevisions, urgent: $urgent, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, ranges: $ranges };
 }
-function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads, urgent: $urgent }, w = new Writer()) {
+function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure, failedEntry: $failedEntry, sharesReads: $sharesReads, withRevisions: $withRevisions, ranges: $ranges, urgent: $urgent }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($id != null && $id !== "") w.uint32(18).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(26).bytes($primaryKey);
@@ -1296,6 +1339,8 @@ function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $
   if ($failure != null && $failure !== 0) w.uint32(64).int32($failure);
   if ($failedEntry != null) w.uint32(96).uint32($failedEntry);
   if ($sharesReads != null && $sharesReads !== false) w.uint32(104).bool($sharesReads);
+  if ($withRevisions != null && $withRevisions !== false) w.uint32(112).bool($withRevisions);
+  if ($ranges != null) for (let i = 0; i < $ranges.length; i++) writeRangeSummary($ranges[i], w.uint32(122).fork()).ldelim();
   if ($urgent != null && $urgent !== false) w.uint32(160).bool($urgent);
   return w;
 }
@@ -1334,26 +1379,52 @@ function readTxnShare(r) {
   let $id = "";
   let $primaryKey = NO_BYTES;
   let $kind = 0;
+  let $range = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $id = r.stringVerify(); break;
       case 18: $primaryKey = r.bytes(); break;
       case 24: $kind = r.int32(); break;
+      case 34: { const end = r.enter(); $range = readSharedRange(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { id: $id, primaryKey: $primaryKey, kind: $kind };
+  return { id: $id, primaryKey: $primaryKey, kind: $kind, range: $range };
 }
-function writeTxnShare({ id: $id, primaryKey: $primaryKey, kind: $kind }, w = new Writer()) {
+function writeTxnShare({ id: $id, primaryKey: $primaryKey, kind: $kind, range: $range }, w = new Writer()) {
   if ($id != null && $id !== "") w.uint32(10).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(18).bytes($primaryKey);
   if ($kind != null && $kind !== 0) w.uint32(24).int32($kind);
+  if ($range != null) writeSharedRange($range, w.uint32(34).fork()).ldelim();
   return w;
 }
 export const TxnShare = { encode: writeTxnShare, decode: (bytes) => readTxnShare(readerOf(bytes)) };
 
-export const TxnShareKind = {"SHARE_VALUE":0,"SHARE_ABSENCE":1,"SHARE_LOCK":2};
+function readSharedRange(r) {
+  let $endKey = NO_BYTES;
+  let $expiresAt = 0;
+  let $version = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $endKey = r.bytes(); break;
+      case 16: $expiresAt = r.uint64(); break;
+      case 24: $version = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { endKey: $endKey, expiresAt: $expiresAt, version: $version };
+}
+function writeSharedRange({ endKey: $endKey, expiresAt: $expiresAt, version: $version }, w = new Writer()) {
+  if ($endKey != null && $endKey.length > 0) w.uint32(10).bytes($endKey);
+  if ($expiresAt != null && $expiresAt !== 0) w.uint32(16).uint64($expiresAt);
+  if ($version != null && $version !== 0) w.uint32(24).uint64($version);
+  return w;
+}
+export const SharedRange = { encode: writeSharedRange, decode: (bytes) => readSharedRange(readerOf(bytes)) };
+
+export const TxnShareKind = {"SHARE_VALUE":0,"SHARE_ABSENCE":1,"SHARE_LOCK":2,"SHARE_RANGE":3};
 
 function readTxnRecord(r) {
   let $id = "";
@@ -1398,6 +1469,46 @@ function writeTxnStepRequest({ clusterId: $clusterId, command: $command }, w = n
   return w;
 }
 export const TxnStepRequest = { encode: writeTxnStepRequest, decode: (bytes) => readTxnStepRequest(readerOf(bytes)) };
+
+function readTxnSteps(r) {
+  let $clusterId = 0;
+  let $steps = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: { const end = r.enter(); $steps.push(readTxnBatchedStep(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, steps: $steps };
+}
+function writeTxnSteps({ clusterId: $clusterId, steps: $steps }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($steps != null) for (let i = 0; i < $steps.length; i++) writeTxnBatchedStep($steps[i], w.uint32(18).fork()).ldelim();
+  return w;
+}
+export const TxnSteps = { encode: writeTxnSteps, decode: (bytes) => readTxnSteps(readerOf(bytes)) };
+
+function readTxnBatchedStep(r) {
+  let $id = 0;
+  let $command = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $id = r.uint64(); break;
+      case 18: $command = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { id: $id, command: $command };
+}
+function writeTxnBatchedStep({ id: $id, command: $command }, w = new Writer()) {
+  if ($id != null && $id !== 0) w.uint32(8).uint64($id);
+  if ($command != null && $command.length > 0) w.uint32(18).bytes($command);
+  return w;
+}
+export const TxnBatchedStep = { encode: writeTxnBatchedStep, decode: (bytes) => readTxnBatchedStep(readerOf(bytes)) };
 
 function readLocateLeaderRequest(r) {
   let $clusterId = 0;
@@ -1457,6 +1568,8 @@ function readCommand(r) {
   let $procedure = null;
   let $crossRegion = false;
   let $txn = null;
+  let $withRevisions = false;
+  let $ifRevision = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1480,12 +1593,14 @@ function readCommand(r) {
       case 146: { const end = r.enter(); $procedure = readProcedureName(r); r.leave(end); break; }
       case 152: $crossRegion = r.bool(); break;
       case 162: { const end = r.enter(); $txn = readTxnStep(r); r.leave(end); break; }
+      case 192: $withRevisions = r.bool(); break;
+      case 200: $ifRevision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, ifRevision: $ifRevision, procedure: $procedure, crossRegion: $crossRegion, withRevisions: $withRevisions, txn: $txn };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn, withRevisions: $withRevisions, ifRevision: $ifRevision }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1506,6 +1621,8 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($procedure != null) writeProcedureName($procedure, w.uint32(146).fork()).ldelim();
   if ($crossRegion != null && $crossRegion !== false) w.uint32(152).bool($crossRegion);
   if ($txn != null) writeTxnStep($txn, w.uint32(162).fork()).ldelim();
+  if ($withRevisions != null && $withRevisions !== false) w.uint32(192).bool($withRevisions);
+  if ($ifRevision != null) w.uint32(200).uint64($ifRevision);
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
@@ -1605,19 +1722,22 @@ export const LockOwner = { encode: writeLockOwner, decode: (bytes) => readLockOw
 function readLockWait(r) {
   let $waitMs = 0;
   let $waitedMs = 0;
+  let $fencingToken = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $waitMs = r.uint32(); break;
       case 16: $waitedMs = r.uint32(); break;
+      case 24: $fencingToken = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { waitMs: $waitMs, waitedMs: $waitedMs };
+  return { waitMs: $waitMs, waitedMs: $waitedMs, fencingToken: $fencingToken };
 }
-function writeLockWait({ waitMs: $waitMs, waitedMs: $waitedMs }, w = new Writer()) {
+function writeLockWait({ waitMs: $waitMs, waitedMs: $waitedMs, fencingToken: $fencingToken }, w = new Writer()) {
   if ($waitMs != null && $waitMs !== 0) w.uint32(8).uint32($waitMs);
   if ($waitedMs != null && $waitedMs !== 0) w.uint32(16).uint32($waitedMs);
+  if ($fencingToken != null && $fencingToken !== 0) w.uint32(24).uint64($fencingToken);
   return w;
 }
 export const LockWait = { encode: writeLockWait, decode: (bytes) => readLockWait(readerOf(bytes)) };
@@ -1902,7 +2022,7 @@ function writeKeyReservation({ transactionId: $transactionId, startedAt: $starte
 }
 export const KeyReservation = { encode: writeKeyReservation, decode: (bytes) => readKeyReservation(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_WATCH_LOCK":14,"READ_SCAN_LOCKS":15,"READ_RESERVE":20,"READ_RESERVED_KEYS":21,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10,"READ_SNAPSHOT":11};
 
 export const SnapshotStep = {"SNAPSHOT_READ":0,"SNAPSHOT_STAMP":1,"SNAPSHOT_PIN":2,"SNAPSHOT_VALIDATE":3,"SNAPSHOT_READ_PINNED":4,"SNAPSHOT_CUT":5,"SNAPSHOT_RENEW":6,"SNAPSHOT_RELEASE":7};
 
@@ -2206,6 +2326,7 @@ function readKeyChange(r) {
   let $previousOmitted = false;
   let $transactionId = "";
   let $expiryGroup = "";
+  let $keptRevision = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2217,12 +2338,13 @@ function readKeyChange(r) {
       case 48: $previousOmitted = r.bool(); break;
       case 58: $transactionId = r.stringVerify(); break;
       case 66: $expiryGroup = r.stringVerify(); break;
+      case 72: $keptRevision = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup };
+  return { step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup, keptRevision: $keptRevision };
 }
-function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup }, w = new Writer()) {
+function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, previous: $previous, previousOmitted: $previousOmitted, transactionId: $transactionId, expiryGroup: $expiryGroup, keptRevision: $keptRevision }, w = new Writer()) {
   if ($step != null && $step !== 0) w.uint32(8).uint64($step);
   if ($kind != null && $kind !== 0) w.uint32(16).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(26).bytes($key);
@@ -2231,6 +2353,7 @@ function writeKeyChange({ step: $step, kind: $kind, key: $key, value: $value, pr
   if ($previousOmitted != null && $previousOmitted !== false) w.uint32(48).bool($previousOmitted);
   if ($transactionId != null && $transactionId !== "") w.uint32(58).string($transactionId);
   if ($expiryGroup != null && $expiryGroup !== "") w.uint32(66).string($expiryGroup);
+  if ($keptRevision != null && $keptRevision !== 0) w.uint32(72).uint64($keptRevision);
   return w;
 }
 export const KeyChange = { encode: writeKeyChange, decode: (bytes) => readKeyChange(readerOf(bytes)) };
@@ -2294,6 +2417,7 @@ function readScanCursor(r) {
   let $lastKey = NO_BYTES;
   let $reverse = false;
   let $forWatch = false;
+  let $summary = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2303,21 +2427,49 @@ function readScanCursor(r) {
       case 34: $lastKey = r.bytes(); break;
       case 40: $reverse = r.bool(); break;
       case 48: $forWatch = r.bool(); break;
+      case 58: { const end = r.enter(); $summary = readRangeSummary(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch };
+  return { clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch, summary: $summary };
 }
-function writeScanCursor({ clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch }, w = new Writer()) {
+function writeScanCursor({ clusterId: $clusterId, bounds: $bounds, stamps: $stamps, lastKey: $lastKey, reverse: $reverse, forWatch: $forWatch, summary: $summary }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bounds != null) for (let i = 0; i < $bounds.length; i++) w.uint32(18).bytes($bounds[i]);
   if ($stamps != null) for (let i = 0; i < $stamps.length; i++) writeReadStamp($stamps[i], w.uint32(26).fork()).ldelim();
   if ($lastKey != null && $lastKey.length > 0) w.uint32(34).bytes($lastKey);
   if ($reverse != null && $reverse !== false) w.uint32(40).bool($reverse);
   if ($forWatch != null && $forWatch !== false) w.uint32(48).bool($forWatch);
+  if ($summary != null) writeRangeSummary($summary, w.uint32(58).fork()).ldelim();
   return w;
 }
 export const ScanCursor = { encode: writeScanCursor, decode: (bytes) => readScanCursor(readerOf(bytes)) };
+
+function readRangeToken(r) {
+  let $clusterId = 0;
+  let $key = NO_BYTES;
+  let $endKey = NO_BYTES;
+  let $summary = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: $key = r.bytes(); break;
+      case 26: $endKey = r.bytes(); break;
+      case 34: { const end = r.enter(); $summary = readRangeSummary(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, key: $key, endKey: $endKey, summary: $summary };
+}
+function writeRangeToken({ clusterId: $clusterId, key: $key, endKey: $endKey, summary: $summary }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
+  if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
+  if ($summary != null) writeRangeSummary($summary, w.uint32(34).fork()).ldelim();
+  return w;
+}
+export const RangeToken = { encode: writeRangeToken, decode: (bytes) => readRangeToken(readerOf(bytes)) };
 
 function readKvOperation(r) {
   let $id = 0;
@@ -3158,6 +3310,7 @@ function readClusterConfig(r) {
   let $hotRegionLoad = null;
   let $scatterLimit = null;
   let $slowStoreEvictLimit = null;
+  let $revocations = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3188,12 +3341,13 @@ function readClusterConfig(r) {
       case 200: $hotRegionLoad = r.uint32(); break;
       case 208: $scatterLimit = r.uint32(); break;
       case 216: $slowStoreEvictLimit = r.uint32(); break;
+      case 322: { const end = r.enter(); $revocations = readRevocations(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit };
+  return { replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, revocations: $revocations, learners: $learners, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit };
 }
-function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit }, w = new Writer()) {
+function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxBytes: $regionMaxBytes, regionMaxKeys: $regionMaxKeys, maxDownTimeMs: $maxDownTimeMs, disconnectedAfterMs: $disconnectedAfterMs, operationLimit: $operationLimit, schedulingPaused: $schedulingPaused, leaderBalanceLimit: $leaderBalanceLimit, regionBalanceLimit: $regionBalanceLimit, logLevel: $logLevel, users: $users, learners: $learners, mergeMaxBytes: $mergeMaxBytes, mergeMaxKeys: $mergeMaxKeys, mergeAfterMs: $mergeAfterMs, mergeLimit: $mergeLimit, loadSplitKeysPerSecond: $loadSplitKeysPerSecond, loadSplitAfterMs: $loadSplitAfterMs, loadSplitMaxRegions: $loadSplitMaxRegions, locationLabels: $locationLabels, isolationLevel: $isolationLevel, hotReadLimit: $hotReadLimit, hotWriteLimit: $hotWriteLimit, hotRegionLoad: $hotRegionLoad, scatterLimit: $scatterLimit, slowStoreEvictLimit: $slowStoreEvictLimit, revocations: $revocations }, w = new Writer()) {
   if ($replicas != null) w.uint32(8).uint32($replicas);
   if ($repair != null) w.uint32(18).string($repair);
   if ($regionMaxBytes != null) w.uint32(24).uint64($regionMaxBytes);
@@ -3221,6 +3375,7 @@ function writeClusterConfig({ replicas: $replicas, repair: $repair, regionMaxByt
   if ($hotRegionLoad != null) w.uint32(200).uint32($hotRegionLoad);
   if ($scatterLimit != null) w.uint32(208).uint32($scatterLimit);
   if ($slowStoreEvictLimit != null) w.uint32(216).uint32($slowStoreEvictLimit);
+  if ($revocations != null) writeRevocations($revocations, w.uint32(322).fork()).ldelim();
   return w;
 }
 export const ClusterConfig = { encode: writeClusterConfig, decode: (bytes) => readClusterConfig(readerOf(bytes)) };
@@ -3284,6 +3439,46 @@ function writeGrant({ prefix: $prefix, access: $access }, w = new Writer()) {
   return w;
 }
 export const Grant = { encode: writeGrant, decode: (bytes) => readGrant(readerOf(bytes)) };
+
+function readRevocations(r) {
+  let $list = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $list.push(readRevocation(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { list: $list };
+}
+function writeRevocations({ list: $list }, w = new Writer()) {
+  if ($list != null) for (let i = 0; i < $list.length; i++) writeRevocation($list[i], w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const Revocations = { encode: writeRevocations, decode: (bytes) => readRevocations(readerOf(bytes)) };
+
+function readRevocation(r) {
+  let $role = "";
+  let $name = "";
+  let $beforeMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $role = r.stringVerify(); break;
+      case 18: $name = r.stringVerify(); break;
+      case 24: $beforeMs = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { role: $role, name: $name, beforeMs: $beforeMs };
+}
+function writeRevocation({ role: $role, name: $name, beforeMs: $beforeMs }, w = new Writer()) {
+  if ($role != null && $role !== "") w.uint32(10).string($role);
+  if ($name != null && $name !== "") w.uint32(18).string($name);
+  if ($beforeMs != null && $beforeMs !== 0) w.uint32(24).uint64($beforeMs);
+  return w;
+}
+export const Revocation = { encode: writeRevocation, decode: (bytes) => readRevocation(readerOf(bytes)) };
 
 function readSetClusterConfigRequest(r) {
   let $header = null;

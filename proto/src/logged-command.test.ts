@@ -30,6 +30,13 @@ describe("a command in the log", () => {
     assert.deepEqual(decodeLoggedCommand(bytes, 9), Command.decode(bytes));
   });
 
+  it("of level 9 may hold anything in the fields for revisions", () => {
+    const meant = Command.encode({ key }).finish();
+    const bytes = Buffer.from([...meant, 0xc0, 1, ...Array<number>(11).fill(0x80), 0]);
+    assert.deepEqual(decodeLoggedCommand(bytes, 9), Command.decode(meant));
+    assert.throws(() => decodeLoggedCommand(bytes, 10));
+  });
+
   it("of level 3 keeps every field of that level", () => {
     const bytes = Command.encode({
       entries: [{ key, value: key, expect: key }],

@@ -1,6 +1,6 @@
 /** Decodes a command in a raft log entry the way the feature level that accepted it did. */
 import { Command } from "../gen/rhea.js";
-import { LOCKS_LEVEL, PROCEDURES_LEVEL, TRANSACTIONS_LEVEL, VERSIONS_LEVEL } from "./feature-level.js";
+import { LOCKS_LEVEL, PROCEDURES_LEVEL, RENEW_LEVEL, TRANSACTIONS_LEVEL, VERSIONS_LEVEL } from "./feature-level.js";
 import { Reader } from "./wire.js";
 
 /** The highest field numbers that are known below a feature level: of a command, and of any message in one. */
@@ -9,6 +9,7 @@ const KNOWN_FIELDS = [
   { below: PROCEDURES_LEVEL, command: 17, inner: 5 },
   { below: TRANSACTIONS_LEVEL, command: 18, inner: 5 },
   { below: VERSIONS_LEVEL, command: 20, inner: 6 },
+  { below: RENEW_LEVEL, command: 20, inner: Infinity },
 ] as const;
 type KnownFields = (typeof KNOWN_FIELDS)[number];
 /** `Command.txn`, which has more fields at `TRANSACTIONS_LEVEL` than the other messages. */
@@ -40,7 +41,8 @@ class EarlierReader extends Reader {
   override tag(): number {
     const tag = super.tag();
     if (this.#depth === 0) this.#isInStep = tag >>> 3 === TXN_STEP.field;
-    const known = this.#depth === 0 ? this.#known.command : (this.#isInStep ? TXN_STEP : this.#known).inner;
+    const { command, inner } = this.#known;
+    const known = this.#depth === 0 ? command : Math.max(inner, this.#isInStep ? TXN_STEP.inner : 0);
     const wireType = tag & 7;
     // Group tags (wire types 3 and 4) keep their numbers, which must match at both ends. No field is a group, so they
     // are skipped anyway.

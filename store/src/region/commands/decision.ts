@@ -24,6 +24,8 @@ export interface ApplyContext {
   readonly featureLevel?: number;
   /** The revision that wrote the value which the view has just returned for an engine key. */
   readonly revisionOf?: (key: string) => number | undefined;
+  /** The expiry time of that value, if it has one. */
+  readonly expiryOf?: (key: string) => number | undefined;
   /** Present if the command checks ranges. */
   readonly ranges?: ScannedRanges | undefined;
 }
@@ -37,8 +39,6 @@ export interface ScannedRanges {
   /** The region's end and epoch version. */
   readonly endKey: Uint8Array;
   readonly version: number;
-  /** The expiry time of that value, if it has one. */
-  readonly expiryOf?: (key: string) => number | undefined;
 }
 
 /** A write: engine key and new value, undefined to delete. */

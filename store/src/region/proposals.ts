@@ -327,7 +327,7 @@ function weightOf({ command, bytes }: PendingCommand): number {
 
 function keysOf(command: Command): number {
   const { procedure, entries } = command;
-  if (checksRanges(command)) return entries.length + expectedKeys(command);
+  if (checksRanges(command)) return entries.length + expectedKeys(entries);
   return Math.max(procedure === null ? 1 : CALL_KEYS, entries.length);
 }
 

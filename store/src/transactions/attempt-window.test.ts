@@ -9,7 +9,7 @@ describe("the window of running attempts", () => {
 
   beforeEach(() => {
     time = new VirtualTime();
-    window = new AttemptWindow(time.scheduler);
+    window = new AttemptWindow(time);
   });
 
   /** Ten attempts of the largest size. The map gains each as its wait ends. */
@@ -33,6 +33,19 @@ describe("the window of running attempts", () => {
     a.get(0)!();
     await time.settle();
     assert.deepEqual([a.size, b.size], [4, 3]);
+  });
+
+  it("runs fewer attempts while they are slow, and more once they are fast", async () => {
+    const running: (() => void)[] = [];
+    const counts = [];
+    for (const ms of [4_000, 4_000, 100, 100, 100]) {
+      for (let n = 0; n < 200; n++) void window.acquire("a", 1).then((release) => release && running.push(release));
+      await time.settle();
+      await time.advance(ms);
+      counts.push(running.length);
+      for (const release of running.splice(0)) release();
+    }
+    assert.deepEqual(counts, [64, 32, 16, 32, 64]);
   });
 
   it("refuses attempts that wait too long, and loses no capacity to them", async () => {

@@ -33,6 +33,7 @@ import {
   recordKeyOf,
   remoteOperations,
 } from "../region/transactions/operations.js";
+import { checksRanges, expectedKeys } from "../region/transactions/range-checks.js";
 import { AttemptQueue, type QueuedAttempt } from "./attempt-queue.js";
 import { AttemptWindow } from "./attempt-window.js";
 import { holdResponse } from "./held-response.js";
@@ -60,7 +61,7 @@ export class TransactionCoordinator {
   constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, level: ActiveFeatureLevel) {
     this.#idPrefix = `${options.storeId}.${options.incarnation}`;
     this.#queue = new AttemptQueue(options.env.scheduler);
-    this.#window = new AttemptWindow(options.env.scheduler);
+    this.#window = new AttemptWindow(options.env);
     this.router = new StepRouter(options, ranges, this.#undecided, level);
     this.resolver = new IntentResolver(options.env, this.router);
   }
@@ -87,8 +88,10 @@ export class TransactionCoordinator {
     let failedEntry: number | undefined;
     if (waitResult.kind === "check failed") failedEntry = waitResult.failedEntry;
     else if (queued.mustWait) failedEntry = await findFailedLocalCheck(region, pending, operations, epoch);
-    const flow = `${pending.user ?? 0} ${this.router.leadersOf(operations).join()}`;
-    const release = await this.#window.acquire(flow, Math.max(operations.length, pending.bytes.length >> 10));
+    // The leaders of a checked range are not all known, so such attempts have their own flows.
+    const flow = [pending.user ?? 0, checksRanges(pending.command), ...this.router.leadersOf(operations)].join();
+    const keys = operations.length + expectedKeys(operations);
+    const release = await this.#window.acquire(flow, Math.max(keys, pending.bytes.length >> 10));
     try {
       if (release === undefined) this.#refuse(region, pending, "this store");
       // The region may have changed during the waits.

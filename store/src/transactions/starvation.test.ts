@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { EMPTY_BYTES, fromLatin1, type RheaError } from "@rhea/common";
-import { CommandKind, Read, ReadKind } from "@rhea/proto";
+import { CommandKind, Read, ReadKind, TxnOp } from "@rhea/proto";
 import type { ReplySink } from "../region/reply-sink.js";
 import { TransactionLoad } from "../testing/transaction-load.js";
 import type { VirtualStores } from "../testing/virtual-stores.js";
@@ -52,6 +52,18 @@ describe("requests beside overlapping transactions", function () {
     await overlap(100);
     const deletion = (await stores.leader(1)).execute({ kind: CommandKind.CMD_DELETE_RANGE, endKey: fromLatin1("h") });
     assert.equal((await stores.time.finish(deletion)).applied, true);
+  });
+
+  it("checks a range at its first try when transactions take a second", async () => {
+    await overlap(100);
+    const range = {
+      ops: TxnOp.TXN_CHECK_RANGE,
+      key: fromLatin1("a"),
+      value: fromLatin1("h"),
+      expect: Buffer.alloc(16),
+    };
+    const check = (await stores.leader(1)).execute({ kind: CommandKind.CMD_TRANSACTION, entries: [range] });
+    assert.equal((await stores.time.finish(check)).applied, false, "the range is not empty");
   });
 
   it("keeps a scan's place while it is in the fair queue", async () => {

@@ -29,6 +29,7 @@ import type { RangeIndex } from "../base/range-index.js";
 import { descriptorToProto } from "../format/descriptor.js";
 import { CALL_TIMEOUT, StoreCalls } from "../base/store-calls.js";
 import type { Region } from "../region/region.js";
+import { expectedKeys } from "../region/transactions/range-checks.js";
 import { requireCluster } from "../base/protocol.js";
 import { BATCH_BYTES, StepStream, serveSteps } from "./step-stream.js";
 
@@ -47,8 +48,8 @@ interface Route extends KeyRange {
 const covers = ({ start, end }: KeyRange, key: Uint8Array): boolean => isInRange(toLatin1(key), start, end);
 const noLeader = (): RheaError => new RheaError("LEADER_NOT_AVAILABLE", "the region of a key has no reachable leader");
 /** The time for one proposal: a second, and more for a large step. */
-const timeoutFor = (bytes: Uint8Array, entries: number): number =>
-  Math.ceil(1_000 + bytes.length / 1_000 + entries / 2);
+const timeoutFor = (bytes: Uint8Array, entries: readonly KeyValueInit[]): number =>
+  Math.ceil(1_000 + bytes.length / 1_000 + (entries.length + expectedKeys(entries)) / 2);
 
 export class StepRouter {
   readonly #options: StoreEngineOptions;
@@ -180,7 +181,7 @@ export class StepRouter {
     const txn = { ...step, tokens: entries.flatMap(({ token }) => token ?? []) };
     const command = toBytes(Command, { kind: CommandKind.CMD_TRANSACTION, entries, txn });
     // Longer than the receiver's timeout, so that its error arrives first.
-    const timeoutMs = timeoutFor(command, entries.length) + 250;
+    const timeoutMs = timeoutFor(command, entries) + 250;
     const result = await this.#deliver(storeId, command, timeoutMs);
     if (result.error !== null) throw errorFromWire(result.error);
     return result;
@@ -221,7 +222,7 @@ export class StepRouter {
     if (txn.kind === TxnStepKind.TXN_QUERY && this.#undecided.has(txn.id))
       throw new RheaError("SERVER_BUSY", `transaction ${txn.id} is still running`);
     return new Promise<Uint8Array>((resolve, reject) => {
-      const timer = this.#options.env.scheduler.setTimer(timeoutFor(bytes, entries.length), () =>
+      const timer = this.#options.env.scheduler.setTimer(timeoutFor(bytes, entries), () =>
         reject(new RheaError("DEADLINE_EXCEEDED", `region ${region.regionId} did not apply the step in time`)),
       );
       const settle = (_id: number, outcome: Uint8Array | RheaError): void => {

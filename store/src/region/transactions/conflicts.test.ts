@@ -73,6 +73,16 @@ describe("shared intents @slow", function () {
     assert.equal((await prepare("u")).applied, true);
   });
 
+  it("let a live key be renewed, which an exclusive intent does not", async () => {
+    const renew = () => execute({ kind: CommandKind.CMD_RENEW, key, ttlMs: 90_000 });
+    await stores.put(1, "a", "1", { ttlMs: 60_000 });
+    await prepare("t", [PUT]);
+    await assert.rejects(renew(), BUSY);
+    await resolve("t");
+    await prepare("u", [RANGE, GET]);
+    assert.equal((await renew()).applied, true);
+  });
+
   it("hide the expiry of a value that they saw", async () => {
     await stores.put(1, "a", "1", { ttlMs: 1_000 });
     for (const id of ["t", "u"]) await prepare(id);

@@ -28,8 +28,10 @@ export interface Access {
   readonly checkedLocks?: ReadonlySet<string>;
   /** For a transaction: the ranges that it checks, if any. */
   readonly checkedRanges?: readonly KeyRange[];
-  /** The distributed lock that it acquires or releases. A renewal never waits. */
+  /** The distributed lock that it acquires or releases. A lock's renewal never waits. */
   readonly changedLock?: string;
+  /** The key whose TTL it extends. */
+  readonly renewedKey?: string;
 }
 
 /** The replicated state of a region that decides whether a request is blocked. */
@@ -66,6 +68,7 @@ export function commandAccess(command: Command): Access {
     return { ...ofEntries(command), recordKey: toLatin1(txn.primaryKey) };
   if (kind === CommandKind.CMD_LOCK || kind === CommandKind.CMD_UNLOCK || kind === CommandKind.CMD_BREAK_LOCK)
     return { ...NOTHING, changedLock: toLatin1(command.key) };
+  if (kind === CommandKind.CMD_RENEW) return { ...ofKeys([command.key]), renewedKey: toLatin1(command.key) };
   const { from, keys } = ruleOf(command);
   const isOnSequence = kind === CommandKind.CMD_GET_SEQUENCE || kind === CommandKind.CMD_RESET_SEQUENCE;
   if (from !== "client" || keys === "none" || isOnSequence || kind in LOCK_RULES) return NOTHING;
@@ -133,6 +136,9 @@ export function areInConflict(a: Access, b: Access): boolean {
 
 export function isBlocked(state: IntentState, access: Access): boolean {
   const { holders, shares, ranges, records } = state.intents;
+  // Renewing a live value changes nothing that a shared intent guards.
+  if (access.renewedKey !== undefined && (shares.size === 0 || !hasExpired(state, access.renewedKey)))
+    return holders.has(access.renewedKey);
   if (ranges.size > 0 && isBlockedByRanges(state, access)) return true;
   if (access.checkedRanges?.some((range) => isRangeCheckBlocked(state, access, range)) === true) return true;
   if (shares.size > 0 && isBlockedByShares(state, access)) return true;

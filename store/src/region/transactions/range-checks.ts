@@ -1,6 +1,14 @@
 /** The form and the limits of a transaction's range checks. Pure. */
 import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
-import { CommandKind, RangeDigest, TRANSACTION_LIMITS, isRangeCheck, type Command, type KeyValue } from "@rhea/proto";
+import {
+  CommandKind,
+  RangeDigest,
+  TRANSACTION_LIMITS,
+  isRangeCheck,
+  type Command,
+  type KeyValueInit,
+  type KeyValue,
+} from "@rhea/proto";
 import { checkKey, checkRange } from "../commands/checks.js";
 import type { Decision } from "../commands/decision.js";
 
@@ -10,8 +18,8 @@ export const checksRanges = ({ kind, entries }: Command): boolean =>
 export const checkedRange = ({ key, value }: KeyValue): KeyRange => ({ start: toLatin1(key), end: toLatin1(value) });
 
 /** How many keys the range checks expect. Apply reads at most one more for each. */
-export const expectedKeys = ({ entries }: Command): number =>
-  entries.reduce((sum, entry) => sum + (isRangeCheck(entry) ? entry.revision : 0), 0);
+export const expectedKeys = (entries: readonly KeyValueInit[]): number =>
+  entries.reduce((sum, entry) => sum + (isRangeCheck(entry) ? (entry.revision ?? 0) : 0), 0);
 
 /** Sessions keep results, so the wording is replicated state: changing it takes a feature level. */
 export const RANGES_TOO_LARGE: Decision = {
@@ -37,7 +45,7 @@ export function validateRangeChecks(command: Command): void {
       throw new RheaError("INVALID_ARGUMENT", message);
     }
   }
-  const [{ ranges, rangeKeys }, keys] = [TRANSACTION_LIMITS, expectedKeys(command)];
+  const [{ ranges, rangeKeys }, keys] = [TRANSACTION_LIMITS, expectedKeys(checks)];
   if (checks.length <= ranges && keys <= rangeKeys) return;
   const message = `atomic: ${checks.length} ranges with ${keys} keys; at most ${ranges} with ${rangeKeys} are allowed`;
   throw new RheaError("BATCH_TOO_LARGE", message);

@@ -186,14 +186,18 @@ export class IntentWaitQueue {
   }
 
   /**
-   * Failing a read or range deletion releases the prepares behind it, and its retry then waits for those. It would
-   * never succeed beside transactions that take longer than one wait.
+   * Failing a read, range check or range deletion releases the prepares behind it, and its retry then waits for those.
+   * It would never succeed beside transactions that take longer than one wait.
    */
   #mayWaitLonger({ deadlineMs = Infinity }: Request, access: Access): boolean {
     const { isLeader, intents, context } = this.#replica;
     const nowMs = context.env.clock.monotonicMs();
-    if (!isLeader || (!access.isRead && !access.range) || nowMs + MAX_WAIT_MS >= deadlineMs) return false;
-    return (this.#ages.oldestMs(intents, access, nowMs) ?? Infinity) < STUCK_MS;
+    if (!isLeader || access.preparing !== undefined || nowMs + MAX_WAIT_MS >= deadlineMs) return false;
+    const scans = (access.checkedRanges ?? []).map((range): Access => ({ ...access, range, isRead: true }));
+    const ages = (access.isRead || access.range ? [access] : scans).flatMap(
+      (each) => this.#ages.oldestMs(intents, each, nowMs) ?? [],
+    );
+    return ages.length > 0 && Math.max(...ages) < STUCK_MS;
   }
 
   /** The request's first arrival, if it has waited before. */

@@ -133,8 +133,8 @@ describe("a live migration from etcd", function () {
       });
     for (const [flags, why] of [
       [["exit 3"], "ended with 3"],
-      [["exec sleep 60", "--switch-timeout", "100ms"], "took over 100 ms"],
-      [[await doing("alarm disarm", "put late 1")], "alarm was disarmed"],
+      [["sleep 3600; true", "--switch-timeout", "100ms"], "took over 100 ms"],
+      [[await doing("alarm disarm", "put late 1")], "(alarm was disarmed|despite its alarm)"],
       [[await doing("role add late")], "users or roles changed"],
       [[await move.asCommand(() => move.rheactl("cutover", ["--undo"]).ended)], "alarm was disarmed"],
     ] as const) {

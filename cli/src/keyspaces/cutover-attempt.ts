@@ -147,9 +147,12 @@ export class CutoverAttempt {
   async #requireUnchanged(revision: number): Promise<void> {
     const { etcd } = this.#migration;
     const fenced = requireFenced(etcd, this.#keyspace, this.#keyspace.cutoverId);
-    const [header] = await Promise.all([currentHeader(etcd), fenced, this.#requireSameAuth()]);
-    if (header.revision !== revision)
-      throw refused(`etcd went from revision ${revision} to ${header.revision} despite its alarm`);
+    // Checked on arrival, in case the other calls get no response.
+    const unchanged = currentHeader(etcd).then((header) => {
+      if (header.revision !== revision)
+        throw refused(`etcd went from revision ${revision} to ${header.revision} despite its alarm`);
+    });
+    await Promise.all([unchanged, fenced, this.#requireSameAuth()]);
   }
 
   /** No alarm stops changes of users and roles, and only a snapshot has their passwords. */

@@ -13,7 +13,7 @@ import { liftFence, listFences, newCutoverId, requireNoOtherAlarm } from "./fenc
 import { isFollowing, requireSource, type Migration } from "./follower.js";
 import { readPasswords, type AuthOptions } from "./load-auth.js";
 import { replayLevelProblem } from "./load.js";
-import { existing, recordOf } from "./manage.js";
+import { acceptsNoClient, existing, recordOf } from "./manage.js";
 
 interface CutoverOptions extends FromOptions, AuthOptions {
   readonly switch?: string;
@@ -45,6 +45,10 @@ export async function cutover(context: CommandContext, name: string, options: Cu
       return;
     }
     await requireNoOtherAlarm(etcd, info);
+    if (await acceptsNoClient(context, info)) {
+      const advice = `run rheactl keyspace set ${name} with --client-ca or --password-login first`;
+      throw new RheaError("OPERATION_REFUSED", `no client could connect to keyspace ${name}: ${advice}`);
+    }
     const { opened, revision, pauseMs } = await interruptible(context.cli, ({ signal }) =>
       runAttempt({ context, etcd, keyspaces, progress, signal }, info, options),
     ).finally(() => progress.clear());
@@ -86,6 +90,7 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, options: Cut
       hasSwitched = true;
       await runSwitch(migration, options.switch, switchTimeoutMs);
       await attempt.recheck(revision);
+      stopIfInterrupted(signal);
     }
     isOpening = true;
     const opened = await keyspaces.open(keyspace, revision);
@@ -112,10 +117,18 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, options: Cut
 
 /** Its output goes to standard error, which keeps the result parsable. */
 async function runSwitch({ context, signal }: Migration, command: string, timeoutMs: number): Promise<void> {
-  const options = { cwd: context.cli.cwd, shell: true, timeout: timeoutMs, killSignal: "SIGKILL", signal } as const;
-  const child = spawn(command, { ...options, stdio: [0, 2, 2] });
-  await once(child, "exit").finally(() => stopIfInterrupted(signal));
-  if (child.killed) throw new RheaError("DEADLINE_EXCEEDED", `the --switch command took over ${timeoutMs} ms`);
+  // In its own process group, so that nothing it has started can switch the clients after an undo.
+  const child = spawn(command, { cwd: context.cli.cwd, shell: true, detached: true, stdio: [0, 2, 2] });
+  const timeout = AbortSignal.timeout(timeoutMs);
+  try {
+    await once(child, "exit", { signal: AbortSignal.any([signal, timeout]) });
+  } catch (thrown) {
+    if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+    stopIfInterrupted(signal);
+    throw timeout.aborted
+      ? new RheaError("DEADLINE_EXCEEDED", `the --switch command took over ${timeoutMs} ms`)
+      : thrown;
+  }
   if (child.exitCode !== 0)
     throw new RheaError(
       "OPERATION_REFUSED",

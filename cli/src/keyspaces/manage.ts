@@ -70,13 +70,18 @@ function warnIfAuthNeeded(context: CommandContext, { name, settings, isAuthEnabl
     );
 }
 
+/** Whether the stores use TLS, and the keyspace accepts neither a certificate nor a password. Never fails. */
+export async function acceptsNoClient(context: CommandContext, { settings }: KeyspaceInfo): Promise<boolean> {
+  if ((settings?.clientCas?.certificates.length ?? 0) > 0 || settings?.passwordLogin === true) return false;
+  const stores = await (await context.admin()).stores().catch(() => []);
+  return stores.some(({ store }) => store?.etcdUrl.startsWith("https:") === true);
+}
+
 /** Warns if clients cannot connect to a new keyspace. Never fails. */
 export async function warnIfInaccessible(context: CommandContext, info: KeyspaceInfo): Promise<void> {
-  const { name, settings } = info;
+  const { name } = info;
   warnIfAuthNeeded(context, info);
-  if ((settings?.clientCas?.certificates.length ?? 0) > 0 || settings?.passwordLogin === true) return;
-  const stores = await (await context.admin()).stores().catch(() => []);
-  if (!stores.some(({ store }) => store?.etcdUrl.startsWith("https:") === true)) return;
+  if (!(await acceptsNoClient(context, info))) return;
   const advice = `run rheactl keyspace set ${name} --client-ca FILE, or let a RheaKeyspace adopt it`;
   warn(context, `keyspace ${name} has no client CA, so nobody can connect yet: ${advice}`, { name });
 }

@@ -311,7 +311,8 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
   if (isGrowing && !replica.heap.mayGrow(replica))
     throw new EtcdError(
       CODE.failedPrecondition,
-      `keyspace ${name}: one of its stores has too little memory for more keys: see their logs`,
+      `keyspace ${name}: one of its stores has too little memory for more keys: see their logs` +
+        (request.action === KeyspaceAction.KEYSPACE_REPLAY ? ", and compact the source or use --without-history" : ""),
     );
   const isAuthLoad = request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH;
   if (

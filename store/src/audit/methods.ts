@@ -47,6 +47,7 @@ function manageKeyspace(request: pb.ManageKeyspaceRequest): AuditTarget | undefi
     ...fields("owner", "user", "forLoading", "replacesId", "follows", "cutoverId", "revision")(request).details,
     settings: settings && { ...settings, clientCas: settings.clientCas?.certificates.length },
   };
+  if (action === pb.KeyspaceAction.KEYSPACE_COMPARE) return { keyspace: name, read: true, details };
   return { keyspace: name, keys: loadedKeys(keys), details };
 }
 

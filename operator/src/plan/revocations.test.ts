@@ -8,13 +8,16 @@ describe("a revocation in the plan", () => {
   const cluster = ({ wallMs = atMs, notBeforeMs = atMs, featureLevel = CREDENTIALS_LEVEL }) =>
     observed({ wallMs, administrator: { name: "demo-client", notBeforeMs }, view: view({ featureLevel }) });
 
+  it("does not block a cluster without certificates", () => {
+    assert.deepEqual([actionsOf(observed(), spec), blockedOf(observed(), spec)], [[], ""]);
+  });
+
   it("is reported as long as it cannot take effect", () => {
     assert.deepEqual([actionsOf(cluster({}), spec).length, blockedOf(cluster({}), spec)], [1, ""]);
     for (const [state, why] of [
       [cluster({ featureLevel: CREDENTIALS_LEVEL - 1 }), /not revoked yet: that needs feature level/],
       [cluster({ wallMs: atMs - 1 }), /in the future/],
       [cluster({ notBeforeMs: atMs - 1 }), /must be issued first/],
-      [observed(), /has no certificates/],
     ] as const) {
       assert.deepEqual(actionsOf(state, spec), []);
       assert.match(blockedOf(state, spec), why);

@@ -11,20 +11,21 @@ export function planRevocations(
   { desired, observed: { administrator, wallMs } }: Context,
   { config, featureLevel = 0, isBootstrapped }: PdView,
 ): { readonly list: readonly Revocation[]; readonly blocked: readonly Blocked[] } {
+  // Without TLS there is no certificate to revoke.
+  if (administrator === undefined) return { list: [], blocked: [] };
   const known = new RevocationList(config.revocations?.list);
   const isSupported = featureLevel >= CREDENTIALS_LEVEL;
   const obstacleTo = ({ role, beforeMs }: Revocation): string | undefined => {
-    if (administrator === undefined) return "the cluster has no certificates";
     if (beforeMs > wallMs) return "the time in the spec is in the future";
     if (!isSupported) return needsLevel("that", CREDENTIALS_LEVEL, featureLevel);
     return role === "admin" && administrator.notBeforeMs < beforeMs ? "the new one must be issued first" : undefined;
   };
   // The other obstacles pass by themselves, and must not make the cluster Stalled.
-  const waiting = isSupported && administrator !== undefined ? ({ isWaiting: true } as const) : {};
+  const waiting = isSupported ? ({ isWaiting: true } as const) : {};
   const list: Revocation[] = [];
   const blocked: Blocked[] = [];
   for (const { user, beforeMs } of desired.revocations) {
-    const wanted = { role: user === undefined ? "admin" : "client", name: user ?? administrator?.name ?? "", beforeMs };
+    const wanted = { role: user === undefined ? "admin" : "client", name: user ?? administrator.name, beforeMs };
     if (beforeMs <= known.beforeMs(wanted)) continue;
     const obstacle = obstacleTo(wanted);
     const object = user === undefined ? "administrator" : `user ${user}`;
@@ -32,7 +33,7 @@ export function planRevocations(
     else if (isBootstrapped)
       blocked.push({ object, reason: `its certificates are not revoked yet: ${obstacle}`, ...waiting });
   }
-  if (administrator === undefined || !isSupported || known.entries.length >= MAX_AUTOMATIC) return { list, blocked };
+  if (!isSupported || known.entries.length >= MAX_AUTOMATIC) return { list, blocked };
   // Otherwise a later user of the same name would make the removed one's certificates valid again.
   for (const { name } of config.users?.list ?? [])
     if (!desired.users.some((user) => user.name === name))

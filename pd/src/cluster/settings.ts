@@ -8,7 +8,6 @@ import {
   STORE_REPORT_MS,
   labelNames,
   numbersOutOfRange,
-  MAX_REVOCATIONS,
   RevocationList,
   type ClusterConfig,
   type ClusterConfigInit,
@@ -69,8 +68,6 @@ function presentIn<T extends object>(update: T): { [Name in keyof T]?: NonNullab
 export function mergeSettings(base: ClusterSettings, update: Partial<ClusterConfig>): ClusterSettings {
   const merged = { ...base, ...presentIn(update), users: update.users?.list ?? base.users };
   checkUsers(merged.users);
-  const revoked = merged.revocations?.list.length ?? 0;
-  if (revoked > MAX_REVOCATIONS) refuse("the number of revocations", revoked, `up to ${MAX_REVOCATIONS}`);
   if (!LOG_LEVELS.includes(merged.logLevel)) refuse("logLevel", merged.logLevel, 'error, warn, info, debug or ""');
   if (![1, 3, 5, 7].includes(merged.replicas)) refuse("replicas", merged.replicas, "1, 3, 5 or 7");
   if (merged.disconnectedAfterMs < MIN_DISCONNECTED_MS) {

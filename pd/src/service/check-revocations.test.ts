@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
-import { CREDENTIALS_LEVEL } from "@rhea/proto";
+import { CREDENTIALS_LEVEL, MAX_REVOCATIONS, RevocationList } from "@rhea/proto";
 import { checkRevocations } from "./check-revocations.js";
 
 describe("a new revocation", () => {
   const caller = { clusterId: 7, role: "admin", name: "root", notBeforeMs: 1_000 };
-  const check = (change: object, featureLevel = CREDENTIALS_LEVEL) =>
+  const check = (change: object, featureLevel = CREDENTIALS_LEVEL, known = new RevocationList()) =>
     checkRevocations([{ role: "admin", name: "root", beforeMs: 1_000, ...change }], {
       caller,
+      known,
       featureLevel,
       wallMs: 2_000,
     });
@@ -14,6 +15,13 @@ describe("a new revocation", () => {
   it("may cover the caller's earlier certificates, but not the one that it calls with", () => {
     check({});
     assert.throws(() => check({ beforeMs: 1_001 }), /own certificate/);
+  });
+
+  it("fits a full list only for a listed name or the caller's own", () => {
+    const entries = Array.from({ length: MAX_REVOCATIONS }, (_, n) => ({ role: "admin", name: `n${n}`, beforeMs: 1 }));
+    const full = new RevocationList(entries);
+    for (const name of ["root", "n1"]) check({ name }, CREDENTIALS_LEVEL, full);
+    assert.throws(() => check({ name: "other" }, CREDENTIALS_LEVEL, full), /at most 4096 names/);
   });
 
   it("is refused for a server, a malformed name, a missing or future time, and in an older cluster", () => {

@@ -1,6 +1,6 @@
 /** Validates new certificate revocations. They cannot be undone, so none may lock out a holder for good. */
 import { RheaError, type Caller } from "@rhea/common";
-import { CREDENTIALS_LEVEL, RevocationList, needsLevel, type Revocation } from "@rhea/proto";
+import { CREDENTIALS_LEVEL, MAX_REVOCATIONS, RevocationList, needsLevel, type Revocation } from "@rhea/proto";
 
 const ROLES = ["client", "admin", "operator"];
 /** How far the caller's clock may be ahead. */
@@ -8,12 +8,13 @@ const CLOCK_SKEW_MS = 5 * 60_000;
 
 interface Context {
   readonly caller: Caller | undefined;
+  readonly known: RevocationList;
   readonly featureLevel: number;
   readonly wallMs: number;
 }
 
 /** Throws VERSION_UNSUPPORTED, INVALID_ARGUMENT or OPERATION_REFUSED. */
-export function checkRevocations(list: readonly Revocation[], { caller, featureLevel, wallMs }: Context): void {
+export function checkRevocations(list: readonly Revocation[], { caller, known, featureLevel, wallMs }: Context): void {
   if (list.length > 0 && featureLevel < CREDENTIALS_LEVEL)
     throw new RheaError("VERSION_UNSUPPORTED", needsLevel("revoking certificates", CREDENTIALS_LEVEL, featureLevel));
   for (const { role, name, beforeMs } of list) {
@@ -24,6 +25,11 @@ export function checkRevocations(list: readonly Revocation[], { caller, featureL
     if (beforeMs === 0 || beforeMs > wallMs + CLOCK_SKEW_MS)
       throw invalid(`beforeMs is ${beforeMs}; give a Unix time in ms that is not in the future`);
   }
+  // The caller's own name is exempt, or a leaked certificate could fill the list to prevent its revocation.
+  const count = known.with(list.filter(({ role, name }) => role !== caller?.role || name !== caller.name)).entries
+    .length;
+  if (count > Math.max(MAX_REVOCATIONS, known.entries.length))
+    throw new RheaError("INVALID_ARGUMENT", `cluster config: at most ${MAX_REVOCATIONS} names can be revoked`);
   if (caller !== undefined && new RevocationList(list).revokes(caller))
     throw new RheaError(
       "OPERATION_REFUSED",

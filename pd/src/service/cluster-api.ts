@@ -118,6 +118,7 @@ export async function setClusterConfig(
 ): Promise<SetClusterConfigResponseInit> {
   checkRevocations(request.config?.revocations?.list ?? [], {
     caller,
+    known: coordinator.config.revocations,
     wallMs,
     featureLevel: coordinator.featureLevel(),
   });

@@ -13,15 +13,7 @@ import { connect } from "@rhea/client/env-node";
 import { RheaError, callOnce, deferred, withGrpcPrefix, type TlsFiles } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
-import {
-  BackupMethods,
-  CliMethods,
-  KeyspaceMethods,
-  KvMethods,
-  PROTOCOL_VERSION,
-  PdMethods,
-  toBytes,
-} from "@rhea/proto";
+import { BackupMethods, CliMethods, KeyspaceMethods, KvMethods, PdMethods, toBytes } from "@rhea/proto";
 import { WatchRequest } from "@rhea/proto/etcd";
 import { grpcNet } from "@rhea/rpc";
 import { freeAddresses } from "./harness/hand-cluster.js";
@@ -86,7 +78,7 @@ async function idleStream(address: string, tls: TlsFiles) {
   const stream = channel.stream(KvMethods.Operations);
   const [opened, closed] = [deferred(), deferred()];
   stream.listen({ onMessage: () => opened.resolve(), onClose: () => closed.resolve() });
-  stream.send({ hello: { protocolVersion: PROTOCOL_VERSION, clusterId: CLUSTER_ID, clientId: nodeRng.bytes(16) } });
+  stream.send({ hello: { protocolVersion: 1, clusterId: CLUSTER_ID, clientId: nodeRng.bytes(16) } });
   await opened.promise;
   return { closed: closed.promise.then(() => channel.close()) };
 }

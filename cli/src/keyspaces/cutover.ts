@@ -1,4 +1,4 @@
-/** `keyspace cutover`: moves the right to write from an etcd to the keyspace that follows it, or undoes a failed move. */
+/** `keyspace cutover`: stops an etcd's writes and opens the keyspace that follows it, or undoes a failed attempt. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { RheaError } from "@rhea/common";

@@ -125,8 +125,8 @@ export class EtcdClient {
   }
 
   /**
-   * The responses of one watcher, of which a compacted one is the last. Progress requests tell an idle watch from a dead
-   * connection. Fails as {@link EtcdClient.stream} does.
+   * The responses of one watcher, of which a compacted one is the last. Progress requests tell an idle watch from a
+   * dead connection. Fails as {@link EtcdClient.stream} does.
    */
   async *watch(createRequest: WatchCreateRequestInit, signal?: AbortSignal): AsyncGenerator<WatchResponse> {
     const ping = asBuffer(WatchRequest.encode({ progressRequest: {} }).finish());
@@ -144,8 +144,8 @@ export class EtcdClient {
   }
 
   /**
-   * A streaming call, which fails if etcd is silent for the timeout. It is not retried, so make another call first: that
-   * finds a live endpoint and renews the token.
+   * A streaming call, which fails if etcd is silent for the timeout. It is not retried, so make another call first:
+   * that finds a live endpoint and renews the token.
    */
   async *stream<T extends { header: ResponseHeader | null }>(
     method: string,

@@ -37,14 +37,14 @@ export async function follow(
 
 /** The keyspace of an earlier run, if any. Waits for one that is being deleted. */
 async function findEarlier({ context, etcd, keyspaces, signal }: Migration, name: string) {
-  for (; ; await context.cli.sleep(POLL_MS, signal)) {
+  let info: KeyspaceInfo | undefined;
+  while ((info = await keyspaces.describe(name))?.state === KeyspaceState.KEYSPACE_DELETING) {
+    await context.cli.sleep(POLL_MS, signal);
     stopIfInterrupted(signal);
-    const info = await keyspaces.describe(name);
-    if (info?.state === KeyspaceState.KEYSPACE_DELETING) continue;
-    if (info !== undefined && isFollowing(info)) await requireSource(etcd, info);
-    else requireNameUnused(info);
-    return info;
   }
+  if (info !== undefined && isFollowing(info)) await requireSource(etcd, info);
+  else requireNameUnused(info);
+  return info;
 }
 
 /** A resumed run takes a snapshot too: for a watch that is far behind, etcd would hold all its events in memory. */
@@ -90,7 +90,7 @@ async function resumeOrCreate(
 
 /** Shows the lag, and repeats etcd's compactions so that the keyspace grows no larger than its source. */
 async function untilCutover({ context, etcd, keyspaces, progress, signal }: Migration, follower: Follower) {
-  for (; ; await context.cli.sleep(POLL_MS, signal)) {
+  for (;;) {
     try {
       stopIfInterrupted(signal);
       if (follower.failure !== undefined) throw follower.failure;
@@ -108,5 +108,6 @@ async function untilCutover({ context, etcd, keyspaces, progress, signal }: Migr
       if (isFollowing(info)) throw thrown;
       return info;
     }
+    await context.cli.sleep(POLL_MS, signal);
   }
 }

@@ -40,7 +40,7 @@ export async function outlastOutages<T>(
   { context, progress, signal }: Migration,
   attempt: () => Promise<T>,
 ): Promise<T> {
-  for (let reported = ""; ; await context.cli.sleep(RETRY_MS, signal)) {
+  for (let reported = ""; ;) {
     try {
       stopIfInterrupted(signal);
       return await attempt();
@@ -51,6 +51,7 @@ export async function outlastOutages<T>(
       if (error.message !== reported) progress.warn(`retrying: ${error.message}`);
       reported = error.message;
     }
+    await context.cli.sleep(RETRY_MS, signal);
   }
 }
 
@@ -95,11 +96,12 @@ export class Follower {
   /** Resolves when the keyspace has `revision`. Rejects if it makes no progress for the command's timeout. */
   async reach(revision: number): Promise<void> {
     const { cli, timeoutMs } = this.#migration.context;
-    for (let [seen, seenAtMs] = [0, 0]; this.#revision < revision; await cli.sleep(POLL_MS)) {
+    for (let [seen, seenAtMs] = [0, 0]; this.#revision < revision;) {
       if (this.#failure !== undefined) throw this.#failure;
       if (seen !== this.#revision) [seen, seenAtMs] = [this.#revision, cli.now()];
       if (cli.now() - seenAtMs > timeoutMs)
         throw new RheaError("DEADLINE_EXCEEDED", `the keyspace stays at revision ${seen}, and etcd is at ${revision}`);
+      await cli.sleep(POLL_MS);
     }
   }
 

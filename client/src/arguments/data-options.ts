@@ -158,7 +158,7 @@ export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
   { ...PREVIOUS, advice: "add a get to the transaction" },
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal to commit" },
 ]);
-export const COMMIT = shape({ versions: SCAN_FIELDS.versions, ...CALL_FIELDS }, [
+export const COMMIT = shape({ versions: [boolean, "withVersions withVersion"], ...CALL_FIELDS }, [
   DRY_RUN,
   ...AS_CHECKS,
   { names: TTL_NAMES, advice: "pass ttlMs to each put" },

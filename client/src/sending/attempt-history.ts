@@ -20,7 +20,9 @@ export function recordFailure(operation: Operation, storeId: number, what: strin
 export function describeFailure(operation: Operation, code: ErrorCode, why: string): RheaError {
   const { lastError, attempts } = operation;
   const maybeApplied = operation.maybeApplied || (operation.isWrite && operation.state === "sent");
-  const parts = [`${operation.name} ${quoteKey(fromLatin1(operation.routeKey))}: ${why}, ${attempts} attempts`];
+  // A range is routed by its greatest possible key, which is padded to the maximum length.
+  const key = operation.routeKey.replace(/\xff{64,}$/, "");
+  const parts = [`${operation.name} ${quoteKey(fromLatin1(key))}: ${why}, ${attempts} attempts`];
   if (operation.history !== undefined) {
     const tried = [...operation.history].map(([line, count]) => (count === 1 ? line : `${line} x${count}`));
     parts.push(`(${tried.join(", ")})`);

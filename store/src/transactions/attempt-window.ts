@@ -1,5 +1,5 @@
 /**
- * Limits the attempts that a coordinator runs at once, from the first prepare to the end of the cleanup. More of them
+ * Limits the attempts that a coordinator runs at once, from the first prepare to the last resolve. More of them
  * would only hold their intents longer, until steps time out and their retries add to the load.
  *
  * Each flow has its own FIFO queue, and may use as much of the window as is free. So a flow that is busy, or waits for
@@ -13,7 +13,7 @@ const WINDOW_KEYS = 2_048;
 const ATTEMPT_KEYS = { min: 4, max: 256 } as const;
 /** A flow's limit on running attempts. */
 const LIMIT = { min: 8, initial: 64, max: 256, maxGrowth: 2 } as const;
-/** An attempt has four steps or more, so within this time each stays well below its timeout. */
+/** An attempt has three steps or more, so within this time each stays well below its timeout. */
 const TARGET_MS = 2_000;
 
 interface Flow {

@@ -66,7 +66,10 @@ export class IntentResolver {
     onResolved?: (results: readonly CommandResult[]) => void,
   ): Promise<void> {
     await this.#resolve(attempt, committedEntries(record, otherKeys), onResolved);
-    await this.#router.inParallel({ ...attempt, kind: TxnStepKind.TXN_FORGET }, [{ key: attempt.primaryKey }]);
+    // The attempt holds no intent now, so the next in the window need not wait for this raft round.
+    this.#router
+      .inParallel({ ...attempt, kind: TxnStepKind.TXN_FORGET }, [{ key: attempt.primaryKey }])
+      .catch(this.onFailure);
   }
 
   /** Drops the intents of an attempt that has no record and never will. `keys`: Latin-1. */

@@ -179,13 +179,15 @@ function withView(
     outOfRangeKey === undefined ? command : undefined,
   );
   const before = region.changes.beginEntry();
-  const view = new EntryView(before ?? overlay, first?.featureLevel ?? 1, region.time.timestamp);
+  const get = (key: string): Buffer | undefined =>
+    region.intents.isAbsent(key) ? undefined : (before ?? overlay).get(key);
+  const view = new EntryView({ get }, first?.featureLevel ?? 1, region.time.timestamp);
   const onPause = (ms: number): void => first?.pending?.sink.onSlowWork?.(ms);
   const replaced = before?.replacedKeys(commands) ?? [];
   const readReplaced = (): Promise<void> | undefined => before?.readAhead(env, replaced, onPause);
   const read = (): Promise<void> | undefined =>
     view.readAhead(env, commands, entry.data.length, onPause)?.then(readReplaced) ?? readReplaced();
-  const reading = prefetchForApply(region.context, commands, replaced)?.then(read) ?? read();
+  const reading = prefetchForApply(region, commands, replaced)?.then(read) ?? read();
   if (reading === undefined) return then(view);
   return reading.then(() => (region.state === "destroyed" ? abandon([entry], 0, gone(region)) : then(view)));
 }

@@ -6,7 +6,7 @@ import { prefixedLatin1 } from "@rhea/common";
 import { ReadKind, type Command, type Read } from "@rhea/proto";
 import { DATA, LOCKS, SEQUENCES } from "../format/keys.js";
 import { ruleOf } from "./commands/table.js";
-import type { StoreView } from "./view.js";
+import type { RegionView, StoreView } from "./view.js";
 
 const POINT_READS: Partial<Record<ReadKind, string>> = {
   [ReadKind.READ_GET]: DATA,
@@ -26,11 +26,12 @@ export function prefetchForRead({ overlay }: StoreView, { kind, key, keys }: Rea
 
 /** `otherKeys` are engine keys that applying the commands reads too. */
 export function prefetchForApply(
-  { overlay }: StoreView,
+  { context: { overlay }, intents }: RegionView,
   commands: readonly (Command | undefined)[],
   otherKeys: readonly string[] = [],
 ): Promise<void> | undefined {
   const keys = [...otherKeys];
-  for (const command of commands) if (command) for (const key of ruleOf(command).readSet(command)) keys.push(key);
+  for (const command of commands)
+    if (command) for (const key of ruleOf(command).readSet(command)) if (!intents.isAbsent(key)) keys.push(key);
   return keys.length === 0 ? undefined : overlay.prefetch(keys.sort(), "high");
 }

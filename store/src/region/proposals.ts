@@ -219,7 +219,7 @@ export class ProposalQueue implements BatchTask {
     }
     // The disk is read during the raft round, so that apply seldom holds up the region.
     void prefetchForApply(
-      region.context,
+      region,
       pending.map(({ command }) => command),
     );
   }

@@ -51,7 +51,7 @@ const ofRange = ({ key, endKey }: Command | Read): Access => ({
 
 function ofEntries(command: Command): Access {
   const entries = localEntries(command);
-  if (!listsItsWrites(command)) return ofKeys(entries.map(({ key }) => key));
+  if (!listsItsWrites(command) || command.entries.every(isWrite)) return ofKeys(entries.map(({ key }) => key));
   const [keys, checkedLocks] = [new Set<string>(), new Set<string>()];
   for (const entry of entries) (isLockCheck(entry) ? checkedLocks : keys).add(toLatin1(entry.key));
   if (command.txn?.kind === TxnStepKind.TXN_PREPARE && !command.txn.sharesReads) return { keys, checkedLocks };

@@ -34,6 +34,13 @@ export class IntentIndex {
     return this.holders.size === 0 && this.shares.size === 0 && this.records.size === 0;
   }
 
+  /** Whether an engine key of the region is that of an intent row that does not exist. */
+  isAbsent(engineKey: string): boolean {
+    if (engineKey.charCodeAt(0) !== INTENT_PREFIX) return false;
+    const key = engineKey.slice(1);
+    return !this.holders.has(key) && !this.shares.has(key);
+  }
+
   /** Follows a write of any engine key. Returns whether it may have removed an intent or a record. */
   onWrite(engineKey: string, envelope: Buffer | undefined): boolean {
     const prefix = engineKey.charCodeAt(0);

@@ -1,4 +1,5 @@
 /** The row that holds all intents on one key: at most one exclusive intent, and any shared ones. Pure. */
+import { EMPTY_BYTES } from "@rhea/common";
 import { SharedRange, TxnIntent, toBytes, type TxnIntentInit, type TxnShare } from "@rhea/proto";
 
 /** Every step rewrites the row, so further attempts wait. Enforced at apply: changing it takes a feature level. */
@@ -6,7 +7,10 @@ export const MAX_SHARES = 64;
 
 export type IntentRow = Omit<TxnIntentInit, "shares"> & { readonly shares: readonly TxnShare[] };
 
-export const decodeIntentRow = (row: Buffer | undefined): TxnIntent => TxnIntent.decode(row ?? Buffer.alloc(0));
+const EMPTY_ROW = TxnIntent.decode(EMPTY_BYTES);
+
+export const decodeIntentRow = (row: Buffer | undefined): Readonly<TxnIntent> =>
+  row ? TxnIntent.decode(row) : EMPTY_ROW;
 
 /** Undefined if no intent is left, which deletes the row. */
 export function encodeIntentRow(row: IntentRow): Uint8Array | undefined {

@@ -148,7 +148,9 @@ export function remoteOperations(command: Command, startKey: Uint8Array): KeyVal
 
 /** The entries of a command that the region applying it must own: all, except in a commit step. */
 export function localEntries({ txn, entries }: Command, all: readonly KeyValue[] = entries): readonly KeyValue[] {
-  return txn === null ? all : all.filter(({ key }) => Buffer.compare(key, txn.startKey) >= 0);
+  return txn === null || txn.startKey.length === 0
+    ? all
+    : all.filter(({ key }) => Buffer.compare(key, txn.startKey) >= 0);
 }
 
 /** The engine keys that the checks and gets read. */

@@ -14,8 +14,7 @@ export function copyRangeIntents(parent: Region, splitKeys: readonly string[]): 
     if (divided.length === 0) return [];
     const key = INTENTS + splitKey;
     // Intent rows are recent, and the index spares the read of an absent one, so this seldom waits for the disk.
-    const hasRow = parent.intents.holders.has(splitKey) || parent.intents.shares.has(splitKey);
-    const stored = hasRow ? parent.context.overlay.get(key) : undefined;
+    const stored = parent.intents.isAbsent(key) ? undefined : parent.context.overlay.get(key);
     let row: IntentRow = decodeIntentRow(stored && decodeEnvelope(key, stored));
     for (const { share } of divided) row = withShare(row, share);
     const value = encodeIntentRow(row);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { STEP_BATCHES_LEVEL, TransactionMethods, TxnStepKind } from "@rhea/proto";
+import { INTENTS } from "../format/keys.js";
 import { TransactionLoad } from "../testing/transaction-load.js";
 import type { VirtualStores } from "../testing/virtual-stores.js";
 import { BATCH_BYTES } from "./step-stream.js";
@@ -23,6 +24,34 @@ describe("the work of independent transactions", function () {
     assert.deepEqual(await stores.time.finish(load.burst(50)), []);
     await load.allResolved();
     assert.deepEqual([load.batches.length, calls(TransactionMethods.Step), entries() - before], [4, 0, 6]);
+  });
+
+  it("does not ask the engine for intents that do not exist", async () => {
+    const asked: string[] = [];
+    for (const id of [1, 2, 3]) {
+      const { kv } = stores.replica(id, id).context;
+      const get = kv.get.bind(kv);
+      kv.prefetch = (keys) => void asked.push(...keys);
+      kv.get = (key) => {
+        asked.push(key);
+        return get(key);
+      };
+    }
+    await load.lock("a");
+    assert.equal(stores.replica(1, 1).intents.holders.get("a"), "orphan");
+    assert.ok(!asked.includes(`${INTENTS}a`));
+  });
+
+  it("admits the next attempts before the records of earlier ones are deleted", async () => {
+    const burst = load.burst(100);
+    const { intents, context } = stores.replica(3, 3);
+    await stores.time.until("the first commits", () => intents.records.size > 0);
+    const resume = context.writeBatcher.pause();
+    assert.ok(sent(TxnStepKind.TXN_PREPARE) < 200);
+    await stores.time.advance(200);
+    assert.equal(sent(TxnStepKind.TXN_PREPARE), 200);
+    resume();
+    assert.deepEqual(await stores.time.finish(burst), []);
   });
 
   it("answers the other steps of a batch while one waits for an intent", async () => {

@@ -40,8 +40,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: "writesIgnoreIntents",
     file: "store/src/region/transactions/conflicts.ts",
-    find: "ofKeys([command.key])",
-    replace: "NOTHING",
+    find: "? ofKeys([command.key])",
+    replace: "? NOTHING",
     breaks: "a single-key write changes a locked key",
     caughtWithin: 100,
   },

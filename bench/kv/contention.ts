@@ -1,4 +1,4 @@
-/** Many callers with four keys each: their rate with the keys in four regions, relative to that with the keys in one. */
+/** Many callers with four keys each: their rate with the keys in four regions, relative to that in one. */
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RheaClient } from "@rhea/client";

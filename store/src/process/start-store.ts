@@ -148,8 +148,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
-    const { users, revocations } = caches;
-    const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, users, revocations };
+    const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, ...caches };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const latency = closers.keep(new LatencyMonitor(env, storeId, caches.addresses, volumesOf(config, directories)));
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts, latency);

@@ -124,6 +124,16 @@ describe("a live migration from etcd", function () {
     },
   );
 
+  itWithEtcd("fails the import if its etcd still takes writes after the cutover @long", async () => {
+    const move = await start(1);
+    const following = await move.follow();
+    following.kill("SIGSTOP");
+    await move.cutOver();
+    await move.etcdctl("alarm disarm");
+    following.kill("SIGCONT");
+    await assertFails(following, /etcd takes writes too/);
+  });
+
   itWithEtcd("undoes a cutover that fails or is disturbed, and never opens a second copy @long", async () => {
     const move = await start(1);
     await Promise.all([move.follow(), move.follow("second")]);

@@ -6,6 +6,7 @@ import { bulkTimeoutMs, interruptible, print, type CommandContext } from "../com
 import { progressBar, startProgress } from "../diagnostics.js";
 import type { EtcdClient } from "./etcd-client.js";
 import { compactionAfter, currentHeader } from "./etcd-reads.js";
+import { listFences } from "./fence.js";
 import { Follower, isFollowing, outlastOutages, replayedRevision, requireSource, type Migration } from "./follower.js";
 import { checkSource, replayLevelProblem, requireNameUnused } from "./load.js";
 import { recordOf } from "./manage.js";
@@ -32,6 +33,11 @@ export async function follow(
     const follower = new Follower(migration, await outlastOutages(migration, () => copy(migration, name, settings)));
     return outlastOutages(migration, () => untilCutover(migration, follower)).finally(() => follower.close());
   }).finally(() => progress.clear());
+  // A restored copy can have its source's cluster ID. An etcd that has been shut down gives no answer.
+  if ((await listFences(etcd, info).catch(() => undefined))?.own.length === 0) {
+    const why = "its alarm was disarmed, or the cutover's --from named a copy of it";
+    throw new RheaError("OPERATION_REFUSED", `keyspace ${name} serves, but etcd takes writes too: ${why}`);
+  }
   await print(context, { keyspace: recordOf(info) }, ["RESULT"], [[`keyspace ${name} is cut over, and serves`]]);
 }
 

@@ -237,7 +237,7 @@ describe("a revoked certificate", function () {
     const [status = ""] = await freeAddresses(1);
     const agent = rheactl(mounted("agent"), `backup run --to ${at("backup")} --interval 1s --status-listen ${status}`);
     await agent.says(/archiving/, WAIT_MS);
-    const nextPoint = (sinceMs = Date.now()) =>
+    const pointAfter = (sinceMs: number) =>
       until(
         "the agent archives a point",
         async () => {
@@ -245,13 +245,14 @@ describe("a revoked certificate", function () {
           return Date.parse(body.latestRestorableTime ?? "") > sinceMs && body.latestRestorableTime;
         },
         WAIT_MS,
-      );
-    const earlier = await nextPoint();
+      ).catch((error: unknown) => assert.fail(`${String(error)}; its log:\n${agent.said()}`));
+    const earlier = await pointAfter(0);
     await revoke();
-    await agent.says(/is revoked/, WAIT_MS);
+    await agent.says(/reading settings from PD failed.*is revoked/, WAIT_MS);
     install(fresh.root, mounted("agent"));
-    // The agent reads PD's settings on a timer of its own.
-    for (let point = 0; point < 3; point++) await nextPoint();
+    await agent.says(/reading settings from PD works again/, WAIT_MS);
+    // Without a write, the next point could take a minute.
+    await Promise.all([pointAfter(Date.now()), root.put("later", "v")]);
     await agent.stop("SIGTERM");
 
     await kill([PD, ...STORES]);
@@ -283,6 +284,7 @@ describe("a revoked certificate", function () {
     root = await open(fresh.root);
     await Promise.all([untilStoresKnow(), untilReplicated(root), startGateway()]);
     await assertOnlyNewOnesWork();
+    assert.equal(await root.containsKey("later"), false);
     assert.match((await rheactl(fresh.root, "cluster").ended).out, /revoked +client\/ada: certificates from before 2/);
   });
 });

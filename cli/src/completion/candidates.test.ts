@@ -12,7 +12,7 @@ describe("completion", () => {
   for (const [what, line, expected] of [
     ["commands", "cancel-", "cancel-drain cancel-operation :4"],
     ["commands of a group, after options with values", "--pd kept offline -o json log ", "verify dump help :4"],
-    ["a command's options and the general ones", "scan --p", "--prefix --pd --progress :4"],
+    ["a command's options and the general ones", "scan --p", "--prefix --previous --pd --progress :4"],
     ["the options of watch", "watch --pre", "--prefix --previous :4"],
     ["the values of an option", "stores -o ", "table json yaml :4"],
     ["the values of an option after =", "bench --distribution=z", "--distribution=zipfian :4"],

@@ -92,7 +92,7 @@ export interface PlanPart {
 /** The empty part. Callers compare with it by identity. */
 export const EMPTY_PLAN: PlanPart = { actions: [], blocked: [] };
 
-/** Joins parts in order. */
+/** Joins parts in order. The result is never `EMPTY_PLAN` itself, which some callers compare by identity. */
 export function joinParts(...parts: readonly PlanPart[]): PlanPart {
   return {
     actions: parts.flatMap(({ actions }) => actions),

@@ -321,6 +321,7 @@ function planMerge(request: OperationRequest, region: RegionView, context: Sched
   return propose(request, plan.steps, plan.rationale);
 }
 
+/** Whether an operation, running or finished, covers a retried request. The caller must match their regions. */
 export function isSameRequest(request: OperationRequest, running: Proposal): boolean {
   if (running.kind !== request.kind) return false;
   const touches = (kind: Step["kind"], storeId: number) =>

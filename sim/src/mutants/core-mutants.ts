@@ -3,6 +3,7 @@ import type { Mutant } from "./mutant.js";
 
 const CORE = "raft/src/core";
 
+/** Each `find` must occur once in its file, and one of the seeds 1 to `caughtWithin` must catch the bug. */
 export const CORE_MUTANTS: readonly Mutant[] = [
   {
     name: "voteTwice",

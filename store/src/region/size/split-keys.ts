@@ -8,6 +8,7 @@ import { totalOf, type WeightedKey } from "../../overlay/key-sample.js";
 export function chooseSplitKeys(rows: readonly WeightedKey[], count: number, limit: Extent): string[] {
   const total = totalOf(rows);
   const by = total.keys / limit.keys > total.bytes / limit.bytes ? "keys" : "bytes";
+  // Without the namespace byte, a user key's rows in all namespaces count together.
   const sorted = rows
     .map((row) => ({ key: row.key.slice(1), weight: row[by] }))
     .sort((a, b) => (a.key < b.key ? -1 : 1));

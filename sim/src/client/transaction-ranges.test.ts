@@ -151,6 +151,15 @@ describe("a transaction's scan @slow", function () {
     await assert.rejects(count(), { code: "BATCH_TOO_LARGE", message: /at most 16384 keys/ });
   });
 
+  it("names the prefix of a range in a timeout, and refuses a misspelt versions", async () => {
+    const { kv, run, proxy } = await withKeys([]);
+    const { rangeToken } = await run(kv.scanPage({ prefix: "w/", forTransaction: true }));
+    const commit = (options: object) => run(kv.atomic().checkRange(rangeToken!).put("w/a", "").commit(options));
+    await assert.rejects(commit({ withVersion: true }), { code: "INVALID_ARGUMENT", message: /versions/ });
+    proxy.kill(1, 2, 3);
+    await assert.rejects(commit({ timeoutMs: 500 }), { message: /^atomic "w\/": timed out/ });
+  });
+
   it("refuses options that it would ignore, and a cluster below feature level 10", async () => {
     const { kv, run } = await withKeys(["m"], {}, 3, { featureLevel: 9 });
     for (const options of [{ reverse: true }, { readOnlySafe: false }, { timeoutMs: 1 }])

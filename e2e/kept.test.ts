@@ -4,14 +4,15 @@ import type { Admin } from "@rhea/client";
 import { suiteCluster } from "./harness/local-cluster.js";
 import { PROGRAMS, run, until } from "./harness/process.js";
 
-const regionOf = async (admin: Admin) => (await admin.regions({ withHealth: true })).routes[0]?.region;
+const regionOf = async (admin: Admin) => (await admin.regions()).routes[0]?.region;
 
 async function move(admin: Admin, fromStoreId: number, storeId: number): Promise<void> {
   const regionId = (await regionOf(admin))?.regionId ?? 0;
   await admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId });
   const hasMoved = async () => {
-    const stores = (await regionOf(admin))?.peers.map((peer) => peer.storeId) ?? [];
-    return stores.length === 3 && stores.includes(storeId) && !stores.includes(fromStoreId);
+    const { routes, health } = await admin.regions({ withHealth: true });
+    const stores = routes[0]?.region?.peers.map((peer) => peer.storeId) ?? [];
+    return health[0]?.fullyReplicated === true && stores.includes(storeId) && !stores.includes(fromStoreId);
   };
   await until(`the move from ${fromStoreId} to ${storeId}`, hasMoved, 60_000);
 }

@@ -26,6 +26,7 @@ import type { Guest } from "./guest.js";
 import { Guests } from "./guests.js";
 import { serveHeartbeats } from "./heartbeats.js";
 import { addMember, announceMember, getMembers, removeMember, transferPdLeader } from "./members-api.js";
+import { waitForNewLeader } from "./new-leader-wait.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
 import { rebuildRecords } from "./rebuild-api.js";
 import { announceStore, commitRecovery, locateStores } from "./recovery-api.js";
@@ -251,7 +252,10 @@ class PdMember implements Pd {
     server.unary(m.CommitRecovery, (request) => this.#handleAlways(request, (pd) => commitRecovery(pd, request)));
     server.unary(m.EvictLeaders, (request) => this.#handle(request, (pd) => evictLeaders(pd, request)));
     server.unary(m.SetStoreLabels, (request) => this.#handle(request, (pd) => setStoreLabels(pd, request)));
-    server.unary(m.AddOperation, (request) => this.#handle(request, (pd) => addOperation(pd, request)));
+    server.unary(m.AddOperation, async (request) => {
+      await this.#handle(request, (pd) => waitForNewLeader(pd, request, this.#options.scheduler));
+      return this.#handle(request, (pd) => addOperation(pd, request));
+    });
     server.unary(m.ListOperations, (request) => this.#handle(request, (pd) => listOperations(pd, request)));
     server.unary(m.CancelOperation, (request) => this.#handle(request, (pd) => cancelOperation(pd, request)));
     server.unary(m.RebuildRecords, (request) => this.#handleAlways(request, (pd) => rebuildRecords(pd, request)));

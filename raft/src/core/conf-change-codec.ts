@@ -14,6 +14,7 @@ import type {
 // the rest is the context. A plain "leave the joint configuration" is encoded as zero bytes, so that size limits never
 // refuse it.
 const VERSION = 1;
+/** Positions in these two lists are stored in log entries, so their order must never change. */
 const TYPES: readonly ConfChangeType[] = ["addNode", "removeNode", "updateNode", "addLearnerNode"];
 const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "jointImplicit", "jointExplicit"];
 const CHANGE_BYTES = 9;

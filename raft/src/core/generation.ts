@@ -1,7 +1,9 @@
 /**
- * Terms of a group whose configuration was set by force. Such a reset begins a new generation: term = generation *
- * 2^32 + n. Whoever is in a lower generation belongs to a history that was abandoned; docs/internals/raft.md says why
- * the term is the place to keep that.
+ * A forced reset of a group's membership starts a new generation of terms: term = generation * 2^32 + n.
+ *
+ * Raising the term by one would not fence off the old members, which could return with their own quorum and overtake
+ * it. Elections never raise a term by 2^32, so a message from a lower generation belongs to the abandoned history, and
+ * is dropped without a response. A generation's high byte counts the resets, and its low byte is random.
  */
 import { RheaError } from "@rhea/common";
 

@@ -22,7 +22,7 @@ export function targetPriority(highest: number, timeouts: number): number {
   return target;
 }
 
-/** Checks, at an election timeout, whether this peer's priority lets it campaign now. */
+/** Whether this peer's priority lets it campaign now. Call it once per election timeout, because it counts them. */
 export function allowsCampaign(r: Peer): boolean {
   const priority = priorityOf(r, r.id);
   if (priority === NO_PRIORITY) return true;

@@ -35,7 +35,7 @@ export class Progress {
     this.isLearner = isLearner;
   }
 
-  /** Copies everything except the inflight window, which is shared. Only one of the two objects may stay in use. */
+  /** Returns a copy that shares the inflight window, so only one of the two objects may stay in use. */
   clone(): Progress {
     const copy = new Progress(this.id, this.next, this.inflights, this.isLearner);
     copy.state = this.state;

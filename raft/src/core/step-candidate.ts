@@ -3,7 +3,10 @@ import { stepFollower } from "./step-follower.js";
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
-/** Handles a message while this peer is a candidate or pre-candidate. */
+/**
+ * Handles a message while this peer is a candidate or pre-candidate. `Raft.step` has already filtered out lower terms
+ * and adopted higher ones, except in a granted pre-vote, which names the term that the election would have.
+ */
 export function stepCandidate(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "prop":

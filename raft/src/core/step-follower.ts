@@ -3,7 +3,10 @@ import { isCommitAnnouncement } from "./message.js";
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
-/** Handles a message while this peer follows. */
+/**
+ * Handles a message while this peer follows. `Raft.step` has already checked the term, so an append, heartbeat or
+ * snapshot comes from the current leader. `Peer.send` delays each `appResp` until what it acknowledges is durable.
+ */
 export function stepFollower(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "prop":

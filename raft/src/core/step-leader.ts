@@ -8,7 +8,10 @@ import { NO_PEER, type ConfChangeV2, type Entry, type Message } from "./types.js
 import type { Progress } from "./progress.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
-/** Handles a message while this peer leads. */
+/**
+ * Handles a message while this peer leads. `Raft.step` has already checked the term. The leader's own entries count
+ * towards a commit like a follower's: through an `appResp`, which it sends itself once they are durable.
+ */
 export function stepLeader(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "beat":
@@ -216,6 +219,7 @@ function handleTransfer(r: Peer, pr: Progress): void {
 }
 
 function sendTimeoutNow(r: Peer, to: number): void {
+  // Voters grant the transferee's request despite the lease, and this message may arrive at any later time.
   r.leaseForfeited = true;
   r.send({ type: "timeoutNow", to });
 }

@@ -37,6 +37,7 @@ export class ProgressTracker implements AckedIndexer {
 
   /** Replaces membership and progress together, as a membership change does. */
   replace(conf: ConfState, progress: Map<PeerId, Progress>): void {
+    // Empty each window that is discarded, or its bytes would stay in the counter that it shares with other groups.
     for (const { id, inflights } of this.#sorted) if (progress.get(id)?.inflights !== inflights) inflights.reset();
     this.conf = conf;
     this.#byId = progress;

@@ -42,7 +42,7 @@ export interface UnprovenBoots {
   readonly marks: readonly string[];
 }
 
-/** The prefix that distinguishes a heading from a boot's mark. */
+/** A heading is an incarnation as 8 bytes, so it starts with 32 zero bits, which a random mark almost never does. */
 const HEADING = "00000000";
 const markOfNumber = (number: number): string => number.toString(16).padStart(2 * MARK_BYTES, "0");
 
@@ -89,8 +89,8 @@ export interface Life {
 }
 
 /**
- * Whether the boot `met` ran on another disk than the boot `life`: the latter lists all boots of that incarnation, and
- * `met` is not among them.
+ * Whether the recorded boot `met` ran on another disk than the boot `life`: the nonce of `life` lists all boots of the
+ * incarnation of `met`, and `met` is not among them.
  */
 export function isOfAnotherDisk(life: Life, met: Life): boolean {
   const listsAllBoots = [life, ...unprovenOf(life.bootNonce)].some(

@@ -21,9 +21,9 @@ export interface Identity {
   readonly name: string;
   /** 16 random bytes, hex. */
   readonly uuid: string;
-  /** Starts so far; 0 in a file that no process has run on yet. */
+  /** Rises with each start, unless the previous boot was inactive. 0 in a file that no process has run on yet. */
   readonly incarnation: number;
-  /** The inactive boots of this incarnation. Present until a boot participates in raft. */
+  /** The inactive boots of this incarnation: those that did not participate in raft. Absent once one has. */
   readonly vainBoots?: VainBoots;
   /** Boots of earlier incarnations that ran before the stale-disk check had finished for all groups. */
   readonly unproven?: UnprovenBoots;

@@ -20,7 +20,10 @@ const NAME = "durable.mark";
 const MAGIC = 0x4d444852;
 const VERSION = 1;
 const SLOT_BYTES = 48;
-/** The two slots are in different sectors, so a torn write damages only one. */
+/**
+ * Writes alternate between two slots, and the valid one with the higher generation (write count) is the mark. The slots
+ * are in different sectors, so a torn write damages only one.
+ */
 const SLOT_OFFSETS = [0, 512] as const;
 const FILE_BYTES = 1024;
 

@@ -1,4 +1,9 @@
-/** The write-ahead log's cache of recent entries, which serves replication and apply without disk reads. */
+/**
+ * The write-ahead log's cache of recent entries, which serves replication and apply without disk reads.
+ *
+ * Any entry may be evicted at any time, because the log can read it from a segment or a pending write. An entry must
+ * never be stale, so the caller drops replaced entries with `dropFrom` before it adds their replacements.
+ */
 import type { Entry } from "../core/types.js";
 
 /** What an entry in memory costs beside its data. Bytes, a rough figure. */
@@ -59,6 +64,7 @@ export class CachedTail {
   }
 }
 
+/** The entries of one `put`, up to index `last`. Chunks are evicted in the order in which they were added. */
 interface Chunk {
   readonly tail: CachedTail;
   readonly last: number;

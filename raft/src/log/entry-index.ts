@@ -12,6 +12,8 @@ const INITIAL_CAPACITY = 16;
 /**
  * Maps one group's log indexes to term, segment file, offset and length, in typed arrays of 20 bytes per entry. It also
  * maintains the segments' live counts. Invariant: holds exactly the indexes first..last.
+ *
+ * Lookups and `replace` do not check bounds, so the caller must pass an index in that range.
  */
 export class EntryIndex {
   /** Bytes of the entries' records. */

@@ -2,6 +2,10 @@
  * The on-disk format of a frame, the write-ahead log's unit of writing: a header, the records, and two copies of a list
  * of the groups that have records in it. The lists let recovery confine damage to those groups. See
  * docs/internals/raft-log.md.
+ *
+ * A header names its own offset and its segment's `salt`, which also seeds the CRCs of the contents. A frame that was
+ * written to the wrong place or belongs to another segment is therefore invalid. Each list ends with the frame's
+ * length, so a frame with a damaged header can be found from its end.
  */
 import { crc32 } from "@rhea/common";
 import { ByteReader, getU64, viewOf, type ByteWriter } from "./byte-io.js";

@@ -13,6 +13,10 @@ export interface Waiter {
 /**
  * One write batch of the write-ahead log, in memory: open (accepting records), sealed (queued) or in flight.
  * `FramePipeline` owns it.
+ *
+ * Only one frame may be open at a time, because the next one's offset is known only after `seal`. A writer must call
+ * `count` or `countOwn` for each record that it puts into `out`: if the frame is damaged, recovery uses these counts to
+ * find the groups that lost a record.
  */
 export class Frame {
   readonly sequence: number;

@@ -33,6 +33,9 @@ const READ_RUN_BYTES = 1024 * 1024;
 /**
  * One group's view of the shared write-ahead log: its hard state, entry index and cached tail. Reads fall back to the
  * segment files.
+ *
+ * Invariants: `index` locates exactly the entries in (truncatedIndex, lastIndex], and `tail` caches a suffix of them.
+ * All fields reflect every append so far, including those that are not durable yet.
  */
 export class GroupState implements GroupLog {
   readonly groupId: number;

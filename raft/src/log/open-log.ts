@@ -51,6 +51,7 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
     const planSegment = segmentPlanner(options, recovered, logId, segments, table);
     const { segment, head } = planSegment(recovered.nextFrame);
     segment.file = await createSegmentFile(disk, directory, segment.path, head);
+    // The mark tells the next recovery which segment must exist, so it is written only once that segment is durable.
     mark = await openDurableMark({
       disk,
       directory,
@@ -103,6 +104,7 @@ function segmentPlanner(
   const isSynced = sync !== false;
   let sequence = recovered.nextSegment;
   return (firstFrame) => {
+    // This process counts as a writer only once it has written a frame, not just by opening the log.
     const lastWriterIncarnation = firstFrame === recovered.nextFrame ? recovered.newestIncarnation : incarnation;
     const fixed = { sequence, firstFrame, logId, incarnation, lastWriterIncarnation, isSynced };
     const head = encodeSegmentHeader({ ...fixed, groups: summaries(table) });

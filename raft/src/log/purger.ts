@@ -87,6 +87,10 @@ export class Purger {
     return !this.#isStopped && this.#options.pipeline.failure === undefined;
   }
 
+  /**
+   * Returns the oldest segment if a crash can no longer make it necessary. The next segment's header, which has every
+   * group's state, must be durable (`file` is set), and so must the frame that made its last entry obsolete.
+   */
   #removable(): Segment | undefined {
     const { segments, pipeline } = this.#options;
     const [oldest, second] = segments.all();
@@ -107,6 +111,7 @@ export class Purger {
     }
   }
 
+  /** Only the oldest segment is rewritten, because no later one can be removed before it. */
   #toRewrite(): Segment | undefined {
     const { segments, segmentBytes } = this.#options;
     const [oldest, second] = segments.all();

@@ -1,4 +1,11 @@
-/** The on-disk format of write-ahead log records. A `condemned` record marks a peer as corrupt. */
+/**
+ * The on-disk format of write-ahead log records. A `condemned` record marks a peer as corrupt.
+ *
+ * A record is `crc:u32 bodyBytes:u32 groupId:u48 kind:u16 body`, little-endian, and an entry's body is `index:u64
+ * term:u48 type:u16 data`. The CRC covers all that follows it, and is seeded with the segment's `salt`, so a record
+ * from another segment fails the check. The functions named `...At` read a field without checking the CRC. The numbers
+ * in `KIND` and the order of `ENTRY_TYPES` are stored, and must never change.
+ */
 import { crc32, RheaError } from "@rhea/common";
 import type { ConfState, Entry, EntryType, HardState } from "../core/types.js";
 import type { LogRecord, PendingInstall } from "./api.js";

@@ -148,6 +148,8 @@ export class WriteAheadLog implements RaftLog {
     for (const entry of entries) {
       const bytes = ENTRY_OVERHEAD_BYTES + entry.data.length;
       const frame = pipeline.frameFor(bytes);
+      // Drop the replaced entries only after `frameFor`. It may start a segment, whose header must not include this
+      // change yet, and it opens the frame that must be durable before their old segment is removed.
       if (entry === first) {
         group.index.dropFrom(first.index);
         group.tail.dropFrom(first.index);

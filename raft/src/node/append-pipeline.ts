@@ -8,7 +8,10 @@ interface InflightAppend<T> {
   readonly awaited: T[];
 }
 
-/** Writes each Ready cycle's records with one append and delivers what waited for it. */
+/**
+ * Writes each Ready cycle's records with one append and delivers what waited for it. The log resolves appends in call
+ * order, so only the newest needs tracking. If an append fails, what waited for it is never delivered.
+ */
 export class AppendPipeline<T> {
   readonly #log: RaftLog;
   readonly #deliver: (awaited: readonly T[]) => void;

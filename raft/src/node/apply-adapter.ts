@@ -31,6 +31,10 @@ export interface AppliedGroup {
 /**
  * Connects a group's `Applier` to the components that react to applied entries: the core, pending proposals, membership
  * changes and the host.
+ *
+ * At startup the applier may load a snapshot before the core exists. Entries come only from the core, so the methods
+ * for membership changes can require it. `Group` creates this adapter before its `admin` and `ready`, so the
+ * constructor must not read those.
  */
 export class ApplyAdapter implements ApplyTarget {
   readonly groupId: number;

@@ -1,4 +1,8 @@
-/** How the host runs the core. */
+/**
+ * The settings with which the host runs each group's raft core. The host depends on the fixed ones: it handles only
+ * asynchronous storage writes, campaigns early because PreVote and CheckQuorum protect a live leader, and tracks a
+ * proposal by its index, which it would not learn for a forwarded one.
+ */
 import type { RaftConfig } from "../core/config.js";
 import { raftEventLevel, type RaftEvent } from "../core/index.js";
 import type { PeerId, Storage } from "../core/types.js";
@@ -18,10 +22,7 @@ export interface CoreGroup {
   storeOf(peerId: PeerId): number;
 }
 
-/**
- * Builds the core's configuration: PreVote, CheckQuorum and asynchronous writes on, proposals never forwarded.
- * `priority`: for elections; -1 is none.
- */
+/** Builds the core's configuration. `priority` is the peer's election priority, or -1 for none. */
 export function coreConfig(owner: CoreGroup, storage: Storage, priority: number): RaftConfig {
   const { groupId, peerId, applied } = owner;
   const { limits, options, loads } = owner.host;

@@ -29,7 +29,7 @@ export interface ReadyBatch<Group> {
   readonly awaited: AwaitedAppend<Group>[];
 }
 
-/** Who is in which group. */
+/** A group's ID and current members. */
 export interface Membership {
   readonly groupId: number;
   readonly members: MemberList;

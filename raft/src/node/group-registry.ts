@@ -1,6 +1,10 @@
 /**
  * Creates, looks up and destroys the groups of a raft host, and writes their lifecycle records to the log.
  * `GroupLifecycleHost` documents the methods that groups call.
+ *
+ * A peer must never lose its vote or its state to a crash. So a new peer sends nothing until its `created` record is
+ * durable, and snapshot files are removed only after the `installed` or `destroyed` record that makes them obsolete is
+ * durable.
  */
 import { InvariantError, RheaError } from "@rhea/common";
 import type { StaleDiskCheck } from "../stale-disk/stale-disk-check.js";

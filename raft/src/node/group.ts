@@ -2,6 +2,9 @@
  * One replica of one raft group, like TiKV's `Peer`. It owns the core (`RawNode`) and its lifecycle, and feeds it
  * messages, ticks and proposals. `ReadyHandler` processes the core's output, and `NodeHandle` is the public API. The
  * host runs all groups of the process.
+ *
+ * An idle group may be quiesced: it gets no ticks. Call `host.markDirty` or `host.wake` before stepping such a core, so
+ * that it first accounts for the skipped ticks.
  */
 import { deferred, RheaError, type Logger } from "@rhea/common";
 import { isVoter, RawNode } from "../core/index.js";
@@ -53,6 +56,10 @@ export class Group {
   readonly #applier: Applier;
   readonly #requests: ClientRequests;
   #raw: RawNode | undefined;
+  /**
+   * The core takes input only while `running`. A peer is `resuming` until its core starts, and again during a forced
+   * reset. `error` can lead only to `shutting`, which lasts until the state machine's pending call has ended.
+   */
   #state: "resuming" | "running" | "error" | "shutting" | "shutdown" = "resuming";
   #error: RheaError | undefined;
   readonly #staged: StagedSlot;
@@ -372,6 +379,7 @@ export class Group {
     return !this.ready.hasInflightAppends && this.#applier.isIdle && this.#raw?.hasReady() === false;
   }
 
+  /** Stops using the core, so that a forced reset can write to the log. `restart` then builds a new core from it. */
   halt(): void {
     this.#state = "resuming";
   }

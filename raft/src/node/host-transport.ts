@@ -1,6 +1,10 @@
 /**
  * Connects the raft host's groups to other stores: sends their messages and snapshots, and routes incoming ones to
  * them.
+ *
+ * Delivery is not guaranteed, and nothing here resends a message. A leader that is told of a loss (`onUnreachable`)
+ * probes the follower and resends. Every snapshot's outcome must be reported, because replication to its receiver is
+ * paused until then.
  */
 import type { Logger, RpcServer } from "@rhea/common";
 import { isCommitAnnouncement } from "../core/message.js";

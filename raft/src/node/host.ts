@@ -1,6 +1,9 @@
 /**
  * The multi-raft host, like TiKV's raftstore: all groups of a process share one log, one ticker and one transport. This
  * file wires the components together and exposes them to the application (`RaftHost`) and to the groups (`GroupHost`).
+ *
+ * The components refer to each other through callbacks, some of which name a component that is created later. A
+ * constructor must therefore not invoke those. After a fatal error or `close`, a host cannot be started again.
  */
 import { rateLimitedLogger, type Logger, type RpcServer } from "@rhea/common";
 import { StaleDiskCheck, type ListedStore, type WaitingGroup } from "../stale-disk/stale-disk-check.js";
@@ -143,6 +146,7 @@ class Host implements RaftHost, GroupHost<Group> {
 
   start(): void {
     if (!this.#loop.isNew) return;
+    // A staged snapshot whose install was interrupted is its group's only state, so the cleanup must keep it.
     const pending = new Set<string>();
     for (const { pendingInstall } of this.options.log.groups()) if (pendingInstall) pending.add(pendingInstall.file);
     this.#staging.clean(pending).catch(this.#loop.fail);

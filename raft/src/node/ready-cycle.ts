@@ -18,6 +18,7 @@ export interface ReadyCycleOptions {
 
 export class ReadyCycle {
   readonly #options: ReadyCycleOptions;
+  /** Invariant: exactly the groups with `isDirty`, once each. A group marked during a cycle waits for the next. */
   #dirty: Group[] = [];
   #count = 0;
   #hasDeferredApply = false;
@@ -59,8 +60,9 @@ export class ReadyCycle {
     this.#isCollecting = true;
     for (const group of groups) group.ready.collect(output);
     this.#isCollecting = false;
-    // No application code has run since the records were collected.
+    // Write before applying: application code could destroy a group, and the log would then reject its records.
     this.#options.write(output);
+    // Sending need not wait for the disk, because votes and acknowledgements are held back in `awaited`.
     this.#options.flush();
     // The disk write starts only when this cycle ends. A lone follower therefore defers applying by one cycle, so that
     // it overlaps with the write and does not delay the ack to the leader. It never defers twice in a row.

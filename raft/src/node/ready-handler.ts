@@ -91,6 +91,7 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
       for (const message of messages) this.#dispatch(message, batch);
     }
     if (raw.hasReady()) group.host.markDirty(group);
+    // A staged snapshot that none of these Readies took was ignored by the core, so its files can go.
     if (staged.isFull) staged.end(undefined);
     const truncation = truncator.takeRecord();
     if (truncation !== undefined) batch.records.push(truncation);
@@ -179,6 +180,8 @@ export class ReadyHandler<G extends ReadyGroup<G>> {
   #append(message: Message, batch: ReadyBatch<G>): void {
     const { group } = this.#deps;
     const awaited = this.#appends.take<G>(group, message, batch);
+    // Votes and acknowledgements promise that this write and all earlier ones of the group are durable. Even without
+    // records of their own, they may leave at once only if no append is in flight.
     if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);
     else batch.awaited.push(awaited);
   }

@@ -32,6 +32,8 @@ export class LogStorage implements Storage {
     // The term must be at least that of the log's start position, or this peer could append entries with a lower term.
     const term = Math.max(hardState.term, truncatedTerm);
     const vote = term === hardState.term ? hardState.vote : 0;
+    // The stored commit index may lag, because a change to it alone is not written. Whatever was applied or truncated
+    // is committed.
     const commit = Math.max(hardState.commit, applied, truncatedIndex);
     return { hardState: { term, vote, commit }, confState };
   }

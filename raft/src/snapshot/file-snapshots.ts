@@ -1,6 +1,7 @@
 /**
- * Snapshots in files: one directory per snapshot, the state machine's files in it and `.manifest` beside them. The
- * manifest comes last, by a rename: a directory without one was never finished, and goes.
+ * Stores each snapshot in a directory of its own, with the state machine's files and a `.manifest` of their hashes. The
+ * manifest is written last, by an atomic rename, once all files are durable. A directory without one is therefore
+ * unfinished, and `open` removes it.
  */
 import { createHash } from "node:crypto";
 import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";

@@ -1,4 +1,9 @@
-/** A disk in memory: for state that need not outlive the process, and for tests. */
+/**
+ * A disk in memory: for state that need not outlive the process, and for tests.
+ *
+ * It implements only what snapshot storage needs. Paths are compared as strings, `rename` moves only files, and a file
+ * can be created without its directory. Reads return copies, and each write copies the whole file.
+ */
 import type { Disk, DiskFile } from "@rhea/common";
 
 interface StoredFile {

@@ -107,6 +107,10 @@ export class StaleDiskCheck {
   readonly #probes = new Map<number, Probe>();
   #majorityTimer: TimerHandle | undefined;
   #warningTimer: TimerHandle | undefined;
+  /**
+   * `open` lets every group start: the check is disabled, or an administrator ended the wait. Otherwise it stays
+   * `probing` until the host closes, because groups that are created later are checked too.
+   */
   #state: "new" | "probing" | "open" | "closed" = "new";
   #isAccepted = false;
   #hasTimedOut = false;

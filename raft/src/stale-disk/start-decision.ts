@@ -54,7 +54,12 @@ export type StartDecision =
   /** `stores` have not confirmed yet. Empty if only PD can confirm. */
   | { readonly kind: "waits"; readonly stores: readonly number[] };
 
-/** Decides for one group. docs/internals/store-identity.md has the safety argument. */
+/**
+ * Decides for one group. Whatever a stale disk forgot involved another voter, which first recorded the newer
+ * incarnation. So confirmation by all other voters is enough, whereas a majority might miss that one. PD and one other
+ * voter are enough too: either PD knows the newer incarnation, or all voters had to confirm it. The `members` authority
+ * accepts the risk of a majority, so that one lost member cannot block a restart.
+ */
 export function decideStart(inputs: StartInputs): StartDecision {
   const { storeId, own, reported, responses } = inputs;
   const latest = reported !== undefined && isLater(reported, own) ? reported : own;

@@ -1,6 +1,10 @@
 /**
  * The receiving side of the message streams: handshake first, then batches until the stream breaks or a newer one
  * replaces it.
+ *
+ * No batch is delivered, and the handshake is not answered, until the sender's incarnation (its start counter) is
+ * durably recorded. Otherwise this store could act on a vote, crash, and then fail to notice that the sender's disk was
+ * rolled back to before that vote.
  */
 import { RheaError, type Logger, type RpcServer, type RpcStream, errorToWire } from "@rhea/common";
 import { RaftMethods, type Handshake, type RaftBatch, type RaftBatchReplyInit } from "@rhea/proto";

@@ -129,6 +129,7 @@ export class PeerLink {
     this.#flush(this.outbox.bytes > LONG_STEP_BYTES);
   }
 
+  /** Encoding a large backlog blocks the event loop, so with `isLarge` it is sent in an iteration of its own. */
   #flush(isLarge: boolean): void {
     if (this.outbox.isEmpty()) return;
     if (this.#state.kind === "idle") this.#dial();

@@ -1,6 +1,9 @@
 /**
  * Shared-secret authentication for clusters without TLS. Stores and PD members send an HMAC of their identity, keyed by
  * a file that other local users cannot read.
+ *
+ * A proof is the same for every call and is sent in plain text, so it does not protect against anyone who can read the
+ * traffic. Roles and names must not contain a slash, which separates its parts.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -54,7 +57,9 @@ export class ClusterKey {
     );
   }
 
-  /** Rereads the file, so that a lost key can be replaced without a restart. */
+  /**
+   * Rereads the file, so that the key can be replaced without a restart. An unusable file leaves the old key in use.
+   */
   #currentKey(): Buffer {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#readAtMs < FRESH_MS) return this.#key;

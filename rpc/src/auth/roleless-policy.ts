@@ -12,6 +12,11 @@ export class RolelessPolicy {
   readonly #clock: Clock;
   readonly #requiresRoles: () => boolean;
   readonly #isUpgraded: boolean;
+  /**
+   * Until this monotonic time, callers without a role keep full access although roles are required. On an upgraded
+   * server, or one whose own certificate has no role, each such call that is accepted before roles are enforced
+   * restarts the period.
+   */
   #graceUntilMs: number;
 
   constructor(clock: Clock, { requiresRoles = () => false, isUpgraded = false }: ServerRules) {

@@ -87,7 +87,11 @@ function isServiceError(error: Error): error is grpc.ServiceError {
   return "code" in error && "metadata" in error && error.metadata instanceof grpc.Metadata;
 }
 
-/** One end of a call; a server's has a `flow`. */
+/**
+ * One end of a call; a server's has a `flow`, which limits what it reads. Messages are buffered until `listen`, and
+ * delivered in order. `onClose` is called once, after the last of them. While the stream is open, `send` always queues
+ * the message: false only asks the caller to wait for `onDrain`.
+ */
 export class GrpcStream<In, Out> implements RpcStream<In, Out> {
   readonly remote: string;
   readonly caller: Caller | undefined;
@@ -100,6 +104,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
   #queuedBytes = 0;
   #isFull = false;
   #isCorked = false;
+  /** Whether this side may send. After a `close` without an error, messages still arrive until `#end` is set. */
   #isOpen = true;
   /** The call has closed, and queued messages were discarded. */
   #isGone = false;

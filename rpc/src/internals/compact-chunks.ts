@@ -18,6 +18,9 @@ export function compactChunks(stream: Readable): () => void {
   const early = stream.readableLength > 0 ? (stream.read(stream.readableLength) as Buffer) : undefined;
   if (early !== undefined) stream.unshift(copyOf(early, early.length));
   const push = stream.push.bind(stream);
+  /**
+   * Collects small chunks while the reader is behind. To keep the order, it is pushed before any later chunk or EOF.
+   */
   let tail: Buffer | undefined;
   let length = 0;
   const forward = (): void => {

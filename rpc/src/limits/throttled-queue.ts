@@ -3,13 +3,14 @@
 export class ThrottledQueue {
   readonly #perIteration: number;
   readonly #waiting = new Set<() => void>();
+  /** Tasks run in this iteration. Invariant: while it is above 0, one callback is scheduled to reset it and go on. */
   #ran = 0;
 
   constructor(perIteration: number) {
     this.#perIteration = perIteration;
   }
 
-  /** Runs `work` now if the limit allows, and otherwise queues it. */
+  /** Runs `work` now if the limit allows, and otherwise queues it. Pass a distinct function for each task. */
   run(work: () => void): void {
     this.#waiting.add(work);
     this.#serve();

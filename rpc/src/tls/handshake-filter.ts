@@ -165,6 +165,7 @@ export class HandshakeFilter {
     if (sequence === 0 && this.#message.length > 0) throw new Error("an encrypted record within a hello");
     const { cipher, keyBytes, hash } = SUITES[secret.length === 48 ? 48 : 32];
     const nonce = expandLabel(hash, secret, "iv", 12);
+    // The sequence number fits the nonce's last byte, because `RECORDS` is below 256.
     nonce.writeUInt8(nonce.readUInt8(11) ^ sequence, 11);
     const decipher = createDecipheriv(cipher, expandLabel(hash, secret, "key", keyBytes), nonce);
     decipher.setAAD(record.subarray(0, RECORD.headerBytes)).setAuthTag(record.subarray(-RECORD.tagBytes));

@@ -7,6 +7,10 @@ const SLICE = { bytes: 16 << 10, records: 16 } as const;
 /** A record header ends with a two-byte length. */
 const HEADER_BYTES = 5;
 
+/**
+ * Tracks record boundaries across chunks, so it must see every byte of one connection exactly once and in order. A
+ * slice may end within a record. Nothing is validated or copied.
+ */
 export class RecordSlicer {
   #headerBytes = 0;
   /** Bytes left in the current record, once its header is complete. */

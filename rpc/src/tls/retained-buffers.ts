@@ -39,6 +39,7 @@ export class RetainedBuffers {
     if (bytes < COUNTED_BYTES) return;
     const before = this.#buffers.get(connection) ?? { largest: 0, bytes: 0 };
     if (2 * bytes < before.largest) return;
+    // Estimate the two buffers as the largest write and the largest one before it.
     const retained = bytes > before.largest ? { largest: bytes, bytes: bytes + before.largest } : before;
     this.forget(connection);
     this.#buffers.set(connection, { ...retained, usedMs: this.#clock.monotonicMs() });

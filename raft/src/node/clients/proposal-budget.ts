@@ -28,6 +28,7 @@ export class ProposalBudget {
     return this.#count === 0 || (this.#count < this.#maxCount && this.#bytes + bytes <= this.#maxBytes);
   }
 
+  /** Counts a proposal. The caller must check `hasCapacity` first, and later `release` the same bytes exactly once. */
   take(bytes: number): void {
     this.#count++;
     this.#bytes += bytes;

@@ -1,6 +1,9 @@
 /**
  * Tracks one group's proposals on the leader: parked under backpressure, queued for the next Ready cycle, then in the
  * log until applied or dropped.
+ *
+ * Each accepted proposal ends exactly once: `take` returns it, or `onDropped` reports it. It holds a share of the
+ * process's budget from when it is queued until then; a parked proposal holds none.
  */
 import { RheaError } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";

@@ -1,6 +1,9 @@
 /**
  * Batched ReadIndex for one group. All reads of a Ready cycle share one round: the core obtains a read index from the
  * leader, and the reads complete once that index is applied locally. `ClientRequests` drives it.
+ *
+ * A read never joins a round that was already submitted, because that round's index could miss a write that completed
+ * before the read began. Conversely, a later round's index is safe for all earlier rounds.
  */
 import { deferred, type Deferred, type RheaError } from "@rhea/common";
 import { encodeReadSequence, type RawNode } from "../../core/index.js";

@@ -25,7 +25,7 @@ export interface ChangeContext {
   readonly isReset: boolean;
 }
 
-/** Encodes the members that a change adds or is about. */
+/** Encodes the members that a change adds or affects. Their count is stored in one byte, so pass at most 255. */
 export function encodeChangeContext(peers: readonly PeerInfo[], isReset = false): Uint8Array {
   const isPlain = !isReset && peers.every(({ priority, address }) => priority === undefined && address === undefined);
   return isPlain ? encodePlain(peers) : encodeFull(peers, isReset);

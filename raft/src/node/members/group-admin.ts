@@ -1,4 +1,9 @@
-/** The administration of one group at one peer: changes of members, transfers of leadership, and the forced reset. */
+/**
+ * The administration of one group at one peer: changes of members, transfers of leadership, and the forced reset.
+ *
+ * Changes and transfers need the leader, whereas a reset needs the group to have none. At most one request of each kind
+ * is pending. Requests time out by ticks, so the group must not quiesce unless `isIdle`.
+ */
 import { RheaError } from "@rhea/common";
 import { FIRST_RESET_TERM, type RawNode } from "../../core/index.js";
 import type { Entry, Message, PeerId } from "../../core/types.js";
@@ -86,6 +91,7 @@ export class GroupAdmin {
     const transferee = core?.basicStatus().leadTransferee ?? 0;
     if (transferee === 0 || this.#group.storeOf(transferee) !== storeId) return;
     this.#group.wake();
+    // The core treats a transfer to the leader itself as cancelling the pending one.
     core?.transferLeader(peerId);
     this.#transfers.fail("its process does not accept leadership");
   }
@@ -135,6 +141,7 @@ export class GroupAdmin {
     const { awaitedIndex } = this.#reset;
     if (awaitedIndex === 0 || applied < awaitedIndex) return;
     const raw = this.#group.requireCore();
+    // The core learns of the applied index later, and refuses to campaign until it includes the reset.
     if (raw.basicStatus().applied < awaitedIndex) return;
     this.#reset.onApplied();
     raw.campaign();

@@ -1,6 +1,9 @@
 /**
  * Forces a new membership on one peer after quorum loss (unsafe recovery): waits until it is leaderless and idle,
  * writes the change, and restarts the core.
+ *
+ * The change is written directly to the log, as an entry that is already committed. The core does not see that write,
+ * so it must have nothing in flight, is halted before the append, and is rebuilt once the append is durable.
  */
 import { deferred, RheaError, sleep, type Deferred } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";

@@ -6,7 +6,11 @@ import type { KnownMembers } from "../../stale-disk/start-decision.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "./membership.js";
 
-/** Returns a lookup of a group's voters, and of whether the given store has a replica. */
+/**
+ * Returns a lookup of a group's voters, and of whether the given store has a replica (`hasSelf`). `confVer` counts
+ * membership changes, so the view with the higher one is newer. A tombstone records no members: its empty list means
+ * "unknown", and only tells the asking store whether its own view is outdated.
+ */
 export function knownMembers(
   options: RaftHostOptions,
   groups: ReadonlyMap<number, { readonly members: MemberList }>,

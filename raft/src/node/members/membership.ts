@@ -6,7 +6,10 @@ import type { ConfChangeV2, ConfState, Entry, PeerId } from "../../core/types.js
 import type { CommittedConfChange, PeerInfo } from "../api.js";
 import { decodeChangeContext } from "./change-context.js";
 
-/** A change that does nothing: what is in the log when a committed change is refused. */
+/**
+ * Applied in place of a committed change that the state machine rejects. The core skips peer ID 0, whereas an empty
+ * list of changes would mean leaving a joint configuration.
+ */
 export const NO_CHANGE: ConfChangeV2 = {
   transition: "auto",
   changes: [{ type: "addNode", nodeId: 0 }],
@@ -15,7 +18,11 @@ export const NO_CHANGE: ConfChangeV2 = {
 
 const NO_PRIORITIES: ReadonlyMap<PeerId, number> = new Map();
 
-/** The members of one group, kept in sync with its configuration. */
+/**
+ * The members of one group as of its applied index, sorted by peer ID. The configuration alone decides who is a member
+ * and in which role; outgoing voters of a joint configuration count as voters. A store ID of 0 means unknown. `update`
+ * replaces the list instead of modifying it, so a caller may keep `all` to compare it later.
+ */
 export class MemberList {
   #peers: readonly PeerInfo[];
   #byId = new Map<PeerId, PeerInfo>();
@@ -81,7 +88,7 @@ export class MemberList {
   }
 }
 
-/** Decodes the change of a committed entry that is one. */
+/** Decodes the membership change in an entry. */
 export function changeOfEntry(entry: Entry): ConfChangeV2 {
   return confChangeOfEntry(entry) ?? NO_CHANGE;
 }

@@ -8,7 +8,8 @@ import type { Group } from "../group.js";
 /** The log stores group ids and terms in 48 bits. */
 const MAX_U48 = 2 ** 48 - 1;
 /**
- * The most terms between two forced membership resets: half of a generation's range, so that no message can exhaust it.
+ * A term is generation * 2^32 + n, and only a forced membership reset may start a new generation. Limiting n to half of
+ * its range keeps a message from pushing a group so far that ordinary elections cross into the next one.
  */
 const MAX_ELECTIONS = 2 ** 31;
 const GENERATION = 2 ** 32;

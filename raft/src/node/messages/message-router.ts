@@ -1,6 +1,10 @@
 /**
  * Routes incoming message batches and staged snapshots to their groups, and lets the application create peers that do
  * not exist yet.
+ *
+ * A message is dropped if the membership has its sender on another store (unless it was forwarded), or if `VoteFloors`
+ * forbids it because this disk is a copy. Only an `initial` message, which describes its group, can create a peer. A
+ * `snap` message in a batch is ignored, since the core may see one only after its files are staged.
  */
 import { RheaError, rateLimitedLogger, type Logger } from "@rhea/common";
 import type { HeartbeatAckItem, HeartbeatItem, ProcessCondition, RaftBatch, RaftMessage } from "@rhea/proto";
@@ -92,6 +96,7 @@ export class MessageRouter {
     const { quiescer, floors } = this.#options;
     const { condition, heartbeat, heartbeatAck, acks, messages } = batch;
     if (condition !== null) this.#options.onCondition(fromStore, incarnation, condition);
+    // The items go before the comparison of digests in `endHeartbeat`, because they change which groups are quiesced.
     if (heartbeat !== null && quiescer.beginHeartbeat(fromStore, incarnation, heartbeat)) {
       for (const item of heartbeat.items) {
         const group = this.#groupFor(fromStore, item);

@@ -1,5 +1,6 @@
 /**
- * Puts a group's message into the outbox to its store: heartbeats and their responses as items, the rest as messages.
+ * Puts a group's message into the outbox to the receiver's store. Heartbeats and their responses become compact items,
+ * which all groups send together and which a full outbox still accepts. They may overtake other messages.
  */
 import { InvariantError } from "@rhea/common";
 import { decodeReadSequence } from "../../core/index.js";
@@ -70,6 +71,7 @@ export function isInitialMessage(
     case "preVote":
       return true;
     case "heartbeat":
+      // A heartbeat's commit index is capped at what the peer has acknowledged, so it is 0 for a peer that is missing.
       return commit === 0;
     case "app":
     case "snap":

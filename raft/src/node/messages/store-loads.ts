@@ -4,7 +4,7 @@
  */
 import type { SharedLoad } from "../../core/types.js";
 
-/** One load per store. */
+/** One counter per store. The cores keep references to them and update them, so a counter is never replaced. */
 export class StoreLoads {
   readonly #loads = new Map<number, SharedLoad>();
 

@@ -165,6 +165,7 @@ function bucketOf(groupId: number): number {
   return groupId % BUCKETS;
 }
 
+/** Other stores compare these hashes with their own, so the function and `BUCKETS` are part of the wire format. */
 function hashOf({ groupId, leader, follower, term, commit }: QuiescePoint, hashIndex: 0 | 1): number {
   let hash = hashIndex === 0 ? 0x9e3779b9 : 0x85ebca77;
   hash = mixed(hash, groupId, hashIndex);

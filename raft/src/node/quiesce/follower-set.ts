@@ -1,6 +1,10 @@
 /**
  * The follower's side of quiescence: the local quiesced groups whose leaders are on one store. `Quiescer` checks them
  * against that store's digests.
+ *
+ * A quiesced group sends no heartbeats. A matching digest (a hash per bucket of groups) stands in for them, so
+ * `entries` must mirror the leader's set. A group that wakes here therefore stays in `entries`, and is reported in
+ * `left`, until its leader has woken too. Removing it at once would cause a mismatch that wakes its whole bucket.
  */
 import { RenewableSet, type QuiescedEntry } from "./digest-set.js";
 

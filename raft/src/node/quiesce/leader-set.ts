@@ -1,6 +1,9 @@
 /**
  * The leader's side of quiescence: the quiesced groups led here that have a follower on one store. `Quiescer` sends
  * that store their digest.
+ *
+ * A quiesced group sends no heartbeats. A matching digest (a hash per bucket of groups) stands in for them, so both
+ * stores must hold the same entries. Groups in `unreachable` are not in the digest, because the follower never agreed.
  */
 import { BUCKETS, RenewableSet, type QuiescedEntry } from "./digest-set.js";
 
@@ -16,6 +19,10 @@ export class LeaderSet<G> {
   readonly entries = new RenewableSet<G, LeaderEntry<G>>();
   /** Groups that quiesced without their follower's agreement, because the store is unreachable. */
   readonly unreachable = new Set<G>();
+  /**
+   * Groups removed since the last digest. They are sent with the next one, so that the other store removes them before
+   * it compares. If that message is lost, the mismatch wakes their buckets.
+   */
   #woken: number[] = [];
 
   constructor(storeId: number) {

@@ -47,6 +47,10 @@ export class QuiesceState<G> {
   idleSince = 0;
   /** On a leader: whether this heartbeat round offers to quiesce. */
   isOffering = false;
+  /**
+   * On an awake leader: each follower's latest agreement. It counts only while recent and equal to `idleTerm` and
+   * `idleCommit`, and all are discarded when the group quiesces.
+   */
   agreements: Map<PeerId, Agreement> | undefined;
   /** On a follower: the offer of the heartbeat that is being answered. */
   offer: Offer | undefined;

@@ -3,6 +3,10 @@
  * heartbeats. A leader offers to quiesce in a heartbeat, and followers agree in their responses. After that, each pair
  * of stores exchanges one digest (bucketed hashes) of its quiesced groups per heartbeat interval. A mismatch or silence
  * wakes the groups. Called by the host; see docs/internals/raft.md.
+ *
+ * Invariant: a group is in `awake` exactly if its `quiescence.quiesced` is undefined. Anything that changes a quiesced
+ * group must call `wake` first. A matching digest then proves what heartbeats would: the sender still leads those
+ * groups in those terms. It never advances a commit index or confirms a read.
  */
 import type { HeartbeatAckItem, HeartbeatItem, ProcessHeartbeat, ProcessHeartbeatAck } from "@rhea/proto";
 import type { Message, PeerId } from "../../core/types.js";

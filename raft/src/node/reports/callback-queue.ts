@@ -24,7 +24,7 @@ export class CallbackQueue {
     this.#dropped.push({ context, error });
   }
 
-  /** Discards the queued callbacks, except those for dropped proposals. */
+  /** Discards the queued callbacks. Those for dropped proposals stay, because their callers wait for an outcome. */
   clear(): void {
     this.#waiting = [];
   }

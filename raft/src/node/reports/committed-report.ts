@@ -1,7 +1,11 @@
 import type { Entry, PeerId } from "../../core/types.js";
 import type { RaftObserver } from "../host-api.js";
 
-/** Calls `observer.onCommitted` in the form that its parameter count selects. */
+/**
+ * Tells the observer about committed entries before they are applied. The public callback has two forms, and both must
+ * keep working: a function that declares exactly three parameters gets `(groupId, peerId, entries)`, and any other gets
+ * `(groupId, peerId, term, entries)`.
+ */
 export function reportCommitted(
   observer: RaftObserver | undefined,
   peer: { readonly groupId: number; readonly peerId: PeerId; readonly term: number },

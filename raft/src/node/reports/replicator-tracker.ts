@@ -1,4 +1,10 @@
-/** How a leader's replication to each of its peers goes, as events: JRaft's replicator state listener. */
+/**
+ * Reports the state of a leader's replication to each other member, like JRaft's replicator state listener.
+ *
+ * A peer's events start with `created` and end with `destroyed`, and no state is reported twice in a row. `online`
+ * needs contact since the creation and after the last error, because older contact says nothing about the present
+ * connection. There is no timer here, so the owner must call `update` regularly.
+ */
 import type { PeerId } from "../../core/types.js";
 import type { PeerInfo, ReplicatorChange, ReplicatorState } from "../api.js";
 

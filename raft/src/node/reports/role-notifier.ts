@@ -1,6 +1,9 @@
 /**
  * Turns a peer's role changes into application callbacks: `onLeaderStart`, `onStopFollowing`, `onReplicatorStateChange`
  * and the like.
+ *
+ * Callbacks are only queued here, so that application code never runs inside the core. The end of a role is always
+ * queued before the start of the next, also when the same peer leads again in a later term.
  */
 import type { BasicStatus, PeerId } from "../../core/types.js";
 import type { PeerInfo, RaftHostOptions, ReplicatorChange } from "../api.js";

@@ -1,6 +1,9 @@
 /**
  * Decides when to truncate (compact) one group's log, and holds the `truncate` record until the next Ready cycle writes
  * it.
+ *
+ * The log is never truncated beyond what the state machine has stored durably, because a restart replays it from there.
+ * A planned truncation is dropped if an installed snapshot has passed it meanwhile.
  */
 import type { GroupLog, LogRecord } from "../../log/api.js";
 import type { HostLimits } from "../api.js";

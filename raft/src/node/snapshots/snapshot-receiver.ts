@@ -50,6 +50,7 @@ export class SnapshotReceiver {
   /** By key, the oldest first. */
   readonly #incoming = new Map<string, IncomingSnapshot>();
   readonly #done = new Set<string>();
+  /** Counts transfers from older senders, which send no number. Each gets a unique key, and so is never resumed. */
   #unnumbered = 0;
 
   constructor(options: SnapshotReceiveOptions) {

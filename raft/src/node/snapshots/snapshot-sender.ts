@@ -23,12 +23,13 @@ export interface SnapshotJob {
   readonly groupId: number;
   readonly toStore: number;
   readonly message: Message;
-  /** Gives what is sent. */
+  /** Saves or pins the snapshot. It must reach the index in `message`, after which the leader resumes appending. */
   open(): Promise<SnapshotSource>;
   readonly description: GroupDescription | undefined;
   readonly delivery: OutgoingSnapshot;
   /** Whether its leader still waits for it. */
   isWanted(): boolean;
+  /** Called once, unless the sender is closed during the transfer. Replication to the peer is paused until then. */
   onDone(status: "finish" | "failure"): void;
 }
 

@@ -14,7 +14,7 @@ export interface SnapshotSource {
   readonly disk: Disk;
   readonly directory: string;
   readonly saved: SavedSnapshot;
-  /** Ends the reading. */
+  /** Removes or unpins the files, which stay unchanged until then. Call it exactly once, even after a failure. */
   close(): Promise<void>;
 }
 

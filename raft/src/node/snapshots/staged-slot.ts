@@ -4,7 +4,12 @@ import type { InstalledSnapshot } from "../apply.js";
 /** Called without an error once a staged snapshot is durable or turns out to be unnecessary. */
 export type StagedDone = (error: RheaError | undefined) => void;
 
-/** Holds the one staged snapshot that a group has stepped into its core, until the core takes or ignores it. */
+/**
+ * Holds the one staged snapshot that a group has stepped into its core, until the core takes or ignores it.
+ *
+ * A staged snapshot is one whose files were received but not installed. The caller may `put` one only while the slot is
+ * not busy, and must follow it with `end`, which answers the sender. The slot owns the files until `take`.
+ */
 export class StagedSlot {
   readonly #discard: (snapshot: InstalledSnapshot) => void;
   #staged: InstalledSnapshot | undefined;

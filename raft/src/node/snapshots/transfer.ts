@@ -58,6 +58,10 @@ export class Transfer {
   readonly #options: TransferOptions;
   readonly #totalBytes: number;
   readonly #hash = createHash("sha256");
+  /**
+   * The length of the prefix of all files that `#hash` covers. Resent bytes must not be hashed again, and the receiver
+   * may not resume beyond it, which would leave a gap in the hash.
+   */
   #hashedBytes = 0;
   /**
    * Whether the receiver has reported that it supports resuming. An older version sends no reply before the first

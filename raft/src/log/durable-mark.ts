@@ -1,4 +1,4 @@
-import { asBuffer, crc32, type Clock, type Disk, type DiskFile } from "@rhea/common";
+import { crc32, type Clock, type Disk, type DiskFile } from "@rhea/common";
 import { getU64, viewOf } from "./byte-io.js";
 import type { LogId } from "./segment-header.js";
 
@@ -179,10 +179,10 @@ export class DurableMark {
     view.setUint16(4, VERSION, true);
     view.setUint32(8, logId.a, true);
     view.setUint32(12, logId.b, true);
-    setU64(view, 16, this.#generation);
-    setU64(view, 24, this.#segment);
-    setU64(view, 32, frame);
-    view.setUint32(SLOT_BYTES - 4, crc32(asBuffer(this.#slot).subarray(0, SLOT_BYTES - 4)), true);
+    view.setBigUint64(16, BigInt(this.#generation), true);
+    view.setBigUint64(24, BigInt(this.#segment), true);
+    view.setBigUint64(32, BigInt(frame), true);
+    view.setUint32(SLOT_BYTES - 4, crc32(this.#slot.subarray(0, SLOT_BYTES - 4)), true);
     await this.#file.write(SLOT_OFFSETS[this.#generation % 2 === 0 ? 0 : 1], [this.#slot]);
     this.#writtenFrame = frame;
   }
@@ -191,10 +191,4 @@ export class DurableMark {
     await this.#file.datasync();
     this.#syncedAtMs = this.#options.clock.monotonicMs();
   }
-}
-
-function setU64(view: DataView, offset: number, value: number): void {
-  const high = Math.floor(value / 2 ** 32);
-  view.setUint32(offset, value - high * 2 ** 32, true);
-  view.setUint32(offset + 4, high, true);
 }

@@ -84,8 +84,7 @@ export class NodeHandle implements RaftNode {
   }
 
   setLoading(isLoading: boolean): void {
-    const { state } = this.status();
-    if (state !== "shutting" && state !== "shutdown") this.group.host.conditions.setLoading(this.groupId, isLoading);
+    if (!this.group.isStopping) this.group.host.conditions.setLoading(this.groupId, isLoading);
   }
 
   readCommittedUserLog(index: number): UserLog {

@@ -5,6 +5,7 @@
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
 import { RheaError, type Logger } from "@rhea/common";
+import { certificateOf } from "../tls/handshake-filter.js";
 
 /** Per guest. Enough to rotate CAs that have intermediates. */
 const MAX_AUTHORITIES = 12;
@@ -81,19 +82,14 @@ export function chainsTo(peer: DetailedPeerCertificate, authorities: readonly X5
   const signs = (issuer: X509Certificate, signed: X509Certificate) =>
     issuer.ca && signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
   let link = peer;
-  let certificate = parse(peer);
+  let certificate = certificateOf(peer.raw);
   for (let length = 1; length < MAX_CHAIN; length++) {
     const signed = certificate;
     if (authorities.some((authority) => signs(authority, signed))) return true;
     const next = link.issuerCertificate as DetailedPeerCertificate | undefined;
     if (next === undefined || next === link) return false;
-    [link, certificate] = [next, parse(next)];
+    [link, certificate] = [next, certificateOf(next.raw)];
     if (!signs(certificate, signed) || Date.parse(certificate.validTo) < Date.now()) return false;
   }
   return false;
-}
-
-/** Converts to PEM first, because Node would prefer a PEM block embedded in an extension. */
-function parse({ raw }: DetailedPeerCertificate): X509Certificate {
-  return new X509Certificate(`-----BEGIN CERTIFICATE-----\n${raw.toString("base64")}\n-----END CERTIFICATE-----\n`);
 }

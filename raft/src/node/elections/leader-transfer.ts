@@ -1,5 +1,5 @@
 /** Chooses targets for leader transfers, and moves leaders off a process that is stopping or unfit to lead. */
-import type { Clock, Scheduler } from "@rhea/common";
+import { sleep, type Clock, type Scheduler } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";
 import type { PeerId } from "../../core/types.js";
 import type { NodeStatus, PeerStatus, RaftNode } from "../api.js";
@@ -88,8 +88,6 @@ export async function drainLeaders(options: DrainOptions): Promise<void> {
       node.transferLeadershipTo(successor).then(allowRetry, allowRetry);
     }
     if (remaining === 0 || clock.monotonicMs() >= deadlineMs) return;
-    await new Promise<void>((resolve) => {
-      scheduler.setTimer(stepMs, resolve);
-    });
+    await sleep(scheduler, stepMs);
   }
 }

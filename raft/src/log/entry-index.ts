@@ -71,13 +71,8 @@ export class EntryIndex {
 
   /** Appends the entry after the last. */
   push(term: number, segment: number, offset: number, length: number): void {
-    const slot = this.#head + this.#count;
-    if (slot === this.#terms.length) {
-      this.#grow();
-      this.push(term, segment, offset, length);
-      return;
-    }
-    this.#count++;
+    if (this.#head + this.#count === this.#terms.length) this.#grow();
+    const slot = this.#head + this.#count++;
     this.#set(slot, term, segment, offset, length);
   }
 
@@ -86,13 +81,8 @@ export class EntryIndex {
    * a run of entries in one segment, which must not be {@link MISSING}.
    */
   pushUncounted(term: number, segment: number, offset: number, length: number): void {
-    const slot = this.#head + this.#count;
-    if (slot === this.#terms.length) {
-      this.#grow();
-      this.pushUncounted(term, segment, offset, length);
-      return;
-    }
-    this.#count++;
+    if (this.#head + this.#count === this.#terms.length) this.#grow();
+    const slot = this.#head + this.#count++;
     const base = slot * STRIDE;
     const locations = this.#locations;
     this.#terms[slot] = term;

@@ -13,9 +13,7 @@ export const HEADER_BYTES = 64;
 
 const MAGIC = 0x47534852;
 const FLAG_UNSYNCED = 1;
-const STATE_LIVE = 1;
-const STATE_DESTROYED = 2;
-const STATE_CORRUPT = 3;
+const STATE = { live: 1, destroyed: 2, condemned: 3 } as const;
 
 /** Names a log permanently, so that a segment of another one is noticed. Two 32-bit numbers. */
 export interface LogId {
@@ -130,7 +128,7 @@ function encodeGroup(out: ByteWriter, group: GroupSummary): void {
   const { lifecycle } = group;
   out.u64(group.groupId);
   out.u64(lifecycle.peerId);
-  out.u8(stateNumber(lifecycle));
+  out.u8(STATE[lifecycle.state]);
   encodeHardState(out, group.hardState);
   out.u64(group.truncatedIndex);
   out.u64(group.truncatedTerm);
@@ -143,17 +141,6 @@ function encodeGroup(out: ByteWriter, group: GroupSummary): void {
   }
   out.u8(group.pendingInstall === undefined ? 0 : 1);
   if (group.pendingInstall !== undefined) encodeInstall(out, group.pendingInstall);
-}
-
-function stateNumber(lifecycle: GroupLifecycle): number {
-  switch (lifecycle.state) {
-    case "live":
-      return STATE_LIVE;
-    case "destroyed":
-      return STATE_DESTROYED;
-    case "condemned":
-      return STATE_CORRUPT;
-  }
 }
 
 function decodeGroup(table: ByteReader): GroupSummary {
@@ -171,11 +158,11 @@ function decodeGroup(table: ByteReader): GroupSummary {
 
 function decodeLifecycle(table: ByteReader, state: number, peerId: number): GroupLifecycle {
   switch (state) {
-    case STATE_LIVE:
+    case STATE.live:
       return { state: "live", peerId };
-    case STATE_DESTROYED:
+    case STATE.destroyed:
       return { state: "destroyed", peerId, confVer: table.u64(), version: table.u64() };
-    case STATE_CORRUPT:
+    case STATE.condemned:
       return { state: "condemned", peerId, reason: table.text() };
     default:
       throw new RangeError(`group lifecycle ${state} in a segment head is unknown`);

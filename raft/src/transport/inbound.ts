@@ -97,16 +97,12 @@ export class Inbound {
       : handshake === null
         ? new RheaError("INVALID_ARGUMENT", `${stream.remote}: the first message of a raft stream must be a handshake`)
         : handshaker.check(handshake, stream.caller);
-    if (refusal !== undefined || handshake === null) {
-      const error = refusal ?? new RheaError("INVALID_ARGUMENT", "no handshake");
-      const { remote } = stream;
-      const { code, message: why } = error;
-      logger.log("error", "refused a raft stream", { remote, storeId: handshake?.storeId, code, why });
-      stream.send({ error: errorToWire(error) });
-      stream.close();
-      return undefined;
-    }
-    return handshake;
+    if (refusal === undefined) return handshake ?? undefined;
+    const { code, message: why } = refusal;
+    logger.log("error", "refused a raft stream", { remote: stream.remote, storeId: handshake?.storeId, code, why });
+    stream.send({ error: errorToWire(refusal) });
+    stream.close();
+    return undefined;
   }
 
   #establish(stream: BatchStream, { storeId, incarnation }: Handshake): void {

@@ -126,7 +126,7 @@ export class ProposalQueue {
 
   /** Drops the parked proposals whose deadline has passed. */
   expire(nowMs: number): void {
-    if (this.#parked.length === 0 || !this.#parked.some(({ deadlineMs }) => deadlineMs <= nowMs)) return;
+    if (!this.#parked.some(({ deadlineMs }) => deadlineMs <= nowMs)) return;
     const expired = this.#parked.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     this.#parked = this.#parked.filter(({ deadlineMs }) => deadlineMs > nowMs);
     for (const { task } of expired) {

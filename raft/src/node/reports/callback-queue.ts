@@ -8,7 +8,7 @@ import type { StateMachine } from "../api.js";
 /** Callbacks run in the order in which they were added. */
 export class CallbackQueue {
   readonly #stateMachine: StateMachine;
-  #waiting: (() => void)[] = [];
+  #waiting: ((stateMachine: StateMachine) => void)[] = [];
   #dropped: { readonly context: unknown; readonly error: RheaError }[] = [];
 
   constructor(stateMachine: StateMachine) {
@@ -16,8 +16,7 @@ export class CallbackQueue {
   }
 
   add(callback: (stateMachine: StateMachine) => void): void {
-    const stateMachine = this.#stateMachine;
-    this.#waiting.push(() => callback(stateMachine));
+    this.#waiting.push(callback);
   }
 
   addDropped(context: unknown, error: RheaError): void {
@@ -35,7 +34,7 @@ export class CallbackQueue {
     const callbacks = this.#waiting;
     this.#waiting = [];
     try {
-      for (const callback of callbacks) callback();
+      for (const callback of callbacks) callback(this.#stateMachine);
       return undefined;
     } catch (error) {
       const { code, message } = RheaError.from(error);

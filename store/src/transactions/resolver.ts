@@ -3,7 +3,7 @@
  * has left behind.
  */
 import { RheaError, fromLatin1, toLatin1, type Environment } from "@rhea/common";
-import { TxnIntent, TxnRecord, TxnStepKind, type CommandResult } from "@rhea/proto";
+import { TxnIntent, TxnRecord, TxnStepKind, type CommandResult, type TxnStepInit } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../format/keys.js";
 import { decodeEnvelope } from "../format/value-envelope.js";
 import { inKeyOrder } from "../region/commands/decision.js";
@@ -49,6 +49,8 @@ export class IntentResolver {
   /** When a tick first saw each piece of unfinished work, by task name. */
   #firstSeenMs = new Map<string, number>();
   readonly #running = new Set<string>();
+  /** The attempts for which a resolve or forget is being delivered. */
+  readonly #cleaningUp = new Set<string>();
 
   constructor(env: Pick<Environment, "clock" | "logger">, router: StepRouter) {
     this.#env = env;
@@ -67,9 +69,7 @@ export class IntentResolver {
   ): Promise<void> {
     await this.#resolve(attempt, committedEntries(record, otherKeys), onResolved);
     // The attempt holds no intent now, so the next in the window need not wait for this raft round.
-    this.#router
-      .inParallel({ ...attempt, kind: TxnStepKind.TXN_FORGET }, [{ key: attempt.primaryKey }])
-      .catch(this.onFailure);
+    this.#cleanUp({ ...attempt, kind: TxnStepKind.TXN_FORGET }, [{ key: attempt.primaryKey }]).catch(this.onFailure);
   }
 
   /** Drops the intents of an attempt that has no record and never will. `keys`: Latin-1. */
@@ -147,8 +147,7 @@ export class IntentResolver {
       if (record === undefined) continue;
       const finish = async (): Promise<void> => {
         // Repeating a cleanup that is only slow would add to the load that slows it.
-        if (!this.#router.isCleaningUp(record.id))
-          await this.commit({ id: record.id, primaryKey: fromLatin1(key) }, record);
+        if (!this.#cleaningUp.has(record.id)) await this.commit({ id: record.id, primaryKey: fromLatin1(key) }, record);
       };
       yield [`record ${record.id}`, finish];
     }
@@ -161,7 +160,12 @@ export class IntentResolver {
   ): Promise<void> {
     const withRevisions = onResolved !== undefined;
     const step = { id, urgent: withRevisions || urgent, withRevisions, kind: TxnStepKind.TXN_RESOLVE };
-    const results = await this.#router.inParallel(step, entries);
+    const results = await this.#cleanUp(step, entries);
     onResolved?.(results);
+  }
+
+  #cleanUp(step: TxnStepInit & { readonly id: string }, entries: readonly StepEntry[]): Promise<CommandResult[]> {
+    this.#cleaningUp.add(step.id);
+    return this.#router.inParallel(step, entries).finally(() => this.#cleaningUp.delete(step.id));
   }
 }

@@ -62,7 +62,6 @@ export class StepRouter {
   readonly #searches = new Map<string, Promise<Route>>();
   /** The cached routes on which a step has failed. They still tell which keys share a region. */
   readonly #staleRoutes = new WeakSet<Route>();
-  readonly #cleaningUp = new Set<string>();
   #cache: Route[] = [];
   #isClosed = false;
 
@@ -121,19 +120,8 @@ export class StepRouter {
     const send = async (group: readonly StepEntry[]): Promise<void> => {
       for await (const result of this.inOrder(step, group)) results.push(result);
     };
-    const { id = "", kind } = step;
-    const sending = Promise.all(groups.map(send));
-    if (kind === TxnStepKind.TXN_QUERY) await sending;
-    else {
-      this.#cleaningUp.add(id);
-      await sending.finally(() => this.#cleaningUp.delete(id));
-    }
+    await Promise.all(groups.map(send));
     return results;
-  }
-
-  /** Whether a resolve or forget of this attempt is being delivered. */
-  isCleaningUp(id: string): boolean {
-    return this.#cleaningUp.has(id);
   }
 
   /** The stores that lead the regions of entries in key order, ascending. 0 stands for unknown leaders. */

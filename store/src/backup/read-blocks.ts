@@ -1,5 +1,5 @@
 /** Encodes a region's rows from a backup snapshot as row blocks: all of them, or the changes since a revision. */
-import { RowBlockWriter, firstWhere, isInRange, type Environment, type KeyRange } from "@rhea/common";
+import { RowBlockWriter, firstWhere, intersection, isInRange, type Environment, type KeyRange } from "@rhea/common";
 import { SLICE_MS, nextTurn } from "../base/time-slices.js";
 import { DATA, INTENTS, KEYSPACES, SEQUENCES, TXN_RECORDS, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
@@ -112,8 +112,7 @@ class RegionReader {
   /** Deletes the region's part of a range, and sends the rows that it has now. */
   async *#replace(range: KvRange): FullBlocks {
     for (const own of this.#ranges) {
-      const start = range.start > own.start ? range.start : own.start;
-      const end = range.end < own.end ? range.end : own.end;
+      const { start, end } = intersection(range, own);
       if (start >= end) continue;
       this.#block.add({ kind: "deleteRange", start, end });
       yield* this.#scan({ start, end });

@@ -15,7 +15,7 @@ export const minFreeBytes = (reserveBytes: number): number => reserveBytes * NON
 
 /** Classifies free space, given the previous state. With `reserveBytes` 0 there is always enough. */
 export function classifySpace(before: DiskSpace, freeBytes: number, reserveBytes: number): DiskSpace {
-  const bounds = { low: reserveBytes, none: reserveBytes * NONE_RATIO };
+  const bounds = { low: reserveBytes, none: minFreeBytes(reserveBytes) };
   if (freeBytes < bounds.none * (before === "none" ? BACK_RATIO : 1)) return "none";
   return freeBytes < bounds.low * (before === "enough" ? 1 : BACK_RATIO) ? "low" : "enough";
 }

@@ -1,5 +1,5 @@
 /** Builds one page of a watch response from changelog entries, filtered by key range and limited in size. Pure. */
-import { fromLatin1, isInRange, type KeyRange } from "@rhea/common";
+import { firstWhere, fromLatin1, isInRange, type KeyRange } from "@rhea/common";
 import type { ChangeMarkInit, ChangesPageInit, KeyChangeInit } from "@rhea/proto";
 import { isBefore, sizeOf, type KeyChange, type LogPosition } from "../format/changes.js";
 
@@ -134,11 +134,5 @@ function changeToWire({
 }
 
 function firstFrom(changes: readonly LogPosition[], from: LogPosition): number {
-  let [low, high] = [0, changes.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(changes[middle] ?? from, from)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstWhere(changes, (change) => !isBefore(change, from));
 }

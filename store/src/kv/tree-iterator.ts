@@ -1,4 +1,4 @@
-import type { OrderedMap } from "@rhea/common";
+import { isInRange, type OrderedMap } from "@rhea/common";
 import type { KvEntry, KvIterator, KvRange } from "./engine.js";
 
 /** Scans an ordered map, which must not change meanwhile. */
@@ -14,13 +14,8 @@ export function iterateTree<V>(tree: OrderedMap<V>, range: KvRange, toBuffer: (v
       const rows: KvEntry[] = [];
       while (!isDone && rows.length < max) {
         const item = entries.next();
-        if (item.done === true) {
-          isDone = true;
-          break;
-        }
-        const [key, value] = item.value;
-        if (key < start || (end !== "" && key >= end)) isDone = true;
-        else rows.push({ key, value: toBuffer(value) });
+        if (item.done === true || !isInRange(item.value[0], start, end)) isDone = true;
+        else rows.push({ key: item.value[0], value: toBuffer(item.value[1]) });
       }
       return rows;
     },

@@ -8,7 +8,7 @@ import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
 import { ChangesInstaller } from "../changelog/snapshot-changes.js";
 import { createYielder } from "../base/time-slices.js";
 import { type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
-import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionKey, sessionRange } from "../format/keys.js";
+import { applyStateKey, regionKey, rowRanges, sessionKey, sessionRange } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type RegionRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";
 import { HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
@@ -173,10 +173,7 @@ async function ingest(
   context.keyspaces.forget(region);
   const indexer = new SnapshotIndexer(context.expiryIndexes, regionId, manifest.applied.earliestExpiry);
   region.node?.setLoading(true); // closing the keyspace may have cleared it
-  for (const namespace of USER_NAMESPACES) {
-    const { start, end } = manifest.descriptor;
-    await overlay.clearRange(regionId, namespaceRange(namespace, start, end));
-  }
+  for (const range of rowRanges(manifest.descriptor)) await overlay.clearRange(regionId, range);
   context.sample.clear(sampledRanges(manifest.descriptor));
   await overlay.clearRange(regionId, sessionRange(regionId));
   const sessions = new RegionSessions();

@@ -4,13 +4,7 @@
  */
 import { deferred, RheaError, overlaps, type Deferred, type Logger, type KeyRange } from "@rhea/common";
 import { subtractRanges } from "../format/descriptor.js";
-import {
-  PENDING_CLEAR_RANGE,
-  USER_NAMESPACES,
-  namespaceRange,
-  pendingClearKey,
-  sequenceOfKey,
-} from "../format/keys.js";
+import { PENDING_CLEAR_RANGE, pendingClearKey, rowRanges, sequenceOfKey } from "../format/keys.js";
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 import { sampledRanges, type KeySample } from "../overlay/key-sample.js";
@@ -100,10 +94,7 @@ export class PendingClears {
       range !== undefined && !this.#isClosed;
       range = this.#uncompacted.shift()
     ) {
-      for (const namespace of USER_NAMESPACES) {
-        const { start, end } = namespaceRange(namespace, range.start, range.end);
-        await this.#options.kv.reclaim(start, end);
-      }
+      for (const { start, end } of rowRanges(range)) await this.#options.kv.reclaim(start, end);
     }
   }
 
@@ -142,10 +133,7 @@ export class PendingClears {
   }
 
   async #clear(part: KeyRange): Promise<void> {
-    for (const namespace of USER_NAMESPACES) {
-      const { start, end } = namespaceRange(namespace, part.start, part.end);
-      await this.#options.kv.clearRange(start, end);
-    }
+    for (const { start, end } of rowRanges(part)) await this.#options.kv.clearRange(start, end);
     this.#options.sample.clear(sampledRanges(part));
   }
 }

@@ -119,7 +119,7 @@ export class RetainedData {
     overlay.put(retainedKey(id), encodeRetainedRecord(retained));
     for (const [clientId, session] of sessions.copy().takeDirty())
       overlay.put(retainedSessionKey(id, clientId), session?.());
-    overlay.put(RUNNING_TIME_KEY, this.#encodeTime());
+    this.#saveTime();
   }
 
   /** The ranges of retained data that overlap `range` and are still in the engine rather than in files. */
@@ -218,12 +218,9 @@ export class RetainedData {
   }
 
   #saveTime(): void {
-    this.#options.overlay.put(RUNNING_TIME_KEY, this.#encodeTime());
-  }
-
-  #encodeTime(): Buffer {
     this.#timeSavedMs = this.#time.now();
-    return encodeJsonRecord({ runningMs: this.#timeSavedMs, lastId: this.#lastId });
+    const record = encodeJsonRecord({ runningMs: this.#timeSavedMs, lastId: this.#lastId });
+    this.#options.overlay.put(RUNNING_TIME_KEY, record);
   }
 
   async #retireDue(isFilling: boolean): Promise<void> {

@@ -1,7 +1,8 @@
 /** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
-import { isInRange, toLatin1, type KeyRange } from "@rhea/common";
+import { isInRange, prefixEnd, toLatin1, type KeyRange } from "@rhea/common";
 import { CommandKind, ReadKind, isRangeCheck, type Command, type Grant, type Read } from "@rhea/proto";
 import type { Permissions } from "../base/api.js";
+import { RangeSet } from "../kv/range-set.js";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
 
@@ -77,14 +78,6 @@ function hasRange(spans: readonly KeyRange[], { key, endKey }: Pick<Read, "key" 
 }
 
 function spansOf(grants: readonly Grant[]): readonly KeyRange[] {
-  const spans: { start: string; end: string }[] = [];
-  for (const start of grants.map(({ prefix }) => toLatin1(Buffer.from(prefix))).sort()) {
-    if (start === "") return [{ start, end: "" }];
-    // UTF-8 has no byte 255, so the last one can always be raised.
-    const end = start.slice(0, -1) + String.fromCharCode(start.charCodeAt(start.length - 1) + 1);
-    const last = spans.at(-1);
-    if (last === undefined || last.end < start) spans.push({ start, end });
-    else if (last.end < end) last.end = end;
-  }
-  return spans;
+  const prefixes = grants.map(({ prefix }) => toLatin1(Buffer.from(prefix)));
+  return new RangeSet(prefixes.map((start) => ({ start, end: prefixEnd(start) ?? "" }))).ranges;
 }

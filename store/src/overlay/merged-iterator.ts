@@ -62,7 +62,6 @@ export function mergeIterator(layers: readonly Layer[], engine: KvIterator, rang
         }
         const stored = slice[sliceAt];
         const written = nextWritten();
-        if (written === undefined && stored === undefined) break;
         if (stored !== undefined && (written === undefined || comesBefore(stored.key, written.key))) {
           rows.push(stored);
           sliceAt++;

@@ -235,10 +235,6 @@ export class Region implements RegionView, OverlayParticipant {
     return this.#mergeState?.state === "frozen";
   }
 
-  get logStarted(): boolean {
-    return this.#logStarted;
-  }
-
   get appliedIndex(): number {
     return this.#appliedIndex;
   }

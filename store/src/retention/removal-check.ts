@@ -77,12 +77,11 @@ export class RemovalChecks {
       const membership = removalOf({ regionId, peerId, confVer }, regionsByStore);
       if (membership.kind === "removed") return membership.by.epoch;
       contradictions = membership.kind === "member" ? contradictions + 1 : 0;
-      if (contradictions === MAX_CONTRADICTIONS) {
-        const confirmedAt = membership.kind === "member" ? membership.by.epoch.confVer : 0;
+      if (membership.kind === "member" && contradictions === MAX_CONTRADICTIONS) {
         this.#logger.log("warn", "a peer was reported as removed, but its region's quorum still lists it: keeping it", {
           regionId,
           peerId,
-          confVer: confirmedAt,
+          confVer: membership.by.epoch.confVer,
         });
         return undefined;
       }

@@ -2,7 +2,7 @@
 
 import type { AuditResult, ErrorCode, RheaError } from "@rhea/common";
 
-/** Nothing was done, and the client sends the call again by itself. */
+/** Errors after which the call has had no effect and the client retries it. Only its final outcome is recorded. */
 const RETRIED: ReadonlySet<ErrorCode> = new Set([
   "NOT_LEADER",
   "PD_NOT_LEADER",
@@ -15,7 +15,7 @@ const RETRIED: ReadonlySet<ErrorCode> = new Set([
   "SERVER_BUSY",
   "NOT_BOOTSTRAPPED",
 ]);
-/** These can interrupt a call at any point. */
+/** Errors that can interrupt a call at any point. Its outcome is unknown unless `maybeApplied` says otherwise. */
 const INTERRUPTED: ReadonlySet<ErrorCode> = new Set([
   "UNAVAILABLE",
   "DEADLINE_EXCEEDED",

@@ -1,6 +1,10 @@
 /**
  * A store's report for a consistent cut (a cluster-wide consistent snapshot). The backup agent uses it to decide which
  * leaders' states are valid.
+ *
+ * The agent accepts a leader's state only if the leader has applied its whole log, has not changed since the hold, and
+ * a quorum of voters reports no higher term. Call these functions synchronously with pinning the engine snapshot, so
+ * that the report describes that snapshot.
  */
 import type { CutLeaderInit, CutReplicaInit } from "@rhea/proto";
 import type { RaftHost } from "@rhea/raft";

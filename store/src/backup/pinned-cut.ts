@@ -1,6 +1,9 @@
 /**
  * One store's part of a consistent cut (a cluster-wide backup snapshot): an engine snapshot, the regions led here, and
  * the reads in progress.
+ *
+ * A reader fetches one region's blocks in order, starting at index 0. Blocks are not kept, so one whose response was
+ * lost cannot be fetched again: the agent starts a new reader, which sees the same snapshot.
  */
 import { RheaError } from "@rhea/common";
 import type { ReadCutRequest, ReadCutResponseInit } from "@rhea/proto";

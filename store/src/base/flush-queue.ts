@@ -23,7 +23,7 @@ export class FlushQueue {
     this.#scheduler.nextTurn(() => this.run());
   }
 
-  /** Runs what is scheduled now. */
+  /** Runs the scheduled tasks now, which may be early. A task that they schedule waits for the next run. */
   run(): void {
     this.#isScheduled = false;
     const tasks = this.#tasks;

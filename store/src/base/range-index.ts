@@ -1,4 +1,10 @@
-/** The ranges that this store's regions hold or claim, by key. Invariant: no two overlap. */
+/**
+ * The key ranges of this store's replicas, including those that uninitialized peers have reserved (claims).
+ *
+ * Callers must add no range that overlaps another, because `find` checks only one candidate. The exception is startup,
+ * where a crash can leave overlapping claims until `release` removes them. The order is cached, so call `touch`
+ * whenever a holder's descriptor changes.
+ */
 import { firstWhere, overlaps, type KeyRange } from "@rhea/common";
 import type { RegionDescriptor } from "../format/descriptor.js";
 

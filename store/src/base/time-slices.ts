@@ -5,6 +5,7 @@ import { yieldBeforeLongStep, sleep, type Clock, type Scheduler } from "@rhea/co
 export const SLICE_MS = 4;
 /** Background work sleeps for this multiple of the event-loop lag. */
 const SLEEP_PER_DELAY = 10;
+/** Background work still runs one slice in this time, however busy the event loop is. */
 const MAX_SLEEP_MS = 100;
 /** The timer delay that even an idle event loop has. */
 const USUAL_DELAY_MS = 2;
@@ -54,8 +55,8 @@ export function createYielder(clock: Clock, scheduler: Scheduler): () => Promise
 }
 
 /**
- * Like {@link createYielder}, for work that nobody waits for: it sleeps at least `sleepRatio` times as long as it ran.
- * On a busy loop, where its timers come late, it takes a twentieth of the time.
+ * Like {@link createYielder}, for work that nobody waits for. After each slice it sleeps `sleepRatio` times as long as
+ * it ran, or longer if late timers show that the event loop is busy, up to {@link MAX_SLEEP_MS}.
  */
 export function createBackgroundYielder(clock: Clock, scheduler: Scheduler, sleepRatio = 1): () => Promise<void> {
   let began = clock.monotonicMs();

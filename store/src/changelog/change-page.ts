@@ -1,4 +1,9 @@
-/** Builds one page of a watch response from changelog entries, filtered by key range and limited in size. Pure. */
+/**
+ * Builds one page of a watch response from changelog entries, filtered by key range and limited in size. Pure.
+ *
+ * The page holds every change of the range from `from` up to `until`, where the watcher resumes. `until` only moves
+ * back, as limits are reached, so a full page skips nothing.
+ */
 import { firstWhere, fromLatin1, isInRange, type KeyRange } from "@rhea/common";
 import type { ChangeMarkInit, ChangesPageInit, KeyChangeInit } from "@rhea/proto";
 import { isBefore, sizeOf, type KeyChange, type LogPosition } from "../format/changes.js";
@@ -97,7 +102,10 @@ export class ChangePage {
     return this.taken.length === 0;
   }
 
-  /** `head`: after the region's newest change. `isSettled`: at the head, the range has no unresolved write. */
+  /**
+   * `head` is the position after the region's newest change. `isSettled` means that no transaction has an unresolved
+   * write in the range at that position.
+   */
   finish(head: LogPosition, isSettled = false): ChangesPageInit {
     const next = isBefore(this.#until, this.#from) ? this.#from : this.#until;
     return {

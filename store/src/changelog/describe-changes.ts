@@ -25,6 +25,8 @@ export function describeChanges(
   rows: readonly Replacement[],
   { revision, timestamp, withPrevious }: Revision,
 ): KeyChange[] {
+  // A revision has two steps. The odd one before it reports expired values that it overwrites, so that a key's expiry
+  // and its new value have distinct positions.
   const step = 2 * revision;
   const overwritten: KeyChange[] = [];
   const changes: KeyChange[] = [];

@@ -5,7 +5,11 @@ import type { HistoryGap } from "../format/region-record.js";
 /** Beyond this many, the two oldest are joined, so old positions for the keys between them are COMPACTED too. */
 const MAX_GAPS = 64;
 
-/** Adds a gap to a list that is ordered by step. */
+/**
+ * Adds a gap to a list that is ordered by step (changelog position), and drops the gaps that it supersedes. A watch
+ * that overlaps a gap cannot resume before the gap's step. Widening a gap is therefore safe, but narrowing one would
+ * lose events silently.
+ */
 export function withGap(gaps: readonly HistoryGap[], added: HistoryGap): HistoryGap[] {
   const others = gaps.filter(({ start, end, step }) => step > added.step || !coversRange(added, start, end));
   const all = [...others, added].sort((a, b) => a.step - b.step);

@@ -25,7 +25,10 @@ export function oldestOf(logSegments: readonly LogSegment[]): LogPosition {
   return oldest;
 }
 
-/** Pairs segments with their logs. One whose log is lost is left out, with all before it. */
+/**
+ * Pairs segments, oldest first, with their logs. A segment whose log is lost is dropped with all earlier ones, because
+ * a history with a hole would make watches miss events.
+ */
 export function withLogs<S extends { readonly logId: number }, L>(
   segments: readonly S[],
   logOf: (logId: number) => L | undefined,

@@ -1,3 +1,7 @@
+/**
+ * The parts that `openEngine` creates once per store and that all regions share. `options.kv` hides the rows under
+ * range tombstones, and lacks the applied writes that are still in `overlay`.
+ */
 import type { RheaError } from "@rhea/common";
 import type { RaftLog } from "@rhea/raft";
 import type { KeySample } from "../overlay/key-sample.js";
@@ -21,5 +25,6 @@ export interface EngineParts {
   readonly counters: EngineCounters;
   /** Flushes responses once per event-loop iteration. */
   readonly replies: FlushQueue;
+  /** Reports an error that must stop the process. Only the first call has an effect. */
   readonly fatal: (error: RheaError) => void;
 }

@@ -1,4 +1,11 @@
-/** Creates, starts and removes peers (region replicas) in response to bootstrap, splits, raft messages and PD. */
+/**
+ * Creates, starts and removes peers (region replicas) in response to bootstrap, splits, raft messages and PD.
+ *
+ * A store has at most one peer per region, and their ranges must not overlap, because engine keys carry no region ID. A
+ * destroyed peer leaves a tombstone in the raft log, and only a higher peer ID may follow it: the same peer would have
+ * forgotten its votes. A peer that starts with data has durable records before its log begins, or a restart would find
+ * a log without data.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import type { UnknownPeerMessage } from "@rhea/raft";
@@ -120,6 +127,7 @@ export class PeerLifecycle {
     return region;
   }
 
+  /** Starts the peer's raft group. `startsLog` is for a bootstrap region or a split's child that has no log yet. */
   start(region: Region, campaignAtOnce: boolean, startsLog: boolean): void {
     const options = {
       groupId: region.regionId,

@@ -18,12 +18,14 @@ export async function restorePeers(dependencies: Dependencies, plan: readonly St
   const { table, tasks } = dependencies;
   const starts: ((() => void) | undefined)[] = [];
   for (const recovery of plan) starts.push(await restorePeer(dependencies, recovery));
+  // A peer that awaits its snapshot only reserves (claims) its range, and a crash can leave claims that overlap. A
+  // claim yields to a live region, and to any other peer if it has not accepted a snapshot yet.
   const claims = [...table.regions.values()].filter(({ state }) => state === "awaiting");
   const lapsed = table.ranges.release(
     claims,
     (claim, { state }) => state === "live" || tasks.destroyer.isUninitialized(claim),
   );
-  // no snapshot data was written, so there is nothing to clear
+  // These peers have written no rows, so destroying them must not clear the range.
   for (const claim of lapsed) claim.unfinished = undefined;
   for (const start of starts) start?.();
 }

@@ -138,7 +138,11 @@ export class StoreEngineCore implements StoreEngine {
     return this.#isClosing;
   }
 
-  /** Restores the peers from disk. Called once, before the host starts. */
+  /**
+   * Restores the peers from disk. Called once, before the host starts. The sample, retained data, changelogs and expiry
+   * indexes load first, because peers use them as they start. Pending clears start after the peers, or their ranges
+   * would look unowned.
+   */
   async recover(host: RaftHost, plan: readonly StartupAction[]): Promise<void> {
     this.#host = host;
     await this.#parts.sample.load(this.#parts.options.kv);
@@ -272,6 +276,10 @@ export class StoreEngineCore implements StoreEngine {
     return this.#parts.log.stats();
   }
 
+  /**
+   * Stops background work and raft before the last flush, so that the flush includes all that was applied. The log
+   * closes last, because a flush waits for it.
+   */
   async close(): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;

@@ -1,4 +1,10 @@
-/** Maintains the expiry indexes of all replicas in the background: builds them, and deletes unused runs. */
+/**
+ * Maintains the expiry indexes of all replicas in the background: builds them, and deletes unused runs.
+ *
+ * A run is an append-only part of an index. A build fills a new run while writes continue and append to it too, and the
+ * older runs serve until it finishes. It can therefore be abandoned at any point. The overlay is flushed before a run's
+ * rows are deleted, so that no stored index still lists the run.
+ */
 import { RheaError, type KeyRange } from "@rhea/common";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder } from "../base/time-slices.js";

@@ -1,4 +1,10 @@
-/** One pass of a leader over its region's expired rows, in one term and one range. */
+/**
+ * One pass of a leader over its region's expired rows, in one term and one range.
+ *
+ * The pass only proposes deletions. Apply checks each row again, so a row that was rewritten meanwhile survives. The
+ * last entry raises the region's hint, a lower bound on all its expiry times, so every row that the pass leaves must
+ * count towards `#earliest`.
+ */
 import { fromLatin1 } from "@rhea/common";
 import { CommandKind, SNAPSHOT_LIMITS, Sweep, type SweepInit } from "@rhea/proto";
 import { scanCostMs } from "../base/time-slices.js";
@@ -33,11 +39,14 @@ export interface SweepCursor {
 }
 
 export class SweepPass {
-  /** The cost of reading rows that have not expired. Expired rows cost their writers as much. */
+  /**
+   * The estimated time spent on rows that have not expired, by which scans are throttled. Expired rows do not count, so
+   * that the sweep keeps up with their writers.
+   */
   costMs = 0;
   /** When the first grace period of a postponed row ends, in region time. */
   graceEndsAt = Infinity;
-  /** The cursor for the next pass, at any time. */
+  /** The cursor for the next pass. It is replaced only when this pass completes, so it stays valid after a failure. */
   cursor: SweepCursor | undefined;
   readonly #region: Region;
   readonly #descriptor: Region["descriptor"];

@@ -1,4 +1,7 @@
-/** The value of a lock's row (docs/internals/expiry-and-locks.md). */
+/**
+ * The value of a lock's row (docs/internals/expiry-and-locks.md): `version u8 | claim f64 | fencing token f64 | endsAt
+ * f64 | acquirer | context`, little-endian. The row's envelope has the checksum.
+ */
 import { RheaError } from "@rhea/common";
 import { LOCK_LIMITS, type LockOwnerInit } from "@rhea/proto";
 
@@ -10,9 +13,11 @@ const ACQUIRER_AT = 25;
 const CONTEXT_AT = ACQUIRER_AT + LOCK_LIMITS.acquirerBytes;
 
 export interface LockRecord {
+  /** The holder's secret ID, of exactly `LOCK_LIMITS.acquirerBytes`. */
   readonly acquirer: Uint8Array;
   /** Which of the acquirer's requests was granted. */
   readonly claim: number;
+  /** The region's revision at the grant, so every later grant of the lock has a higher one. */
   readonly fencingToken: number;
   /** Region time at which the lease ends; the row's expiry is the same. */
   readonly endsAt: number;

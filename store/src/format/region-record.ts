@@ -109,6 +109,11 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
   return { ...rest, descriptor: descriptorFromBase64(region) };
 }
 
+/**
+ * `index | term | revision | stamp | size | keys | [earliest expiry] | [size state | SAMPLED] | [sequence floor]`, all
+ * little-endian f64. The version byte announces the floor, and the remaining length identifies the other optional
+ * parts.
+ */
 export function encodeApplyState(state: ApplyState): Buffer {
   const { earliestExpiry, sizeState, sequenceFloor = 0 } = state;
   const stateAt = earliestExpiry === undefined ? 48 : 56;

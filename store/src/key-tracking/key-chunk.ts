@@ -37,7 +37,7 @@ export class KeyChunk {
     return this.#content === undefined;
   }
 
-  /** Returns false if the key does not fit. */
+  /** Returns false if the key does not fit. Keys are Latin-1, and revisions must not decrease from call to call. */
   tryAppend(revision: number, key: string): boolean {
     const bytes = this.#content;
     const offset = revision - this.#firstRevision;

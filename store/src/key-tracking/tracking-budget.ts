@@ -1,4 +1,9 @@
-/** Enables changed-key tracking for incremental backups while a backup agent is active, and bounds its memory. */
+/**
+ * Enables changed-key tracking for incremental backups while a backup agent is active, and bounds its memory.
+ *
+ * Eviction is always safe: a backup that needs an evicted chunk copies the whole region instead. Chunks must go oldest
+ * first, because `ChangedKeys` assumes that a region's evicted chunks are a prefix of its list.
+ */
 
 /** A store tracks from its start, so that a rolling restart forces no full copy. */
 const AFTER_START = { seconds: 60, maxBytes: 8 << 20 } as const;

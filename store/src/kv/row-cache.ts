@@ -3,6 +3,8 @@
  * Rows are packed into a ring of buffers with a set-associative index, because a million objects would slow every
  * garbage collection. The oldest buffer is evicted first, and a row that is read in the oldest quarter of the ring
  * moves to the front, so that cold reads do not evict hot rows.
+ *
+ * The cache does not see the engine's writes. Its owner must `put` or `forget` every key that it changes.
  */
 
 /** The limit on a key and its value. */

@@ -1,6 +1,11 @@
 /**
  * Drives a region merge to commit or rollback, on the target's leader. It has no durable state: a new leader resumes
  * from the replicated merge state.
+ *
+ * Each round polls all stores of the source, and `nextStep` decides from their responses. The commit needs every
+ * replica, not a quorum, because each store merges its own two replicas. An abort has three steps: the target logs
+ * `refuse`, the source unfreezes, and the target logs `release`. Apply rejects a late or repeated command, so any step
+ * may be retried.
  */
 import { RheaError, sleep } from "@rhea/common";
 import { CommandKind, MergeMethods, MergeOrder, type MergeStepResponse } from "@rhea/proto";

@@ -21,7 +21,10 @@ import { CALL_TIMEOUT } from "../base/store-calls.js";
 
 /** Regions per `Fates` request, at most. */
 export const MAX_STATUS_REGIONS = 256;
-/** The source's rows that expire are written again in the batch of the commit. */
+/**
+ * The size limit for a source with TTLs. The commit rewrites all rows that have one in a single engine batch, to
+ * convert them to the target's clock.
+ */
 const MAX_EXPIRING_BYTES = 128 << 20;
 
 export function addMergeService(server: RpcServer, store: MergeStore): void {
@@ -47,6 +50,7 @@ export async function handleStep(
 ): Promise<MergeStepResponse> {
   const objection = await executeOrder(store, merge, order);
   const [target, source] = [healthyReplica(store, merge.target), healthyReplica(store, merge.source)];
+  // The leader commits on these flags, so they must still hold after a crash of this store.
   const hasOnDisk = (region: Region | undefined, state: MergeState["state"]): boolean =>
     region?.isRecordDurable === true && isInAttempt(region.mergeState, merge, state);
   return {

@@ -1,5 +1,9 @@
 /**
  * Coordinates region merges on one store: starts and resumes those whose target it leads, and cleans up merged sources.
+ *
+ * The target is the region that stays, and the source is the neighbour that it absorbs. Progress is in their replicated
+ * merge state, so a new leader resumes a merge, and at most one driver runs per target here. The commit is durable in
+ * the engine before the source's raft group is destroyed; `finishMerges` covers a crash in between.
  */
 import { RheaError, overlaps, type RegionDetail, type RpcServer } from "@rhea/common";
 import { CommandKind, MergeMethods } from "@rhea/proto";

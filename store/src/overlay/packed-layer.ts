@@ -37,7 +37,10 @@ export class PackedLayer implements Layer {
   #firstKey = "";
   #lastKey = "";
 
-  /** Returns false without a change if the row is too long or its key is not the highest so far. */
+  /**
+   * Returns false without a change if the row is too long or its key is not the highest so far. Do not call it once the
+   * overlay has the layer. Deletions cannot be packed.
+   */
   tryAppend(key: string, value: Buffer): boolean {
     if (key <= this.#lastKey || value.length > LONGEST_BYTES) return false;
     if (this.size++ === 0) this.#firstKey = key;

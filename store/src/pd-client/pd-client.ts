@@ -1,6 +1,10 @@
 /**
  * The store's heartbeat stream to the placement driver (PD): registers, reports statistics, executes scheduling steps,
  * and reconnects indefinitely.
+ *
+ * Every stream begins with a full report, and PD repeats its steps, so messages that are lost with a stream need no
+ * resending. A PD that has lost its metadata receives reports to rebuild it from, but is not trusted with store
+ * identities or the restore flag.
  */
 import {
   RheaError,

@@ -1,5 +1,8 @@
 /**
  * Carries out the steps that PD sends for regions led here. PD repeats a step until the region's report shows it done.
+ *
+ * A step may therefore arrive after it has taken effect. Every step but a leader transfer changes the region's epoch,
+ * and runs only at the epoch for which PD planned it, so a late repeat is rejected.
  */
 import { RheaError, fromLatin1, type Logger, errorToWire } from "@rhea/common";
 import { StepKind, childrenFor, type OperationStep, type SplitChild, type StepResultInit } from "@rhea/proto";

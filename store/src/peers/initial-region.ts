@@ -10,7 +10,10 @@ import { RegionSessions } from "../sessions/region-sessions.js";
 import { FIRST_INDEX, FIRST_TERM } from "../region/split.js";
 import type { InitialRegion } from "../base/api.js";
 
-/** Builds the first state at (5, 5). Throws INVALID_ARGUMENT if this store is not among the voters. */
+/**
+ * Builds a bootstrap region's state. Its log starts at FIRST_INDEX rather than 0, so that a peer added later is always
+ * sent a snapshot. Throws INVALID_ARGUMENT if this store is not among the voters.
+ */
 export function initialState(initial: InitialRegion, storeId: number): StoredRegion {
   const own = initial.voters.find((voter) => voter.storeId === storeId);
   if (own === undefined) {

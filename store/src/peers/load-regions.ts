@@ -1,4 +1,9 @@
-/** Reads all regions' records from the engine at open. */
+/**
+ * Reads all regions' records from the engine at open.
+ *
+ * It bypasses the overlay, so it must run before any write. A region's record and its first apply state are written in
+ * one batch, so a record without an apply state is corruption, not the result of a crash.
+ */
 import { RheaError } from "@rhea/common";
 import { REGION_RANGE, applyStateKey, clientIdOfKey, sessionRange } from "../format/keys.js";
 import { decodeApplyState, decodeRegionRecord } from "../format/region-record.js";

@@ -164,8 +164,8 @@ export class PeerDestroyer {
   }
 
   /**
-   * etcd's clients cannot repeat a write, and only the replica that has proposed it will know its outcome. A confirmed
-   * removal holds permanently.
+   * Lets a keyspace's calls finish first, because etcd clients cannot safely retry a write, and only the proposing
+   * replica learns its outcome. A confirmed removal is permanent, so it needs no second check after the wait.
    */
   async #destroyAfterDrain(region: Region, epoch: Epoch): Promise<void> {
     const { limitMs, pollMs } = DRAIN;
@@ -174,7 +174,10 @@ export class PeerDestroyer {
     await this.#destroy(region, epoch);
   }
 
-  /** Tombstone first, then the records; the range's data is retained for a while. */
+  /**
+   * Writes the tombstone to the raft log before it deletes the records. After a crash in between, startup finishes the
+   * destruction; in the other order it would find a log without data. The range's data is retained for a while.
+   */
   async #destroy(region: Region, epoch: Epoch, retainedEpoch?: Epoch): Promise<void> {
     if (region.state === "destroyed" || this.#store.isClosing()) return;
     const wasLive = region.state === "live";

@@ -10,9 +10,11 @@ import type { Region } from "../region/region.js";
 import { NO_LOAD, sumLoads } from "./summaries.js";
 
 export class PeerTable {
+  /** A destroyed peer stays here until its cleanup has finished, which keeps a new peer of its region from starting. */
   readonly regions = new Map<number, Region>();
   /** Raft groups that are in the log but have no region record, and therefore do not run. */
   readonly orphans = new Map<number, RegionFault>();
+  /** Those of `regions` that hold or reserve a key range. Callers keep the two consistent. */
   readonly ranges = new RangeIndex<Region>();
   readonly #handles = new WeakMap<Region, RegionHandle>();
   #destroyedLoad = NO_LOAD;

@@ -1,4 +1,8 @@
-/** The only port of a store that was rejected or is in recovery mode. */
+/**
+ * The only port of a store whose disk was rejected as stale, or that is in recovery mode. Its replicas may be outdated
+ * or under repair, so it serves `rheactl recover` but neither clients nor raft. It sends no heartbeats, and therefore
+ * announces its address to PD separately.
+ */
 import { RheaError, openMemberPorts, type RpcServer } from "@rhea/common";
 import { PdMethods, ROLES_LEVEL } from "@rhea/proto";
 import type { Identity } from "@rhea/raft";

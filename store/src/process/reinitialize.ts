@@ -1,6 +1,9 @@
 /**
  * Handles a stale disk, such as a restored volume snapshot: asks PD for permission to reinitialize as an empty store
  * with a new id.
+ *
+ * A stale disk may have forgotten votes and log entries, so its store must not rejoin under its old ID. It may also
+ * hold the last copy of a region, so nothing is moved until PD confirms that the data is no longer needed.
  */
 import { ERROR_CODES, RheaError, rateLimitedLogger } from "@rhea/common";
 import { PdMethods, type StoreInit } from "@rhea/proto";

@@ -1,4 +1,8 @@
-/** Runs a store until shutdown, and restarts it within the process after a rejection and around a forced recovery. */
+/**
+ * Runs a store until shutdown. It restarts the store within the process when its disk is rejected as stale
+ * (STALE_IDENTITY), and when it enters or leaves recovery mode. The old instance has released its directories and
+ * ports, and finished its recovery calls, before the next one starts.
+ */
 import { RheaError } from "@rhea/common";
 import { openRecoveryPort } from "./recovery-port.js";
 import { reinitialize } from "./reinitialize.js";

@@ -1,4 +1,9 @@
-/** The file that keeps a store in recovery mode (unsafe recovery after quorum loss) across restarts. */
+/**
+ * The file that keeps a store in recovery mode (unsafe recovery after quorum loss) across restarts.
+ *
+ * It is replaced atomically, and both writing and removing it are durable when they resolve. A damaged file stops the
+ * start, because ignoring it would let partly repaired replicas rejoin raft.
+ */
 import { RheaError, readWholeFile, replaceFile } from "@rhea/common";
 import type { RecoveryMarker } from "@rhea/proto";
 import type { IdentityDirectories } from "@rhea/raft";

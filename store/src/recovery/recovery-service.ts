@@ -1,6 +1,10 @@
 /**
  * The RPCs behind `rheactl recover`, the unsafe recovery after quorum loss. They work while the store serves, was
  * rejected as stale, or is in recovery mode.
+ *
+ * The order is `Enter`, `Commit`, any number of `Repair` calls, and `Leave`. `Abort` is possible only before `Commit`.
+ * A marker file keeps the store isolated in recovery mode across crashes. `Leave` removes it last, so an interrupted
+ * recovery can be run again.
  */
 import { RheaError, TaskQueue, type RpcServer } from "@rhea/common";
 import {

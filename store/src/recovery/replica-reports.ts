@@ -22,6 +22,7 @@ function report(region: Region, log: GroupLog | undefined): ReplicaReportInit {
   const { peerId, revision, mergeState, isFrozen, appliedIndex } = region;
   const known = { region: descriptorToProto(region.descriptor), peerId, revision, regionTimeMs: region.time.timestamp };
   if (region.fault !== undefined || log === undefined) return { ...known, isBroken: true };
+  // A split starts its children only once the parent's record is durable. Until then the report would lack them.
   const isSplitting = !region.isRecordDurable;
   return {
     ...known,

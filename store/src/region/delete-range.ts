@@ -1,6 +1,10 @@
 /**
  * Applies a range deletion (docs/internals/range-deletion.md). A small range is an ordinary write, and a large one is
  * hidden by a tombstone. Rows are deleted in batches only to give watchers their events, or below feature level 10.
+ *
+ * Replicas may choose different methods, because all leave the same visible rows and raise the revision once. A large
+ * deletion changes the engine before the applied index moves. After a crash in between, the replica serves no reads
+ * until it has applied the entry again.
  */
 import { toLatin1 } from "@rhea/common";
 import { RANGE_TOMBSTONES_LEVEL, type Command, type Extent } from "@rhea/proto";
@@ -90,7 +94,10 @@ export async function deleteRange(
   };
 }
 
-/** Asks the sample, so that the regions of a very large deletion need not wait for each other's scans. */
+/**
+ * Whether the size sample shows, without a scan, that the range exceeds the limit. The factor 1.4 allows for about
+ * three standard errors. It spares the regions of a very large deletion from waiting for each other's scans.
+ */
 function isFarAbove({ context }: Region, range: KvRange, limit: Extent): boolean {
   const sampled = context.sample.keysIn([range]);
   const { keys, bytes } = totalOf(sampled);

@@ -1,4 +1,10 @@
-/** Responses to retried commands that were already applied, and to commands that cannot be deduplicated. */
+/**
+ * Responses to retried commands that were already applied, and to commands that cannot be deduplicated.
+ *
+ * A user's watermark is a time above the `issuedAt` of all commands in its evicted sessions. An older command without a
+ * session may have been applied, so it gets SESSION_EXPIRED instead of running again. The error's `issueAt` tells the
+ * client a time that this region accepts.
+ */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import type { SessionLookup } from "../sessions/session-table.js";

@@ -1,6 +1,9 @@
 /**
  * Prefetches and caches the values that one raft entry's commands read, and limits their total size. Deterministic
  * across replicas.
+ *
+ * Call `readAhead` first, `admits` before each command, and `forget` for each key that a command writes, so that later
+ * commands see the write. The limits decide which commands take effect, so changing them needs a feature level.
  */
 import { BOUNDED_READS_LEVEL, TRANSACTION_LIMITS, type Command } from "@rhea/proto";
 import type { StoreEnvironment } from "../base/api.js";

@@ -32,6 +32,7 @@ export function readLock(
     const record = decodeLock(value);
     return { exists: true, lockOwner: ownerOf(record, record.endsAt - expiryFilter.ttlMs) };
   }
+  // A waiter only needs to know when to try again, and its lock command decides, so local time is enough here.
   const held = envelope && decodeLock(decodeEnvelope(engineKey, envelope));
   if (held === undefined || held.endsAt <= region.time.now()) return { exists: false };
   region.lockWaits.add(engineKey, held.endsAt, lockWait, id, sink);
@@ -48,7 +49,7 @@ export function watchLock(
   const result = readLock(region, { key, lockWait: null }, id, sink, expiryFilter);
   const fencingToken = result?.lockOwner?.fencingToken ?? 0;
   if (lockWait?.fencingToken !== fencingToken || expiryFilter.isBehind) return result;
-  // The read that follows the end of the lease brings that time into the log.
+  // Wake the watcher when the lease ends. Its next read advances region time through the log, which expires the lock.
   const waitMs = Math.min(lockWait.waitMs, result?.lockOwner?.remainingMs ?? Infinity);
   region.lockWaits.watchers.add(prefixedLatin1(LOCKS, key), { fencingToken, waitMs }, id, sink);
   return undefined;

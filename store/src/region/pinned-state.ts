@@ -52,8 +52,8 @@ interface PinnedRegion {
 }
 
 /**
- * Pins a region's state as it is in the engine at the call, after a flush: then it is what was applied. Nothing may be
- * working on the engine itself.
+ * Pins a region's state as the engine has it. Flush the overlay first, so that it includes what was applied. No
+ * snapshot install or range deletion may be running, because those change rows ahead of the stored applied index.
  */
 export async function pinState({ context, regionId }: PinnedRegion): Promise<PinnedState> {
   const records = context.kv.snapshot([LOCAL_RANGE]);

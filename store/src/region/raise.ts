@@ -18,8 +18,9 @@ const SLICE_ROWS = 512;
 const saturatingAdd = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
 
 /**
- * Only reads. Call the returned function in the event-loop iteration in which the entry counts as applied. Throws
- * CORRUPTION.
+ * Reads what the command needs, and changes nothing. Call the returned function synchronously with advancing the
+ * applied index. The margins are added only if the command raises the revision, so a repeated command does not add them
+ * twice. Throws CORRUPTION.
  */
 export async function prepareRaise(region: Region, command: Command): Promise<() => void> {
   const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = decodeRaise(command);

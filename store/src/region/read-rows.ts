@@ -1,4 +1,10 @@
-/** Reads values, lists of keys and pages of ranges, from a region's applied state or from a pinned one. */
+/**
+ * Reads values, lists of keys and pages of ranges, from a region's applied state or from a pinned one.
+ *
+ * These functions check neither leadership, epoch nor intents. For a linearizable read the caller does that first. A
+ * read that yields to the event loop still sees one state: a scan through its iterator, and a multi-get by pinning the
+ * overlay at its first pause.
+ */
 import {
   EMPTY_BYTES,
   RheaError,

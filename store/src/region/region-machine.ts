@@ -78,7 +78,7 @@ function validateConfChange(region: Region, change: CommittedConfChange): boolea
   return isValid;
 }
 
-/** The change that was let through and is about to take effect. */
+/** The change that `onConfChange` has accepted, kept for the `onConfigurationCommitted` call that follows it. */
 const pending = new WeakMap<Region, CommittedConfChange>();
 
 function takeConfiguration(region: Region, confState: ConfState, peers: readonly PeerInfo[], index: number): void {

@@ -298,7 +298,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.unfinished = undefined;
     this.changes.endEntry();
     this.proposals.onApplied();
-    // An entry is applied only once it is durable in the log, so the group's record before it is durable too.
+    // The overlay waits for the log before it writes a batch, so the group's log record is durable before this flag.
     if (!this.#logStarted) {
       this.#logStarted = true;
       this.#isRecordDirty = true;
@@ -406,7 +406,8 @@ export class Region implements RegionView, OverlayParticipant {
   }
 
   /**
-   * Runs direct engine work on the range with the overlay flushed before it and everything else of the region waiting.
+   * Runs work that changes the range over several engine batches, after flushing the overlay. Reads and snapshots wait
+   * for it. This is not a mutex: calls must not overlap, so only apply and snapshot installs use it.
    */
   async runExclusive(work: () => Promise<void>): Promise<void> {
     const done = (async () => {

@@ -1,6 +1,10 @@
 /**
  * Installs a received raft snapshot in place of a region's state. Every step is idempotent, so it can be redone after a
  * crash.
+ *
+ * The files are verified before any row changes. The rows are then replaced over many engine batches, during which the
+ * region serves no reads. The apply state is written last, so after a crash the applied index is still below the
+ * snapshot's, and the install runs again.
  */
 import { RheaError, crc32, readWholeFile, type DiskFile } from "@rhea/common";
 import { keyspaceAt } from "@rhea/proto";

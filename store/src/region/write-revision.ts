@@ -1,4 +1,10 @@
-/** Writes one revision's rows at apply, and notifies watches, lock waiters, backup tracking and load statistics. */
+/**
+ * Writes one revision's rows at apply, and notifies watches, lock waiters, backup tracking and load statistics.
+ *
+ * It is synchronous, so readers and engine batches see all of the rows or none. The revision rises first, because the
+ * listeners read it; new values must already be encoded for it. The caller must advance the applied index before it
+ * yields, or a crash could replay the entry on top of its own rows.
+ */
 import type { Region } from "./region.js";
 
 /** An engine key and its new envelope; undefined deletes it. */

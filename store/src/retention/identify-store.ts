@@ -1,4 +1,7 @@
-/** Which store is at the other end of a channel: the address of a dead one may have been taken over. */
+/**
+ * Finds out which store is at the other end of a channel. A store may have taken over a dead store's address, and must
+ * not count twice in the quorum that justifies deleting data.
+ */
 import { RheaError, type RpcChannel, type Scheduler } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
 import { PROTOCOL_VERSION } from "../base/protocol.js";

@@ -1,6 +1,9 @@
 /**
  * Protects data when a peer is removed: confirms the removal with other stores, retains the data, and clears it once
  * quorums elsewhere hold the range. Called by the engine; see docs/internals/data-safety.md.
+ *
+ * An unreachable store is no evidence, so data stays for as long as no quorum responds. Low disk space shortens the
+ * retention period, but does not waive that proof.
  */
 import type { KeyRange } from "@rhea/common";
 import type { Epoch, RegionDescriptor } from "../format/descriptor.js";

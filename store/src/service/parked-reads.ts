@@ -27,7 +27,10 @@ export class ParkedReads {
     this.#budget = budget;
   }
 
-  /** See {@link ReplySink.park}. */
+  /**
+   * See {@link ReplySink.park}. `onGone` identifies the read, so each needs its own function. Whichever comes first of
+   * `respond`, `resume` and `close` releases the memory, and the others do nothing.
+   */
   add(id: number, bytes: number, onGone: () => void): ParkedRead {
     if (!this.#budget.tryReserve(bytes)) {
       const what = `this user's calls that wait for locks or changes have used up their ${this.#budget.usedBytes} bytes at this store`;

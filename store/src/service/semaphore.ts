@@ -3,7 +3,9 @@
  * large.
  */
 export class Semaphore {
+  /** Negative while the holders have taken more than there is. */
   #permits: number;
+  /** A waiter is identified by its callback, so it must pass the same function to every call. */
   readonly #waiters = new Set<() => void>();
 
   constructor(permits: number) {

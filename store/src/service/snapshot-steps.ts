@@ -1,4 +1,10 @@
-/** Serves the steps of snapshot reads that a client addresses to the store rather than to one of its regions. */
+/**
+ * Serves the steps of snapshot reads that a client addresses to the store rather than to one of its regions.
+ *
+ * A cut locks keys in several regions to capture them at one instant, and a pin is an engine snapshot that keeps such a
+ * state for later reads. A cut's parts must be disjoint and in key order, because locking in that order avoids
+ * deadlocks with transactions. Each part is checked against the caller's grants before any lock is taken.
+ */
 import { RheaError } from "@rhea/common";
 import { ReadKind, SNAPSHOT_LIMITS, SnapshotStep } from "@rhea/proto";
 import type { Read, ReadCut, ReadResultInit } from "@rhea/proto";

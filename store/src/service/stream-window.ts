@@ -1,6 +1,9 @@
 /**
  * Applies a write window to a native stream: while other tenants are active, its writes start in batches, each when the
  * last has been answered.
+ *
+ * This keeps one stream from filling the raft log ahead of other tenants. The window blocks nothing itself: the stream
+ * must stop starting operations while `isFull`, and resume at `onOpen`.
  */
 import type { Environment, TimerHandle } from "@rhea/common";
 import { WriteWindow, type Tenant } from "@rhea/common/admission";

@@ -1,4 +1,9 @@
-/** Passes one client stream's admitted commands through the write throttle, to their region or coordinator. */
+/**
+ * Passes one client stream's admitted commands through the write throttle, to their region or coordinator.
+ *
+ * A delayed command has not been proposed, so it is safe to reject and retry. Later commands may overtake it, and the
+ * region checks leadership and epoch only when it starts.
+ */
 import { RheaError, TokenBucket } from "@rhea/common";
 import type { Epoch } from "../format/descriptor.js";
 import { needsSpace } from "../region/commands/table.js";

@@ -1,4 +1,9 @@
-/** Recognizes the messages that may overtake a client stream's queue. */
+/**
+ * Recognizes the messages that may overtake a client stream's queue.
+ *
+ * A renewal that waits behind bulk work could lose its lease, and a late reply to a hello makes the store look dead.
+ * One other operation disqualifies the whole message, so that ordinary work cannot skip the queue.
+ */
 import { decodeCommand, requestParts } from "@rhea/proto";
 import { isRenewal } from "../region/commands/renew.js";
 

@@ -5,7 +5,7 @@ import { Semaphore } from "./semaphore.js";
 
 /** Bytes of large messages in progress. Other users' writes wait for the same fsync. */
 const LARGE_MESSAGES_BYTES = 1.5 * 2 ** 20;
-/** Concurrent scans and multi-gets: fewer than the engine has threads. */
+/** One user's concurrent scans and multi-gets, each of which holds its rows in memory while it runs. */
 const LONG_READS = 8;
 
 export class User {

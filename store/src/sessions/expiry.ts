@@ -1,6 +1,10 @@
 /**
  * Plans when leaders propose to expire idle client sessions, which deduplicate retries. Pure. The decision is
  * replicated, so it may use local memory pressure.
+ *
+ * Early expiry never applies a command twice: it raises the user's watermark, and older retries get an unknown outcome.
+ * `issuedBefore` spares the sessions of clients whose clocks are ahead, because their watermark would reject other
+ * clients' new commands. Tiers with `ignoresClocks` accept that to free memory.
  */
 import type { SessionTable } from "./session-table.js";
 

@@ -31,6 +31,7 @@ export function mergeTables(a: SessionTable, b: SessionTable): SessionTable {
   });
   united.sort((x, y) => x.record.usedAt - y.record.usedAt || (x.id < y.id ? -1 : 1));
   const table = new SessionTable();
+  // Ranks start at 1, also for watermarks, because rank 0 selects the old record format, which lacks their fields.
   for (const [at, { id, record }] of united.entries())
     table.load(id, { ...record, lruRank: isClientId(id) ? at + 1 : 1 });
   return table;

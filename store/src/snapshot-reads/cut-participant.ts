@@ -1,4 +1,10 @@
-/** Locks and stamps the parts of a cut that this store leads, as its coordinator asks. */
+/**
+ * Locks and stamps the parts of a cut that this store leads, as its coordinator asks.
+ *
+ * A cut is the state of several regions at one instant, and a stamp names one region's revision in it. The coordinator
+ * asks for stamps only after all locks are granted. If every part is unchanged from its grant to its stamp, all were
+ * current at the last grant. Locks expire with their lease, so a dead coordinator cannot block writers.
+ */
 import { EMPTY_BYTES, type Scheduler, type TimerHandle } from "@rhea/common";
 import { Read, ReadKind, ReadLockStep, SnapshotRead, SnapshotStep } from "@rhea/proto";
 import type { ReadCutPart, ReadLockRequest, ReadLockResponseInit, ReadStampInit } from "@rhea/proto";

@@ -8,6 +8,7 @@ const MAX_CUT_FIELDS = 8 * SNAPSHOT_LIMITS.lockedRegions + LIMITS.readKeys;
 /** Undefined if it is too long to decode. */
 export function decodeCut(bytes: Uint8Array): ReadCut | undefined {
   try {
+    // Count the fields inside `parts` (field 1) too, before decoding allocates an object for each.
     return hasManyFields(bytes, { 1: {} }, MAX_CUT_FIELDS) ? undefined : ReadCut.decode(bytes);
   } catch (cause) {
     throw new RheaError("INVALID_ARGUMENT", "a cut's bytes are malformed", { cause });

@@ -1,4 +1,10 @@
-/** A store's engine as all its readers see it: without the rows that range tombstones hide. */
+/**
+ * A store's engine as all its readers see it: without the rows that range tombstones hide.
+ *
+ * A range tombstone is a record that deletes a range's values up to a revision, ahead of their physical removal. All
+ * puts must go through this wrapper: a tombstone hides the keys for which it has seen no write without reading them.
+ * Iterators and snapshots keep the tombstones from when they were opened.
+ */
 import { RheaError, type KeyRange } from "@rhea/common";
 import { RANGE_TOMBSTONE_RANGE } from "../format/keys.js";
 import { decodeTombstone } from "../format/range-tombstone.js";

@@ -1,6 +1,9 @@
 /**
  * Creates a store's range tombstones and purges them in the background: deletes the hidden rows, compacts their range,
  * and removes the tombstone, a piece at a time. See docs/internals/range-deletion.md.
+ *
+ * A part of a tombstone is removed only after its hidden rows are durably deleted, so a crash repeats work but never
+ * brings a row back. Writes and further range deletions continue during the purge.
  */
 import { RheaError, isInRange, type KeyRange } from "@rhea/common";
 import type { DiskSpace } from "@rhea/raft";

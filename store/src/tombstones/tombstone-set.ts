@@ -1,4 +1,9 @@
-/** Decides which rows a store's range tombstones hide. All keys are engine keys. */
+/**
+ * Decides which rows a store's range tombstones hide. All keys are engine keys.
+ *
+ * A tombstone hides the rows in its range that were written at or before its revision. A key's revisions only rise, so
+ * later writes stay visible. A tombstone's `end` is never empty, so ends compare as plain strings.
+ */
 import { firstWhere, intersection, overlaps, type KeyRange } from "@rhea/common";
 import { subtractRanges } from "../format/descriptor.js";
 import type { TombstoneRecord } from "../format/range-tombstone.js";

@@ -1,3 +1,7 @@
+/**
+ * Lets reads skip the parts of a deleted range that were not written again. A key outside this set is hidden without
+ * reading its row, so every key must be added before the engine has its new row. A false positive only costs a read.
+ */
 import { firstWhere, type KeyRange } from "@rhea/common";
 
 /** A scan opens an iterator for each range. */

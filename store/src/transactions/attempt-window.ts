@@ -36,7 +36,10 @@ export class AttemptWindow {
     this.#env = env;
   }
 
-  /** Resolves to a function that must be called once when the attempt has ended, or to undefined after a timeout. */
+  /**
+   * Resolves to a function that must be called once when the attempt has ended, or to undefined after a timeout. `name`
+   * identifies the flow: the attempts of one user that need the same stores.
+   */
   acquire(name: string, keys: number): Promise<(() => void) | undefined> {
     const flow = this.#flows.get(name) ?? { name, usedKeys: 0, running: 0, limit: LIMIT.initial, waiters: new Set() };
     this.#flows.set(name, flow);

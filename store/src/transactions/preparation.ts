@@ -1,6 +1,9 @@
 /**
  * The prepares of one attempt, region after region. A region prepares its own part of a checked range and says where it
  * ends, so a stale route cannot leave a gap.
+ *
+ * A prepare locks keys with intents. All attempts prepare in key order, so they cannot deadlock. After a failure, the
+ * caller must abort the intents taken so far, including those on `continuationKeys`.
  */
 import { EMPTY_BYTES, isInRange, toLatin1 } from "@rhea/common";
 import { RangeDigest, TRANSACTION_LIMITS, TxnFailure, TxnResult, isRangeCheck } from "@rhea/proto";
@@ -18,6 +21,10 @@ export class Preparation {
   #unprepared: KeyValue[];
   /** A range check and its continuations have one digest. */
   readonly #digests = new Map<KeyValue, RangeDigest>();
+  /**
+   * One for each prepared operation, in the order of `#operations`, because the commit matches them by position.
+   * Continuations have none. A token is the revision that created the operation's intent.
+   */
   readonly #tokens: number[] = [];
 
   /** `operations`: in key order. */

@@ -1,4 +1,9 @@
-/** Joins a resent command to its running attempt, so that it keeps its place and does not wait for its own intents. */
+/**
+ * Joins a resent command to its running attempt, so that it keeps its place and does not wait for its own intents.
+ *
+ * A resend has the same user, client ID, sequence number and bytes. Joining only saves work: the session table still
+ * deduplicates a resend that arrives after the response, or at another store.
+ */
 import { toLatin1 } from "@rhea/common";
 import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
 

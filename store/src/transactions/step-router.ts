@@ -1,6 +1,10 @@
 /**
  * Delivers the steps of two-phase commit to the leaders of their keys, on this store or another. It does not depend on
  * PD.
+ *
+ * A step is resent after a timeout, so it may be applied twice or late, even after its call has failed. The steps are
+ * safe to repeat (`region/transactions/rules.ts`). Routes are only hints, because the receiving region checks its
+ * leadership and range.
  */
 import {
   RheaError,

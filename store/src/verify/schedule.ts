@@ -49,6 +49,7 @@ export class CompareSchedule {
     }
     this.#plans = plans;
     if (first === undefined) return undefined;
+    // A comparison that fails never reaches `done`, so its retry is scheduled in advance.
     first.plan.dueMs = nowMs + Math.min(RETRY_MS, this.#intervalMs);
     return first.regionId;
   }

@@ -1,4 +1,8 @@
-/** The open snapshots of an engine, indexed for the two questions that every written key raises. */
+/**
+ * The open snapshots of an engine. For each written key, the undo log asks whether a snapshot may read it (`covers`),
+ * and whether one needs the version that it replaces (`hasBetween`). Snapshots must be added in batch order, because
+ * the lookups rely on it.
+ */
 import { firstWhere, type KeyRange, type RheaError } from "@rhea/common";
 import { RangeSet, byStart } from "../range-set.js";
 

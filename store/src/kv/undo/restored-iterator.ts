@@ -1,4 +1,9 @@
-/** Merges saved rows into a scan of a newer state. */
+/**
+ * Reconstructs a snapshot's scan from a scan of a newer state and the old rows that the undo log has saved.
+ *
+ * Rows are merged only while both cursors have a row buffered or have ended, since an unread key could come first. An
+ * empty slice means the end of a scan, so `next` reads on until it has a row.
+ */
 import type { KvEntry, KvIterator } from "../engine.js";
 
 /** What a key held in the past. Without a value, it was absent. */

@@ -1,4 +1,9 @@
-/** An append-only part of an expiry index: engine rows (chunks) that list keys, sorted by expiry. */
+/**
+ * An append-only part of an expiry index: engine rows (chunks) that list keys, sorted by expiry.
+ *
+ * A stored chunk is never rewritten. Its key has its earliest expiry, and a sequence number that makes it unique. A
+ * read starts at the beginning of a bucket, because a chunk with an earlier key in that bucket can hold later entries.
+ */
 import { decodeExpiryChunk, encodeExpiryChunk } from "../../format/expiry-index.js";
 import type { ExpiryEntry, ExpiryRunRecord } from "../../format/expiry-index.js";
 import { expiryChunkKey, expiryRunKey } from "../../format/keys.js";

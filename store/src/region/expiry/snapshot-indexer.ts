@@ -1,4 +1,9 @@
-/** Replaces a replica's expiry index from the rows of the snapshot that it installs. */
+/**
+ * Replaces a replica's expiry index from the rows of the snapshot that it installs.
+ *
+ * Pass it every row before `finish`, which declares the index complete: the sweeper then finds only the rows that the
+ * index lists.
+ */
 import { expiryOf } from "../../format/value-envelope.js";
 import type { ExpiryIndexes, IndexBuild } from "./expiry-indexes.js";
 

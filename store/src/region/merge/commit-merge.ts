@@ -37,6 +37,7 @@ export async function absorb(target: Region, merge: MergeAttempt, entry: Committ
   if (rows === undefined) return absorb(target, merge, entry);
   // A snapshot of the same frozen state may have begun to install meanwhile.
   while (!isReady(target, source, merge)) await frozenSource(target, merge);
+  // Nothing may be awaited from here on, so that all changes to both regions go into one engine batch.
   takeState(target, source, shiftMs, rows);
   endSource(target, source);
   target.advance(entry.index, entry.term);
@@ -77,6 +78,7 @@ function takeState(target: Region, source: Region, shiftMs: number, rows: readon
   target.intents.include(source.intents, source.descriptor);
   target.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);
   target.watchWaits.wakeAll();
+  // The revision of a key's region must never decrease: versions, fencing tokens and range tombstones rely on it.
   target.revision = Math.max(target.revision, source.revision) + 1;
   target.changes.absorb(descriptor, { range: source.descriptor, recording: source.changes.stored(), shiftMs });
   target.sessions.absorb(

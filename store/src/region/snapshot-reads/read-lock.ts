@@ -1,5 +1,9 @@
 /**
- * A shared lock in a leader's memory, which makes new writes to some keys wait. It also notices if one gets through.
+ * A shared lock in a leader's memory, which makes new writes to some keys wait during a read of several regions.
+ *
+ * It is not replicated, so it cannot stop another leader's writes. `revision` therefore follows the region's only while
+ * each revision is seen to leave the keys unchanged. The holder must check that the two are equal before it trusts its
+ * read.
  */
 import { touchesAny, type Access } from "../transactions/conflicts.js";
 

@@ -1,4 +1,11 @@
-/** Serves a region's part of a read of several regions, once the read has passed ReadIndex and no intent blocks it. */
+/**
+ * Serves a region's part of a read of several regions, once the read has passed ReadIndex and no intent blocks it.
+ *
+ * A stamp names the state that was read: the region's revision, and the region time at which a TTL may change it
+ * (`validUntil`; 0 means never). The client reads all regions and then validates their stamps. If no keys have changed
+ * or expired in between, all parts were current at one instant. Validation may fail needlessly, but must never succeed
+ * after a change.
+ */
 import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
 import { ReadKind, SnapshotStep, type Read, type ReadResultInit, type SnapshotRead } from "@rhea/proto";
 import { checkRange } from "../commands/checks.js";

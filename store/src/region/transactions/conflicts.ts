@@ -1,4 +1,10 @@
-/** Which requests an intent blocks. Pure: every replica decides the same for a command at apply. */
+/**
+ * Which requests an intent blocks. Pure: every replica decides the same for a command at apply.
+ *
+ * An intent is a replicated lock of one attempt at a cross-region transaction. An exclusive intent (`holders`) blocks
+ * reads and writes of its key, because its write may be committed already. A shared intent (`shares`, `ranges`) guards
+ * what the attempt has read: it blocks writes, and blocks reads only if they could see the value expire.
+ */
 import { isInRange, toLatin1, overlaps, type KeyRange } from "@rhea/common";
 import { CommandKind, ReadKind, TxnFailure, TxnShareKind, TxnStepKind, isRangeCheck } from "@rhea/proto";
 import type { Command, Read, TxnShare } from "@rhea/proto";

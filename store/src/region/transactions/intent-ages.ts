@@ -3,7 +3,10 @@ import { touchesAny, type Access } from "./conflicts.js";
 import type { IntentIndex } from "./intent-index.js";
 
 export class IntentAges {
-  /** By key (Latin-1). */
+  /**
+   * By key (Latin-1): the attempt that holds it, and when that was first seen. The age restarts when another attempt
+   * takes the key, so a key that is merely busy does not look stuck.
+   */
   readonly #seen = new Map<string, { readonly id: string; readonly sinceMs: number }>();
 
   /**

@@ -1,4 +1,9 @@
-/** The form and the limits of a transaction's range checks. Pure. */
+/**
+ * The form and the limits of a transaction's range checks. Pure.
+ *
+ * A range check asserts that a scanned range is unchanged. It reuses the fields of `KeyValue`: the range is [`key`,
+ * `value`), `revision` is the expected number of keys, and `expect` is the digest of those keys and their revisions.
+ */
 import { RheaError, toLatin1, type KeyRange } from "@rhea/common";
 import {
   CommandKind,

@@ -1,4 +1,9 @@
-/** Serves READ_RESERVE and READ_RESERVED_KEYS on the leader. */
+/**
+ * Serves READ_RESERVE and READ_RESERVED_KEYS on the leader.
+ *
+ * A reservation is a transaction's place in the queue for a contended key. It exists only in the leader's memory and
+ * blocks no command, so a wrong answer from a deposed leader costs at most a conflict.
+ */
 import { LIMITS, ReadKind, type ReadResultInit } from "@rhea/proto";
 import { checkKeyCount } from "../commands/checks.js";
 import { notLeaderError } from "../epoch-errors.js";

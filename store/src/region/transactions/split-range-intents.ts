@@ -1,4 +1,8 @@
-/** A range intent is stored under its first key, so a split inside the range must give each child a copy. */
+/**
+ * A range intent is a transaction's shared lock on a range that it has read. It is stored under its first key, and a
+ * region sees only its own rows. A split inside the range must therefore give each child a copy, or the child would
+ * accept writes to the locked range.
+ */
 import { isInRange } from "@rhea/common";
 import { INTENTS } from "../../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../../format/value-envelope.js";

@@ -6,6 +6,7 @@ export type { Call, CallListener, Authenticator, Session, Status } from "./call.
 export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, RowIterator, Rows } from "./host.js";
 export { Keyspaces } from "./keyspaces.js";
 export type { Replica } from "./replica/replica.js";
+export { leastRevisionOf } from "./state/keyspace-state.js";
 export { ROW } from "./state/rows.js";
 export type { LiveMemory } from "./memory-pressure.js";
 export { SLAB_BYTES } from "./unpooled.js";

@@ -2,6 +2,7 @@ import { RheaError, type Logger } from "@rhea/common";
 import { listChains } from "../repository/catalog.js";
 import { readLineage } from "../repository/lineage.js";
 import { RangeMap } from "../repository/range-map.js";
+import { isUnreadable } from "../repository/read-blocks.js";
 import type { Repository } from "../repository/restore-point.js";
 import type { ChainState } from "./chain-writer.js";
 
@@ -27,8 +28,8 @@ export async function loadNewestChain(
     }
     return state;
   } catch (thrown) {
+    if (!isUnreadable(thrown)) throw thrown;
     const { code, message } = RheaError.from(thrown);
-    if (code !== "CORRUPTION" && code !== "INVALID_CONFIG" && code !== "VERSION_UNSUPPORTED") throw thrown;
     logger.log("warn", "cannot continue the last chain: taking a new base", { code, reason: message });
     return undefined;
   }

@@ -1,6 +1,6 @@
 /** Which keyspaces had a name over time, and their last users and revisions. */
 import { RheaError, type RowChange, type KeyRange } from "@rhea/common";
-import { ROW, readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
+import { ROW, leastRevisionOf, readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
 import { KeyspaceRecord, KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import type { RestorePoint } from "../repository/restore-point.js";
@@ -80,7 +80,7 @@ export class KeyspaceTracker implements Tracker<KeyspaceSummary> {
     return {
       identity: [record.id, record.state, record.isAuthEnabled].join(),
       record,
-      revision: Math.max(1, record.compactedRevision, record.openedRevision ?? 0),
+      revision: Math.max(1, leastRevisionOf(record)),
       rows: rows.sort((a, b) => (a.key < b.key ? -1 : 1)),
     };
   }

@@ -4,7 +4,7 @@ import type { Chain } from "../repository/catalog.js";
 import { readLineage } from "../repository/lineage.js";
 import type { Manifest } from "../repository/manifest.js";
 import type { ManifestEntry } from "../repository/names.js";
-import { readBlocks, sliceBlock } from "../repository/read-blocks.js";
+import { isUnreadable, readBlocks, sliceBlock } from "../repository/read-blocks.js";
 import type { BlockRef, Repository } from "../repository/restore-point.js";
 
 /** Follows some rows of one region. */
@@ -26,8 +26,6 @@ export interface Observation<State> {
 }
 
 const DELETE_ALL: RowChange = { kind: "deleteRange", start: "", end: "\xff" };
-/** A damaged or missing object, another encryption key, or a newer format. */
-const UNREADABLE: readonly string[] = ["CORRUPTION", "INVALID_CONFIG", "VERSION_UNSUPPORTED"];
 
 /** Applies a change to a map of rows. `pick` returns what to keep of a row, if anything. */
 export function applyTo<Row>(
@@ -62,9 +60,8 @@ export async function* replayChain<State>(
           seen.add(observation.entry.name);
         }
       } catch (thrown) {
-        const { code, message } = RheaError.from(thrown);
-        if (!UNREADABLE.includes(code)) throw thrown;
-        onDamage(message);
+        if (!isUnreadable(thrown)) throw thrown;
+        onDamage(RheaError.from(thrown).message);
         end = beforeMissingManifest(chain, end);
       }
     }

@@ -6,7 +6,7 @@ import { RheaError, type KeyRange } from "@rhea/common";
 import type { Cut, RangeState } from "../cut/cut.js";
 import { corruptObject } from "../objects/object-header.js";
 import { chainOfData, parseChain, parseManifestName, type ManifestEntry } from "./names.js";
-import { objectRef, readObject } from "./read-blocks.js";
+import { isUnreadable, objectRef, readObject } from "./read-blocks.js";
 import type { BlockRef, ClusterMetadata, ObjectRef, Repository } from "./restore-point.js";
 
 const FORMAT = 1;
@@ -195,7 +195,7 @@ export async function firstReadable(
     try {
       return await readManifest(repository, entry);
     } catch (thrown) {
-      if (!["CORRUPTION", "INVALID_CONFIG", "VERSION_UNSUPPORTED"].includes(RheaError.from(thrown).code)) throw thrown;
+      if (!isUnreadable(thrown)) throw thrown;
     }
   }
   return undefined;

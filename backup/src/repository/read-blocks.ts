@@ -1,6 +1,6 @@
 /** Checked reads. A missing or altered object is a CORRUPTION that names it. */
 import { createHash } from "node:crypto";
-import type { RheaError } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { corruptObject } from "../objects/object-header.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
 import type { BlockRef, ObjectRef, PointRange, Repository, RestorePoint } from "./restore-point.js";
@@ -9,6 +9,11 @@ const READ_AHEAD_BYTES = 16 << 20;
 
 export function missing(name: string): RheaError {
   return corruptObject(name, "is missing: put it back, or choose another point (rheactl backup list)");
+}
+
+/** Whether a read failed because the object is damaged or missing, or has another encryption key or a newer format. */
+export function isUnreadable(thrown: unknown): boolean {
+  return ["CORRUPTION", "INVALID_CONFIG", "VERSION_UNSUPPORTED"].includes(RheaError.from(thrown).code);
 }
 
 export function objectRef(name: string, content: Uint8Array): ObjectRef {

@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import { entriesOf, listChains, type Chain } from "./catalog.js";
 import { checkPoint, type ReadCounts, type Verified } from "./check-point.js";
 import { parseChain, pointId, rfc3339, timeOf, type ManifestEntry } from "./names.js";
+import { isUnreadable } from "./read-blocks.js";
 import type { PointSelector, Repository } from "./restore-point.js";
 import { selectPoint } from "./select-point.js";
 
@@ -25,7 +26,7 @@ async function findLastIntact(
       await checkPoint(repository, chains, entry, verified);
       return true;
     } catch (thrown) {
-      if (["CORRUPTION", "INVALID_CONFIG", "VERSION_UNSUPPORTED"].includes(RheaError.from(thrown).code)) return false;
+      if (isUnreadable(thrown)) return false;
       throw thrown;
     }
   };

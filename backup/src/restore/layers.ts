@@ -12,6 +12,7 @@
  * in the result, because it may in turn be laid over an older layer.
  */
 import { firstWhere, type RowChange, type KeyRange } from "@rhea/common";
+import { byStart } from "../cut/key-ranges.js";
 
 export type KeyChange = Exclude<RowChange, { kind: "deleteRange" }>;
 /**
@@ -29,7 +30,7 @@ export interface Layer {
 /** Sorts ranges and joins those that overlap or touch. */
 export function unionOf(ranges: readonly KeyRange[]): KeyRange[] {
   const union: { start: string; end: string }[] = [];
-  for (const { start, end } of ranges.toSorted((a, b) => Number(a.start > b.start) - Number(a.start < b.start))) {
+  for (const { start, end } of ranges.toSorted(byStart)) {
     const last = union.at(-1);
     if (last === undefined || last.end < start) union.push({ start, end });
     else if (last.end < end) last.end = end;

@@ -33,9 +33,7 @@ export async function preSplit(dependencies: RestoreDependencies, ranges: readon
     if (keys.length === 0) return [];
     report(total - keys.length, total);
     for (const { regionId, startKey, endKey } of regions) {
-      const splitKey = splitKeysOf(keys, { start: toLatin1(startKey), end: toLatin1(endKey) }).map((key) =>
-        fromLatin1(key),
-      );
+      const splitKey = splitKeysOf(keys, { start: toLatin1(startKey), end: toLatin1(endKey) }).map(fromLatin1);
       if (splitKey.length === 0) continue;
       await admin.addOperation({ kind: "split", regionId, splitKey, reason: "restore" }).catch((thrown: unknown) => {
         reason = RheaError.from(thrown).message;

@@ -1,6 +1,6 @@
 /** The options and dependencies of a restore. */
 import type { RheaClient } from "@rhea/client";
-import type { KeyRange } from "@rhea/common";
+import { prefixEnd, type KeyRange } from "@rhea/common";
 import { keyspaceRange } from "@rhea/proto";
 import type { PointSelector, Repository } from "../repository/restore-point.js";
 import { ALL_KEYS } from "./materialize.js";
@@ -39,9 +39,7 @@ export interface RestoreDependencies {
 }
 
 export function prefixRange(prefix: string): KeyRange {
-  const stem = prefix.replace(/\xff+$/, "");
-  const end = stem === "" ? "" : stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1);
-  return { start: prefix, end };
+  return { start: prefix, end: prefixEnd(prefix) ?? "" };
 }
 
 /** The part of the backup that a scope reads. */

@@ -2,13 +2,13 @@
 import type { AuditActor, AuditLog, AuditResult } from "@rhea/common";
 import { KEEP_ALIVE_PATH, WATCH_PATH, type Call, type CallListener, type Session, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
+import { SUCCESS } from "../replica-call.js";
 import { nameInToken } from "../state/tokens.js";
 import { CODE, ERRORS } from "../status.js";
 import { observeUnary, observeWatch, type Observer, type Report } from "./observers.js";
 import { resultOf } from "./results.js";
 import { RULES, type Description, type Exchange, type Rule } from "./rules.js";
 
-const OK: Status = { code: CODE.ok, message: "" };
 const CANCELLED: Status = { code: CODE.cancelled, message: "" };
 
 /** `peer.user` is the common name of the connection's certificate, if it has one. */
@@ -91,7 +91,7 @@ function serveObserved(session: Session, call: Call, observer: Observer): CallLi
       return call.write(bytes);
     },
     end: (status) => {
-      finish(status ?? OK);
+      finish(status ?? SUCCESS);
       call.end(status);
     },
     hold: (isHeld) => call.hold(isHeld),

@@ -19,8 +19,7 @@ import { http1Response, detectProtocol } from "../http2/detect-protocol.js";
 import { KeyspaceUsage, MemoryAccount } from "../http2/memory-account.js";
 import { TICK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
 import type { Time } from "../http2/ping-acks.js";
-import { GRPC } from "../http2/protocol.js";
-import { CODE } from "../status.js";
+import { CODE, ERRORS } from "../status.js";
 import { AcceptBatch } from "./accept-batch.js";
 import { SignatureCache, readClientCertificate } from "./client-certificate.js";
 import { Http1Connection } from "./http1-connection.js";
@@ -58,9 +57,8 @@ const TCP_KEEPALIVE_MS = 60_000;
 /** How long a refused connection stays open. If it closed at once, a Go client would reconnect without backoff. */
 const REFUSED_MS = 2_000;
 const LINGER_MS = 500;
-const STOPPED: Status = { code: GRPC.unavailable, message: "etcdserver: server stopped" };
 const EXPIRED: Status = {
-  code: GRPC.unavailable,
+  code: CODE.unavailable,
   message: "the client's certificate has expired, or its access was revoked",
 };
 
@@ -172,7 +170,7 @@ class Port {
     for (const tcp of this.#unauthenticated.keys()) tcp.destroy();
     for (const connection of this.#connections.keys()) connection.drain();
     let timer = scheduler.setTimer(graceMs, () => {
-      for (const connection of this.#connections.keys()) connection.stop(STOPPED);
+      for (const connection of this.#connections.keys()) connection.stop(ERRORS.stopped);
       timer = scheduler.setTimer(LINGER_MS, () => this.#limit.close());
     });
     await closed;

@@ -25,6 +25,7 @@ export { BatchSender, encodeKey } from "./batch-sender.js";
 export { Replayer, type History, type ReplayBatch } from "./replayer.js";
 export { checkFit } from "./check-fit.js";
 export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
+export { leastRevisionOf } from "../state/keyspace-state.js";
 export { ROW } from "../state/rows.js";
 export { fitsBcrypt, newBcryptHash } from "../password-hash.js";
 export { classifyCa } from "../state/client-access.js";

@@ -4,6 +4,7 @@
  */
 import { InvariantError, RheaError, TransientMap, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
+import { CODE } from "../status.js";
 import { ByteSemaphore } from "./byte-semaphore.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
@@ -11,7 +12,7 @@ import type { KeyspaceUsage } from "./memory-account.js";
 import { TICK_MS, PER_CALL, PER_CONNECTION, PER_KEYSPACE } from "./limits.js";
 import { Sender } from "./send-queue.js";
 import { PingAcks, type Time } from "./ping-acks.js";
-import { ERROR_CODE, FRAME, GRPC, MAX_31_BITS, ConnectionError } from "./protocol.js";
+import { ERROR_CODE, FRAME, MAX_31_BITS, ConnectionError } from "./protocol.js";
 import { Receiver } from "./receiver.js";
 import { readHead } from "./request-head.js";
 import { Stream, type StreamHost } from "./stream.js";
@@ -47,7 +48,7 @@ type State =
   | "destroyed";
 
 const PING = { alive: Buffer.from("alive?  "), draining: Buffer.from("goodbye?") } as const;
-const TOO_MANY: Status = { code: GRPC.resourceExhausted, message: "etcdserver: too many requests" };
+const TOO_MANY: Status = { code: CODE.resourceExhausted, message: "etcdserver: too many requests" };
 const STALLED_SECONDS = (PER_CONNECTION.stalledTicks * TICK_MS) / 1_000;
 
 const memoryOf = ({ path, token }: Stream): number => PER_CALL.overheadBytes + path.length + token.length;

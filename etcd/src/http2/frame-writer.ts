@@ -1,7 +1,8 @@
 /** Serializes frames into a Connection's next write. Headers use no dynamic table, so common blocks are constants. */
 import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
 import type { Status } from "../call.js";
-import { FLAG, FRAME, FRAME_HEADER_BYTES, GRPC } from "./protocol.js";
+import { CODE } from "../status.js";
+import { FLAG, FRAME, FRAME_HEADER_BYTES } from "./protocol.js";
 
 /**
  * Percent-encoding takes up to nine bytes per character, and the trailers must stay below some clients' limit of 8 KiB.
@@ -32,7 +33,7 @@ function statusFields({ code, message }: Status): string {
 }
 
 const HEAD = fromLatin1(NO_TABLE + headFields(200));
-const SUCCESS = fromLatin1(NO_TABLE + statusFields({ code: GRPC.ok, message: "" }));
+const SUCCESS = fromLatin1(NO_TABLE + statusFields({ code: CODE.ok, message: "" }));
 
 export class FrameWriter {
   /** Bytes that have not been taken. */
@@ -91,7 +92,7 @@ export class FrameWriter {
 
   /** Ends a call whose headers were sent. */
   trailers(streamId: number, status: Status): void {
-    const isPlain = status.code === GRPC.ok && status.message === "";
+    const isPlain = status.code === CODE.ok && status.message === "";
     const block = isPlain ? SUCCESS : fromLatin1(NO_TABLE + statusFields(status));
     this.frame(FRAME.headers, FLAG.endHeaders | FLAG.endStream, streamId, block);
   }

@@ -1,4 +1,4 @@
-/** The numbers of HTTP/2 (RFC 9113) and of gRPC. */
+/** The numbers of HTTP/2 (RFC 9113). */
 
 export const FRAME = {
   data: 0,
@@ -25,7 +25,6 @@ export const ERROR_CODE = {
   compression: 9,
   enhanceYourCalm: 11,
 } as const;
-export const GRPC = { ok: 0, resourceExhausted: 8, unimplemented: 12, internal: 13, unavailable: 14 } as const;
 
 export const FRAME_HEADER_BYTES = 9;
 /** The default SETTINGS_MAX_FRAME_SIZE, which this server uses in both directions. */

@@ -1,8 +1,8 @@
 /** Validates a request's decoded headers, and extracts what Connection needs to start a call. */
 import { MAX_HOST_LENGTH, type Call, type Status } from "../call.js";
+import { CODE } from "../status.js";
 import type { Field } from "./hpack.js";
 import { PER_CALL } from "./limits.js";
-import { GRPC } from "./protocol.js";
 
 export interface RequestHead extends Pick<Call, "path" | "token" | "host" | "requiresLeader" | "timeoutMs"> {
   /** False for a request to the JSON gateway, or for a health or metrics page. */
@@ -108,16 +108,16 @@ export function readHead(fields: readonly Field[]): RequestHead | Refusal | unde
   head.token ||= authorization;
   if ((pseudoBits & REQUIRED.all) !== REQUIRED.all) return undefined;
   if (head.isGrpc && head.method !== "POST")
-    return { httpStatus: 405, code: GRPC.internal, message: "a gRPC call must use POST" };
+    return { httpStatus: 405, code: CODE.internal, message: "a gRPC call must use POST" };
   const refusal = checkHead(head, head.encoding.length + head.method.length);
-  return head.isGrpc && refusal?.code === GRPC.resourceExhausted ? { ...refusal, httpStatus: 200 } : (refusal ?? head);
+  return head.isGrpc && refusal?.code === CODE.resourceExhausted ? { ...refusal, httpStatus: 200 } : (refusal ?? head);
 }
 
 /** The checks that HTTP/1.1 and HTTP/2 share. `otherBytes` counts further headers that the call retains. */
 export function checkHead(head: Pick<Call, "path" | "token" | "timeoutMs">, otherBytes = 0): Refusal | undefined {
-  if (Number.isNaN(head.timeoutMs)) return { httpStatus: 400, code: GRPC.internal, message: "malformed grpc-timeout" };
+  if (Number.isNaN(head.timeoutMs)) return { httpStatus: 400, code: CODE.internal, message: "malformed grpc-timeout" };
   const retainedBytes = head.path.length + head.token.length + otherBytes;
   if (retainedBytes <= PER_CALL.retainedHeaderBytes) return undefined;
   const message = `path and token have ${retainedBytes} bytes; at most ${PER_CALL.retainedHeaderBytes} are allowed`;
-  return { httpStatus: 431, code: GRPC.resourceExhausted, message };
+  return { httpStatus: 431, code: CODE.resourceExhausted, message };
 }

@@ -4,12 +4,12 @@
  */
 import { EMPTY_BYTES, GRPC_PREFIX_BYTES } from "@rhea/common";
 import { messageTooLarge, type Status } from "../call.js";
+import { CODE } from "../status.js";
 import type { ByteSemaphore } from "./byte-semaphore.js";
 import { decompress } from "./decompress.js";
 import type { FrameReader } from "./frame-reader.js";
 import type { FrameWriter } from "./frame-writer.js";
 import { PER_CALL } from "./limits.js";
-import { GRPC } from "./protocol.js";
 
 const WINDOW_BYTES = PER_CALL.windowBytes;
 
@@ -66,7 +66,7 @@ export class RequestReader {
       if (frame.at === frame.end) return undefined;
       const byte = frame.bytes[frame.at++] ?? 0;
       if (this.#prefixBytes++ > 0) this.#length = this.#length * 256 + byte;
-      else if (byte > 1) return { code: GRPC.internal, message: `grpc: received unexpected payload format ${byte}` };
+      else if (byte > 1) return { code: CODE.internal, message: `grpc: received unexpected payload format ${byte}` };
       else this.#isCompressed = byte === 1;
     }
     const length = this.#length;

@@ -2,16 +2,17 @@
 import { UNTRUSTED_CA, type CallListener, type Session, type Pages, type Status } from "../call.js";
 import type { HttpExchange } from "../gateway/http-exchange.js";
 import { serveHttp } from "../gateway/serve-http.js";
+import { SUCCESS } from "../replica-call.js";
+import { CODE } from "../status.js";
 import type { FrameReader } from "./frame-reader.js";
 import { RequestReader, type RequestReaderHost } from "./request-reader.js";
 import { PER_CALL } from "./limits.js";
 import { SendQueue, type Sender } from "./send-queue.js";
-import { ERROR_CODE, FLAG, FRAME, GRPC } from "./protocol.js";
+import { ERROR_CODE, FLAG, FRAME } from "./protocol.js";
 import type { RequestHead } from "./request-head.js";
 
-const SUCCESS: Status = { code: GRPC.ok, message: "" };
-const TRUNCATED_REQUEST: Status = { code: GRPC.internal, message: "the request ends in the middle of a message" };
-const TRUNCATED_RESPONSE: Status = { code: GRPC.internal, message: "the response ends in the middle of a message" };
+const TRUNCATED_REQUEST: Status = { code: CODE.internal, message: "the request ends in the middle of a message" };
+const TRUNCATED_RESPONSE: Status = { code: CODE.internal, message: "the response ends in the middle of a message" };
 /** Calls that do no harm when they are made twice. */
 const IDEMPOTENT = /^\/etcdserverpb\.\w+\/(?:Range|Watch|Snapshot|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases)$/;
 
@@ -176,7 +177,7 @@ export class Stream implements HttpExchange {
   #endWith(status: Status): void {
     if (this.#state !== "open") return;
     this.#state = "ending";
-    this.#status = status.code === GRPC.ok && this.#isGrpc && this.sendQueue.isInMessage ? TRUNCATED_RESPONSE : status;
+    this.#status = status.code === CODE.ok && this.#isGrpc && this.sendQueue.isInMessage ? TRUNCATED_RESPONSE : status;
     this.requests.close();
     if (this.sendQueue.queuedBytes === 0) this.#sendStatus();
   }
@@ -187,9 +188,9 @@ export class Stream implements HttpExchange {
     if (isUntrustedCa) this.#host.refuseNewStreams();
     // gRPC sends a refused call again by itself, also a write.
     if (isUntrustedCa && !this.sendQueue.hasHead) frames.reset(this.id, ERROR_CODE.refusedStream);
-    else if (!this.#isGrpc && this.sendQueue.hasHead && this.#status.code !== GRPC.ok)
+    else if (!this.#isGrpc && this.sendQueue.hasHead && this.#status.code !== CODE.ok)
       frames.reset(this.id, ERROR_CODE.internal);
-    else if (this.sendQueue.isInMessage && this.#status.code === GRPC.unavailable) {
+    else if (this.sendQueue.isInMessage && this.#status.code === CODE.unavailable) {
       // Go's client reports trailers in the middle of a message as INTERNAL, whatever their status. It reports
       // UNAVAILABLE only for a lost connection or a refused stream. It assumes that a refused stream had no effect, and
       // may resend it.

@@ -1,4 +1,4 @@
-import { deferred, MessageAssembler, type Environment } from "@rhea/common";
+import { deferred, MessageAssembler, sleep, type Environment } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import * as pb from "@rhea/proto/etcd";
 import { UNTRUSTED_CA, WATCH_PATH, type Call, type Session } from "../call.js";
@@ -80,7 +80,7 @@ export class KeyspaceClient {
   }
 
   #backOff(): Promise<void> {
-    return new Promise((resolve) => this.#dependencies.scheduler.setTimer(RETRY_DELAY_MS, resolve));
+    return sleep(this.#dependencies.scheduler, RETRY_DELAY_MS);
   }
 
   /** Resolves to the response of a unary call, or to the first one of a stream that `isFinal` accepts. */

@@ -84,8 +84,7 @@ export class Reply {
 
   /** Appends encoded fields. */
   raw(fields: Uint8Array | Reply): this {
-    if (this.#reserve(fields instanceof Reply ? fields.size : fields.length, weightOf(fields), versionCountOf(fields)))
-      this.parts.push(fields);
+    if (this.#reserve(sizeOf(fields), weightOf(fields), versionCountOf(fields))) this.parts.push(fields);
     return this;
   }
 

@@ -150,11 +150,7 @@ export class RoutedCall implements CallListener {
 
   #finish(code: number): void {
     const { host } = this.#routing;
-    host.onCallEnded?.(
-      this.call.path,
-      code,
-      this.#beganMs === undefined ? 0 : host.clock.monotonicMs() - this.#beganMs,
-    );
+    host.onCallEnded?.(this.call.path, code, this.ageMs(host.clock.monotonicMs()));
     this.#shedder?.endCall(this.method.needsLeader, code === CODE.ok);
     this.#isOver = true;
     this.#request = undefined;
@@ -284,7 +280,7 @@ export class RoutedCall implements CallListener {
     const nowMs = this.#routing.host.clock.monotonicMs();
     const { max, maxForWatch, maxWithoutTenant } = BACKOFF_MS;
     const maxMs = this.origin.tenant === undefined ? maxWithoutTenant : this.#isWatch ? maxForWatch : max;
-    if (nowMs - (this.#beganMs ?? nowMs) >= REQUEST_TIMEOUT_MS) this.end(this.#withoutLeader());
+    if (this.ageMs(nowMs) >= REQUEST_TIMEOUT_MS) this.end(this.#withoutLeader());
     else
       this.#routing.host.scheduler.setTimer(Math.min(maxMs, BACKOFF_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }

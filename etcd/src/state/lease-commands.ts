@@ -9,7 +9,7 @@ import { ERRORS, decode } from "../status.js";
 import { costOfKey, keyCounter, sortInSteps, type Work } from "../work.js";
 import type { ApplyContext } from "./command.js";
 import type { KeyspaceState, Lease } from "./keyspace-state.js";
-import { Authorizer } from "./authorizer.js";
+import { Authorizer, requireAccess } from "./authorizer.js";
 import { ROW_OVERHEAD } from "./rows.js";
 import { compareKeys } from "./span.js";
 import { requireLease } from "./transaction.js";
@@ -54,7 +54,7 @@ export function* revokeLease({ state, request, caller }: ApplyContext): Work<voi
 
 /** Proposed by the leader for an overdue lease. It does nothing if a renewal was applied first. */
 export function* expireLease({ state, request, timestamp }: ApplyContext): Work<void> {
-  new Authorizer(state, null).requireRoot();
+  requireAccess(state, null);
   const lease = state.leases.get(decode(LeaseRequest, request).id);
   if (lease !== undefined && lease.endsAt <= timestamp) yield* endLease(state, lease);
 }

@@ -1,17 +1,14 @@
 /** What the cluster's administrator does to a keyspace's users and roles. Needs feature level 8. */
-import { KeyspaceState as Phase, type KeyspaceAuth, type ManageKeyspaceRequest } from "@rhea/proto";
+import type { KeyspaceAuth, ManageKeyspaceRequest } from "@rhea/proto";
 import { PermissionType, StoredRole, StoredUser, type Permission } from "@rhea/proto/etcd";
 import { bcryptHashProblem, isScryptHash } from "../password-hash.js";
 import { CODE, EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
 import { AuthStore, MAX_PERMISSIONS } from "./auth-store.js";
 import type { KeyspaceState } from "./keyspace-state.js";
+import { invalid, refused, requireLoading } from "./load-checks.js";
 
 const TYPES: readonly number[] = Object.values(PermissionType);
-
-const invalid = (keyspace: string, why: string) => new EtcdError(CODE.invalidArgument, `keyspace ${keyspace}: ${why}`);
-const refused = (keyspace: string, why: string) =>
-  new EtcdError(CODE.failedPrecondition, `keyspace ${keyspace}: ${why}`);
 
 /** etcd may store a permission with an unknown type or an empty key. It grants nothing there, so it must not here. */
 const isEffective = ({ permType, key }: Permission): boolean => TYPES.includes(permType) && key.length > 0;
@@ -21,58 +18,59 @@ const isEffective = ({ permType, key }: Permission): boolean => TYPES.includes(p
  * are invalid.
  */
 export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, tokenSecret: Uint8Array): Work<void> {
-  const { name, auth } = request;
-  if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(name, "it is not being loaded");
-  if (auth === null || !Number.isSafeInteger(auth.revision)) throw invalid(name, "its auth state is malformed");
+  const { auth } = request;
+  requireLoading(state, request);
+  if (auth === null || !Number.isSafeInteger(auth.revision)) throw invalid(request, "its auth state is malformed");
   try {
-    yield* saveAll(new AuthStore({ put: () => undefined }), name, auth);
+    yield* saveAll(new AuthStore({ put: () => undefined }), request, auth);
   } catch (error) {
     // Clients would retry this code.
-    throw error instanceof EtcdError && error.code === CODE.resourceExhausted ? refused(name, error.message) : error;
+    throw error instanceof EtcdError && error.code === CODE.resourceExhausted ? refused(request, error.message) : error;
   }
   if (state.record.tokenSecret.length > 0) {
     const isRepeated =
       state.record.isAuthEnabled === auth.isEnabled && state.authStore.count === auth.users.length + auth.roles.length;
     if (isRepeated) return;
-    throw refused(name, "it has other users and roles already: load them all in one call");
+    throw refused(request, "it has other users and roles already: load them all in one call");
   }
-  yield* saveAll(state.authStore, name, auth);
+  yield* saveAll(state.authStore, request, auth);
   state.update({ isAuthEnabled: auth.isEnabled, authRevision: Math.max(1, auth.revision), tokenSecret });
 }
 
-function* saveAll(authStore: AuthStore, keyspace: string, auth: KeyspaceAuth): Work<void> {
+function* saveAll(authStore: AuthStore, request: ManageKeyspaceRequest, auth: KeyspaceAuth): Work<void> {
   let permissionCount = 0;
   for (const bytes of auth.roles) {
     const { name, permissions } = decode(StoredRole, bytes);
-    if (name === "" || authStore.roles.has(name)) throw invalid(keyspace, "a role's name is empty or repeated");
+    if (name === "" || authStore.roles.has(name)) throw invalid(request, "a role's name is empty or repeated");
     const granted = permissions.filter(isEffective);
     permissionCount += granted.length;
     if (permissionCount > MAX_PERMISSIONS)
-      throw refused(keyspace, `its roles may have ${MAX_PERMISSIONS} permissions in all`);
+      throw refused(request, `its roles may have ${MAX_PERMISSIONS} permissions in all`);
     authStore.saveRole(name, granted);
     yield;
   }
   for (const bytes of auth.users) {
     const { name, password, roles, options } = decode(StoredUser, bytes);
-    if (name === "" || authStore.users.has(name)) throw invalid(keyspace, "a user's name is empty or repeated");
-    if (password.length > 0 && !isScryptHash(password)) requireBcrypt(keyspace, name, password);
+    if (name === "" || authStore.users.has(name)) throw invalid(request, "a user's name is empty or repeated");
+    if (password.length > 0 && !isScryptHash(password)) requireBcrypt(request, name, password);
     const refusesPassword = options?.noPassword === true;
     authStore.saveUser(name, { password, roles: [...roles].sort(), refusesPassword, bcryptHash: null });
     yield;
   }
 }
 
-function requireBcrypt(keyspace: string, user: string, hash: Uint8Array): void {
+function requireBcrypt(request: ManageKeyspaceRequest, user: string, hash: Uint8Array): void {
   const problem = bcryptHashProblem(hash);
   if (problem !== undefined)
-    throw invalid(keyspace, `the password of user ${JSON.stringify(user)} ${problem}: give it a new one`);
+    throw invalid(request, `the password of user ${JSON.stringify(user)} ${problem}: give it a new one`);
 }
 
-export function setPassword(state: KeyspaceState, { name, user, passwordHash }: ManageKeyspaceRequest): void {
+export function setPassword(state: KeyspaceState, request: ManageKeyspaceRequest): void {
+  const { name, user, passwordHash } = request;
   const [stored, password] = [state.authStore.users.get(user), Buffer.from(passwordHash)];
   if (stored === undefined) throw new EtcdError(CODE.notFound, `keyspace ${name} has no user ${JSON.stringify(user)}`);
-  if (stored.refusesPassword) throw refused(name, `user ${JSON.stringify(user)} was added with --no-password`);
-  requireBcrypt(name, user, password);
+  if (stored.refusesPassword) throw refused(request, `user ${JSON.stringify(user)} was added with --no-password`);
+  requireBcrypt(request, user, password);
   state.authStore.saveUser(user, { ...stored, password, bcryptHash: null });
   state.update({ authRevision: state.record.authRevision + 1 });
 }

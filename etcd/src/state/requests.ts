@@ -13,7 +13,7 @@ import {
 } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, type Work } from "../work.js";
-import { contains, single, spanOf, type Span } from "./span.js";
+import { NO_END, contains, single, spanOf, type Span } from "./span.js";
 
 export type Operation =
   | { readonly kind: "range"; readonly span: Span; readonly request: RangeRequest }
@@ -111,7 +111,7 @@ export function* checkDuplicates({ success, failure }: Transaction): Work<Writte
 
 function* writtenBy(operations: readonly Operation[]): Work<Written> {
   const puts = new Set<string>();
-  const deletions = operations.flatMap((one) => (one.kind === "delete" && !isOpenEnded(one) ? [one.span] : []));
+  const deletions = operations.flatMap((one) => (one.kind === "delete" && one.span.end !== NO_END ? [one.span] : []));
   const put = (key: string): void => {
     if (puts.has(key) || deletions.some((span) => contains(span, key))) throw ERRORS.duplicateKey;
     puts.add(key);
@@ -131,6 +131,3 @@ function* writtenBy(operations: readonly Operation[]): Work<Written> {
   }
   return { puts, deletions };
 }
-
-const isOpenEnded = ({ request: { rangeEnd } }: OperationOf<"delete">): boolean =>
-  rangeEnd.length === 1 && rangeEnd[0] === 0;

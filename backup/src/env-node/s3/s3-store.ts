@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import type { ListObjectsV2Request, PutObjectOutput, S3 } from "@aws-sdk/client-s3";
-import { RheaError } from "@rhea/common";
+import { RheaError, asBuffer } from "@rhea/common";
 import { checkObjectName } from "../../objects/object-name.js";
 import type { ObjectStore } from "../../objects/object-store.js";
 import type { S3Location } from "../location.js";
@@ -105,8 +105,7 @@ export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3O
         const output = await s3.getObject(object).catch(ignoreMissingKey);
         if (output?.Body === undefined) return undefined;
         noteVersion(output.VersionId);
-        const { buffer, byteOffset, byteLength } = await output.Body.transformToByteArray();
-        return Buffer.from(buffer, byteOffset, byteLength);
+        return asBuffer(await output.Body.transformToByteArray());
       }),
     async *list(prefix) {
       const objects: ListPage["objects"] = [];

@@ -3,7 +3,7 @@
  * version's.
  */
 import { EMPTY_BYTES } from "@rhea/common";
-import { ROW } from "@rhea/etcd";
+import { ROW, leastRevisionOf } from "@rhea/etcd";
 import { KEYSPACE_LOAD_LIMITS, KeyspaceRecord, KeyspaceState, keyspaceAt, toBytes } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import { KEYSPACES } from "../../format/keys.js";
@@ -23,11 +23,7 @@ export async function raisedKeyspaceRecord(region: Region, margin: number): Prom
   const stored = keyspaceAt(start, end) === undefined ? undefined : overlay.get(key);
   const record = stored && KeyspaceRecord.decode(decodeEnvelope(key, stored));
   if (record?.state !== KeyspaceState.KEYSPACE_SERVING) return undefined;
-  const current = Math.max(
-    record.openedRevision ?? 1,
-    record.compactedRevision,
-    await newestRevision(overlay, KEYSPACES + start + ROW.version),
-  );
+  const current = Math.max(1, leastRevisionOf(record), await newestRevision(overlay, KEYSPACES + start + ROW.version));
   const compactedRevision = Math.max(current, Math.min(current + margin, KEYSPACE_LOAD_LIMITS.revision));
   const value = toBytes(KeyspaceRecord, { ...record, compactedRevision, sweepFrom: EMPTY_BYTES, sweepsAgain: false });
   return { key, envelope: encodeEnvelope(key, value, region.revision + 1) };

@@ -15,7 +15,7 @@ import type { Authenticator, Pages, Session, Status } from "../call.js";
 import type { KeyspaceRoutes } from "../routing/keyspace-routes.js";
 import { pagesOf } from "../routing/pages.js";
 import { Connection } from "../http2/connection.js";
-import { http1Response, detectProtocol } from "../http2/detect-protocol.js";
+import { detectProtocol } from "../http2/detect-protocol.js";
 import { KeyspaceUsage, MemoryAccount } from "../http2/memory-account.js";
 import { TICK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
 import type { Time } from "../http2/ping-acks.js";
@@ -251,7 +251,7 @@ class Port {
       socket.off("data", onData);
       // The socket closes when the peer has read the response. A peer that keeps sending is paused and times out.
       try {
-        if (detected.kind === "refused") socket.once("data", () => socket.pause()).end(http1Response(detected.page));
+        if (detected.kind === "refused") socket.once("data", () => socket.pause()).end(detected.response);
         else this.#open(socket, tcp, detected.kind, enter(detected.keyspace)).receive(detected.rest);
       } catch (error) {
         this.#refuse(tcp, RheaError.from(error).message);

@@ -9,13 +9,13 @@ describe("the start of an HTTP/1.1 connection", () => {
     assert.deepEqual(detectProtocol(bytes, true), { kind: "http1", keyspace: "b", rest: Buffer.from("GET /") });
   });
 
-  for (const [what, text, httpStatus] of [
-    ["names a keyspace under TLS", "KEYSPACE b\nGET / HTTP/1.1\r\n\r\n", 400],
-    ["is malformed", "GET a HTTP/1.1\r\n\r\n", 400],
+  for (const [what, text] of [
+    ["names a keyspace under TLS", "KEYSPACE b\nGET / HTTP/1.1\r\n\r\n"],
+    ["is malformed", "GET a HTTP/1.1\r\n\r\n"],
   ] as const) {
     it(`is refused if it ${what}`, () => {
       const greeting = detectProtocol(Buffer.from(text), false);
-      assert.equal(greeting.kind === "refused" && greeting.page.httpStatus, httpStatus);
+      assert.match(greeting.kind === "refused" ? greeting.response : "", /^HTTP\/1\.1 400 /);
     });
   }
 });

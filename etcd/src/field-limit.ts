@@ -25,6 +25,7 @@ const NESTINGS = new Map<string, Nesting>([
 
 /** Throws an EtcdError. */
 export function checkFieldCount(path: string, request: Uint8Array): void {
+  // Each field takes at least one byte, so a short request cannot exceed a limit.
   if (request.length <= MAX_FIELDS.other) return;
   const nesting = NESTINGS.get(path) ?? FLAT;
   const max = nesting === TXN ? MAX_FIELDS.txn : MAX_FIELDS.other;

@@ -22,6 +22,10 @@ export interface ReplicaCall extends Pick<Call, "path" | "requiresLeader" | "wri
 
 export const SUCCESS: Status = { code: 0, message: "" };
 
+/**
+ * Errors are compared by identity, so pass the constant from `ERRORS`, not a copy. `misdirected` promises that the call
+ * had no effect, and lets the router resend even a write. `leaderStoreId` is 0 if unknown.
+ */
 export function outcomeOf(status: Status, leaderStoreId = 0): Outcome {
   const { code, message } = status;
   return {

@@ -57,11 +57,13 @@ export class BackupAgent {
   readonly #failures: TaskFailures;
   readonly #metadataFailures: TaskFailures;
   readonly #verifier: Verifier;
+  /** The segments (parts of chains) that this process wrote. Retention gives only the others a grace period. */
   readonly #ownSegments = new Set<string>();
   /** When each maintenance task may run next, in monotonic time. */
   readonly #dueMs = { base: 0, verification: 0, fullPass: 0, retention: 0 };
   #metadata: ClusterMetadata | undefined;
   #clusterId: number | undefined;
+  /** Appends to the current chain. Maintenance may replace it during a round, whose point is then not published. */
   #writer: ChainWriter | undefined;
   /** The base being built. It replaces `#writer` once it has caught up. */
   #nextWriter: ChainWriter | undefined;
@@ -75,6 +77,7 @@ export class BackupAgent {
   /** The last chain that failed verification, and how many did in a row. */
   #damage: { chain: string; count: number } | undefined;
   #completedRounds = 0;
+  /** Rounds are chained on this promise, because a writer must not run two at once. It never rejects. */
   #lastRound = Promise.resolve(true);
 
   constructor(options: AgentOptions) {

@@ -27,6 +27,10 @@ export class BlockPacker {
     return [this.#reusedIndexes.get(object.name) ?? -1, offset, bytes, rowCount];
   }
 
+  /**
+   * The block's object index is that of the next object to be uploaded. If `finish` inlines the block instead, that
+   * index is one past the end of `objects`, which a manifest reads as its own inline bytes.
+   */
   add({ bytes, rowCount }: RowBlock): StoredBlock {
     const block = [this.objects.length, this.#bytes, bytes.length, rowCount] as const;
     this.#chunks.push(bytes);
@@ -35,7 +39,7 @@ export class BlockPacker {
     return block;
   }
 
-  /** Uploads the remaining blocks, or returns them to be stored in the manifest. */
+  /** Uploads the remaining blocks, or returns them to be stored in the manifest. Call it once, after the last `add`. */
   finish({ mayInline }: { readonly mayInline: boolean }): Uint8Array {
     if (this.#bytes <= (mayInline ? MAX_INLINE_BYTES : 0)) return Buffer.concat(this.#chunks);
     this.#seal();

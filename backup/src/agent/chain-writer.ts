@@ -1,6 +1,10 @@
 /**
  * Appends restore points to a chain (a base backup and its increments). Each round archives one consistent cut, a
  * cluster-wide snapshot.
+ *
+ * A round stores its data objects, then its manifest, then a marker by which readers notice a lost manifest: the head
+ * for a segment's first manifest, and a commit marker for later ones. A crash thus never leaves a reference to a
+ * missing object. The state advances only after all three are stored.
  */
 import { EMPTY_BYTES, RheaError, type Environment } from "@rhea/common";
 import type { Cut, CutSource } from "../cut/cut.js";
@@ -80,7 +84,7 @@ export class ChainWriter {
     this.#state = options.resume;
   }
 
-  /** What is durable. */
+  /** The chain as of its last durable manifest. Undefined until there is one. */
   get state(): ChainState | undefined {
     return this.#state;
   }

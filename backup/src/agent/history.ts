@@ -25,7 +25,10 @@ export async function newestManifest(repository: Repository, clusterId: number):
   );
 }
 
-/** Whether all stores have restarted since `archived`, and no region has reached its revision. */
+/**
+ * Whether all stores have restarted since `archived`, and no region has reached its revision. Their disks may then have
+ * been lost or rolled back, and a new backup must not supersede the newer data in the repository.
+ */
 export function isBehind(cut: Cut, archived: Manifest): boolean {
   return (
     !archived.storeBoots.some((boot) => cut.storeBoots.includes(boot)) &&

@@ -15,6 +15,7 @@ export class UploadQueue {
     this.#repository = repository;
   }
 
+  /** Starts an upload at once. To bound memory, the caller awaits `waitForCapacity` before it produces more data. */
   add(name: string, content: Buffer): void {
     const upload: Promise<void> = this.put(name, content)
       .catch((thrown: unknown) => void this.#failed.push({ name, content, error: RheaError.from(thrown) }))

@@ -1,6 +1,10 @@
 /**
  * Takes consistent cuts (cluster-wide snapshots): probes the stores, pauses their writes (a "hold"), releases them, and
  * retries until every range is covered.
+ *
+ * The instant of the cut comes after every hold was answered or timed out, and before any release is sent. A region
+ * counts only if it was unchanged from its store's answer to the release. So it is safe that a store resumes by itself
+ * after `holdMs`, which keeps a failed agent from blocking writes.
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";

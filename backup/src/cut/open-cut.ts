@@ -8,7 +8,10 @@ import type { StoreConnection } from "./store-connections.js";
 const CALL_TIMEOUT_MS = 1_000;
 const KEEPALIVE_MS = 10_000;
 
-/** `storeIds`: the store of each region. */
+/**
+ * `storeIds` maps each region's ID to the store that has pinned it. The caller must `close` the cut, or the stores keep
+ * their snapshots until these expire.
+ */
 export function openCut(
   { clock, scheduler }: Pick<Environment, "clock" | "scheduler">,
   cutId: string,

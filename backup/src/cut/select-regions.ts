@@ -48,6 +48,10 @@ export function selectRegions(reports: readonly StoreReport[]): Selection {
   };
 }
 
+/**
+ * Replicas report their terms after T. If a quorum has no higher term than the leader, no other leader can have
+ * committed a write by T.
+ */
 function listCandidates(reports: readonly StoreReport[]): Candidate[] {
   const terms = new Map<string, number>();
   for (const { storeId, replicas } of reports)

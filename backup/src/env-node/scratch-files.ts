@@ -6,7 +6,7 @@ import type { Scratch } from "../restore/scratch.js";
 
 /**
  * Scratch files hold decrypted rows, so each is unlinked as soon as it is open: nothing is left behind, even after a
- * kill.
+ * kill. A file's appends must not overlap, because a block's position is the file's size before it.
  */
 export function scratchFiles(directory: string): Scratch {
   const fail = (cause: unknown): never => {

@@ -26,6 +26,11 @@ const ABSENT: KeyspaceSummary = { identity: "", record: NO_RECORD, revision: 0, 
 const KEPT_ROWS: readonly string[] = [ROW.record, ROW.role, ROW.user];
 const SHOWN_NAMES = 20;
 
+/**
+ * Follows one keyspace name through consecutive restore points: `apply` gets a point's row changes, and `observe` ends
+ * the point. Versions are not kept, so the revision carries over from the previous point while the keyspace's id is the
+ * same.
+ */
 export class KeyspaceTracker implements Tracker<KeyspaceSummary> {
   readonly key: string;
   readonly #name: string;

@@ -1,6 +1,10 @@
 /**
  * Lists a repository's chains (a base backup and its increments), and finds lost manifests through their heads and
  * commit markers. It needs no encryption key.
+ *
+ * A segment is the part of a chain that one agent process wrote, with manifests numbered from 0. The agent stores a
+ * head after the first manifest, and a commit marker after each later one. So a manifest without its marker is valid,
+ * whereas a marker without its manifest, or a gap in the numbers, is damage.
  */
 import type { RheaError } from "@rhea/common";
 import type { ObjectStore } from "../objects/object-store.js";

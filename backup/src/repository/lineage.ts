@@ -6,6 +6,10 @@ import { manifestPrefix, parseManifestName, type ManifestEntry } from "./names.j
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
 import type { ObjectRef, Repository } from "./restore-point.js";
 
+/**
+ * Follows parents back from `target`, because a chain branches if two agents resume it. A segment, the part that one
+ * agent process wrote, never branches.
+ */
 async function findLineage(
   repository: Repository,
   chains: readonly Chain[],

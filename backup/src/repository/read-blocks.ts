@@ -60,7 +60,8 @@ export async function* readBlocks(repository: Repository, blocks: readonly Block
 
 /**
  * Yields the blocks of `ranges`, reading each object once. Ranges are interleaved, and each range's blocks keep their
- * order.
+ * order. This relies on `point.objects`, and the blocks within each object, being in the order in which they were
+ * written.
  */
 export async function* readPoint(
   repository: Repository,

@@ -26,6 +26,9 @@ export class ChangeSorter {
   /** Oldest first. Invariant: levels never rise. */
   readonly #runs: Run[] = [];
   readonly #rows = createOrderedMap<KeyChange>();
+  /**
+   * These hide only rows of older runs. Covered rows are removed from `#rows` at once, so those that remain are newer.
+   */
   #deletedRanges: KeyRange[] = [];
   #bytes = 0;
 

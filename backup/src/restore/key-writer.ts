@@ -1,4 +1,7 @@
-/** Pipelines writes of distinct keys, with a bound on those in flight. */
+/**
+ * Pipelines the writes of a restore, with a bound on those in flight. They may be applied in any order, so each key may
+ * be written only once.
+ */
 import type { RheaClient } from "@rhea/client";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { MaterializedRow } from "./materialize.js";

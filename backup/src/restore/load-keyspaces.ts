@@ -1,4 +1,7 @@
-/** Loads the etcd keyspaces of a restore plan into the target cluster. */
+/**
+ * Loads the etcd keyspaces of a restore plan into the target cluster. Each is created in the loading state, in which it
+ * refuses clients, and opens only after all are filled. An interrupted restore thus never serves partial data.
+ */
 import { RheaError } from "@rhea/common";
 import { fillKeyspace } from "@rhea/etcd/files";
 import { DEFAULT_KEYSPACE, KEYSPACE_SETTINGS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
@@ -40,6 +43,7 @@ export async function restoreKeyspaces(
       if (isRemovable) await Promise.allSettled([dependencies.client.admin.keyspaces.delete(info)]);
       throw error;
     });
+    // A replaced keyspace may have taken writes since the plan was made, and its revision must not go back.
     loaded.push({ info, revision: Math.max(load.revision, info.revision + MIN_REVISION_STEP) });
   }
   for (const { info, revision } of loaded) await dependencies.client.admin.keyspaces.open(info, revision);

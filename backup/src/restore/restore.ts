@@ -118,6 +118,10 @@ export async function recheckTarget({ client }: RestoreDependencies, { request }
   if (conflict !== undefined) throw new RheaError("ALREADY_EXISTS", conflict);
 }
 
+/**
+ * A cluster restore blocks clients from `beginRestore` to `endRestore`. After a failure the cluster stays closed, so
+ * that nobody sees partial data.
+ */
 export async function applyRestore(
   dependencies: RestoreDependencies,
   plan: RestorePlan,

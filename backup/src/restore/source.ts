@@ -15,7 +15,10 @@ export interface OpenPoint extends MaterializedPoint {
 
 export interface RestoreSource {
   readonly chosen: OpenPoint;
-  /** The same as `chosen` if there is no later point. Otherwise it has no values. */
+  /**
+   * The same as `chosen` if there is no later point. Otherwise only its sequences and keyspaces are read. A restore
+   * must not reissue numbers or bring back revoked rights, so it takes those from here.
+   */
   readonly newest: OpenPoint;
   /** There are later points than `newest`, but the last is unreadable. */
   readonly isNewestDamaged: boolean;

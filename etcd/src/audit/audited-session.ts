@@ -1,4 +1,7 @@
-/** Records the calls of one connection. */
+/**
+ * Records the etcd calls of one connection in the audit log. A name from a token or a login is recorded as `user` only
+ * if the call's outcome proves that it was verified, and otherwise as `claimedUser`.
+ */
 import type { AuditActor, AuditLog, AuditResult } from "@rhea/common";
 import { KEEP_ALIVE_PATH, WATCH_PATH, type Call, type CallListener, type Session, type Status } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";

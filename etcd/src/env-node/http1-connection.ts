@@ -25,6 +25,7 @@ export class Http1Connection {
   readonly #stream: Duplex;
   /** The first is being served. The others are pipelined, and no input is parsed while they wait. */
   readonly #exchanges: Http1Exchange[] = [];
+  /** Received bytes that the parser has not taken. The socket is paused while there are any, which bounds them. */
   #input = EMPTY_BYTES;
   #wantsInput = true;
   #isParsing = false;

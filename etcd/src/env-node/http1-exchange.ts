@@ -20,6 +20,7 @@ export class Http1Exchange implements HttpExchange {
   readonly #response: ServerResponse;
   readonly #onMemoryChange: () => void;
   #listener: CallListener = NOOP_LISTENER;
+  /** Set once the exchange has ended or was cancelled. Writes are then ignored, and late events reach no handler. */
   #isOver = false;
 
   constructor(request: IncomingMessage, response: ServerResponse, onMemoryChange: () => void) {

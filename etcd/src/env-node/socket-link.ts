@@ -26,6 +26,10 @@ export class SocketLink implements Link {
     this.#tcp = tcp;
   }
 
+  /**
+   * Calls `onWritten` once: from `setImmediate` if the socket has taken the bytes by then, and otherwise when it does.
+   * Only one write may be in flight, because `isBackedUp` belongs to it.
+   */
   write(bytes: Buffer, onWritten: () => void): void {
     let isTaken = false;
     this.#socket.write(bytes, () => {

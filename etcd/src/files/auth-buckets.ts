@@ -8,7 +8,10 @@ import type { BoltWriter } from "./bolt-writer.js";
 
 const ROWS_PER_STEP = 256;
 
-/** Yields between slices of the work. */
+/**
+ * Writes the three buckets, and yields between slices of the work. bbolt needs buckets and keys in byte order, so call
+ * it after the bucket `alarm` has ended and before `cluster` begins.
+ */
 export function* writeAuth(writer: BoltWriter, auth: ImageAuth | undefined): Generator<void> {
   if (auth !== undefined) {
     const revision = Buffer.alloc(8);

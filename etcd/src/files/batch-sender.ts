@@ -1,4 +1,7 @@
-/** Groups rows into batches and keeps a few in flight, so that reading the source, replication and apply overlap. */
+/**
+ * Groups rows into batches and keeps a few in flight, so that reading the source, replication and apply overlap.
+ * Batches may be applied in any order, so call `flush` before sending rows that depend on earlier ones.
+ */
 import { RheaError } from "@rhea/common";
 import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";

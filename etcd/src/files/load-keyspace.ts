@@ -110,7 +110,10 @@ export async function loadKeyspace(
   }
 }
 
-/** Sends all of `source` to a keyspace that is loading. The caller opens it, or cleans up after a failure. */
+/**
+ * Sends all of `source` to a keyspace that is loading. The caller opens it, or cleans up after a failure. Leases go
+ * before keys, because the keyspace refuses a key whose lease it lacks.
+ */
 export async function fillKeyspace(
   keyspaces: LoadTarget,
   created: KeyspaceInfo,

@@ -29,7 +29,10 @@ export class Replayer {
   readonly #send: Send;
   #keys: Uint8Array[] = [];
   #bytes = 0;
-  /** The positions before and after the batch that is filling. */
+  /**
+   * The positions before and after the batch that is filling. A position stands for all versions up to its `revision`,
+   * plus `sub` versions of the next. By `#start`, the keyspace skips repeated versions and refuses a gap.
+   */
   #start: ReplayPosition;
   #end: ReplayPosition;
   /** Set while that batch waits for its turn. */

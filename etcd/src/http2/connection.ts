@@ -86,7 +86,7 @@ export class Connection implements StreamHost {
   #isFlushDue = false;
   #hasInput = false;
   #isPaused = false;
-  /** The size of the write in flight. */
+  /** The size of the write in flight, or 0. There is at most one. */
   #writingBytes = 0;
   /** Since the last tick. */
   #hasWritten = false;
@@ -274,6 +274,11 @@ export class Connection implements StreamHost {
     this.#session.tenant.run(this.#step, "network");
   }
 
+  /**
+   * Does one unit of work: a write, else a listener event, else parsing. Input comes last, so that open calls free
+   * their memory before new ones start. Drains and cancellations are delivered only here, never from within a handler's
+   * own `write` or `end`.
+   */
   readonly #step = (): boolean => {
     try {
       if (this.#flush() || this.#notifyListener() || this.#parse()) return true;

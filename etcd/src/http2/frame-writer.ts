@@ -11,7 +11,7 @@ const MAX_STATUS_CHARS = 800;
 /** Sets the table's size to 0. A peer that has lowered its limit requires this update, which any block may repeat. */
 const NO_TABLE = "\x20";
 
-/** An HPACK string literal, in Latin-1. */
+/** An HPACK string literal, in Latin-1. Its length is encoded in at most three bytes, which suffices for 16 KiB. */
 function literal(text: string): string {
   const over = text.length - 127;
   if (over < 0) return String.fromCharCode(text.length) + text;
@@ -47,7 +47,7 @@ export class FrameWriter {
     this.#onFrame = onFrame;
   }
 
-  /** Takes up to `max` bytes off the front. */
+  /** Takes up to `max` bytes off the front. They are never overwritten, so the socket may keep them. */
   take(max: number): Buffer {
     const taken = this.#bytes.subarray(0, Math.min(max, this.length));
     this.length -= taken.length;
@@ -56,7 +56,7 @@ export class FrameWriter {
     return taken;
   }
 
-  /** Begins a frame, for whose payload `append` must follow. */
+  /** Writes a frame header and reserves the payload. Append exactly `payloadBytes` before the next frame or `take`. */
   begin(type: number, flags: number, streamId: number, payloadBytes: number): void {
     const at = this.length;
     const needed = at + FRAME_HEADER_BYTES + payloadBytes;

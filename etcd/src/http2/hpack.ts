@@ -1,4 +1,7 @@
-/** The HPACK decoder (RFC 7541). Each connection's Receiver has one. */
+/**
+ * The HPACK decoder (RFC 7541). Each connection's Receiver has one. It must decode every header block in order, even
+ * that of a refused stream, because its dynamic table mirrors the client's.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import { decodeHuffman } from "./huffman.js";
 import { PER_CALL } from "./limits.js";

@@ -40,6 +40,10 @@ export class ServiceCall implements CallListener {
   readonly #abort = new AbortController();
   readonly #aborted = deferred();
   #drained: Deferred | undefined;
+  /**
+   * Decides who calls `#finish`, which must run once: `end` before the handler has started, and afterwards the handler
+   * when it settles.
+   */
   #hasStarted = false;
 
   constructor(call: Call, method: ServiceMethod, dependencies: Dependencies) {

@@ -18,7 +18,10 @@ export class MethodStats {
   }
 }
 
-/** Stands between the port and the server, and passes everything on in both directions. */
+/**
+ * Wraps a call to count its bytes and its outcome. The outcome counts once, at the first of `end` and `onCancel`. Set
+ * `listener` to the handler's before the port delivers an event.
+ */
 export class CountedCall implements Call, CallListener {
   readonly path: string;
   readonly token: string;

@@ -43,6 +43,10 @@ const TOO_MANY = new EtcdError(
 const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
+/**
+ * Proposes an auth command, whose permissions are checked at apply. `request` enters the raft log, so it must hold no
+ * password: pass the hash as `secret`. Random bytes go there too, because apply must be deterministic.
+ */
 export function* change(context: CallContext, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
   const { caller } = context.outbox.call;
   const { settings } = context.replica.state.record;
@@ -74,6 +78,9 @@ export const growing =
       false,
     );
 
+/**
+ * Applying a grant does not check `MAX_PERMISSIONS`, so grants that are proposed but not yet applied count here too.
+ */
 export function* grantPermission(context: CallContext, request: Uint8Array): Work<Reply> {
   const { replica } = context;
   (yield* context.begin()).requireRoot();

@@ -36,6 +36,7 @@ export class CallContext implements CallListener {
   readonly replica: Replica;
   readonly outbox: Outbox;
   readonly #reservation: MemoryBudget;
+  /** Cleared when the handler starts, so that further requests on the call are ignored. */
   #service: Service | undefined;
 
   constructor(call: ReplicaCall, replica: Replica, service: Service) {

@@ -1,4 +1,8 @@
-/** etcd's KV and Lease services. */
+/**
+ * The handlers of etcd's KV and Lease services. A read waits for ReadIndex unless it is serializable, and then sees one
+ * revision. A write is proposed to raft, and apply checks its permissions and the quota. Free heap and disk space
+ * differ between stores, so they are checked here, before the proposal.
+ */
 import { fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import {

@@ -240,6 +240,8 @@ export function* snapshot(context: CallContext): Work<Reply> {
   while (replica.isApplying) yield replica.applyPrefetch;
   if (replica.snapshots >= SNAPSHOT.maxConcurrent) throw ERRORS.tooManyRequests;
   context.reserveMemory(SNAPSHOT.bytesPerLease * replica.state.leases.size);
+  // The file is written in two passes. Both iterators and the image are taken without a yield, so they show one
+  // revision.
   const iterators = [replica.group.rows.scan(ROW.version), replica.group.rows.scan(ROW.version)];
   const stopLimiting = limitSnapshot(context);
   const pieces = snapshotFile(imageOf(replica, [...iterators]), () => replica.nextSlice());

@@ -9,7 +9,9 @@ import { BCRYPT, SCRYPT, blockingBcrypt, isScryptHash, newBcryptHash, type Bcryp
 import type { Outbox } from "../replies/outbox.js";
 import { ERRORS } from "../status.js";
 
-/** scrypt's N. */
+/**
+ * scrypt's N. Stored hashes do not record it, so `stored` must never change. `remembered` is for the in-memory cache.
+ */
 const COST = { stored: 16_384, remembered: 2 } as const;
 
 /** The waiting call. Its keyspace's memory budget limits the queue. */

@@ -37,6 +37,7 @@ interface Requester {
   isWanted(): boolean;
 }
 
+/** One command. Only its first answer counts, because that releases its share of the in-flight limits. */
 export class Proposal implements Proposer {
   readonly command: Uint8Array;
   /** Its size plus its apply cost. */
@@ -70,7 +71,10 @@ export class Proposal implements Proposer {
 }
 
 export class Proposals {
-  /** The total of all submitted writes: one unit per put and per 256 bytes. */
+  /**
+   * The total of all submitted writes: one unit per put and per 256 bytes. Its lead over `appliedUnits` estimates the
+   * writes that the index does not show yet, which a new transaction may have to scan.
+   */
   submittedUnits = 0;
   /** The size of the large puts that are queued or in flight. */
   longBytes = 0;
@@ -133,7 +137,10 @@ export class Proposals {
     return this.#inFlightRatio < 1 && this.#inFlight < (size ?? Infinity);
   }
 
-  /** Resolves to the command's response. Rejects with an EtcdError. */
+  /**
+   * Commands are proposed in the order of submission. Resolves to the command's response. Rejects with an EtcdError:
+   * after `leaderFailed` the command may still be applied, and after `misdirected` it will not be.
+   */
   submit(init: KeyspaceCommandInit, cost = PLAIN, requester?: Requester): Promise<Reply> {
     if (this.#waiting.length >= MAX_WAITING_COMMANDS) return Promise.reject(ERRORS.tooManyRequests);
     const command = toBytes(KeyspaceCommand, init);

@@ -125,7 +125,11 @@ export class WatchCall implements CallListener {
     host.scheduler.nextTurn(() => tenant.run(() => (this.#isSending = this.#sendOne()), "long"));
   }
 
-  /** Returns whether another request can be sent now. */
+  /**
+   * Sends the next request, and returns whether another may follow now. A new upstream gets only one until it responds,
+   * because the router resends only a call's first request. Requests also wait while a torn (partly sent) response is
+   * being completed.
+   */
   #sendOne(): boolean {
     const [upstream, { torn }] = [this.#upstream, this.#responses];
     const isWaiting = upstream !== undefined && (!upstream.hasResponse || upstream.isHeld || torn !== undefined);

@@ -64,7 +64,14 @@ export class FrameSender {
 export class FlowWindow {
   readonly call: number;
   readonly #sender: FrameSender;
+  /**
+   * Bytes sent for which no window update has arrived. Both ends count `FRAME_BYTES` per frame, and must agree on it.
+   */
   #unconfirmed = 0;
+  /**
+   * Bytes received for which no window update (`taken` on the wire) was sent. One is due at half the window, so a
+   * sender stays blocked only while this end is paused.
+   */
   #unacknowledgedBytes = 0;
   #isPaused = false;
 

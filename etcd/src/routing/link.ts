@@ -26,6 +26,7 @@ class Link {
   readonly channel: RpcChannel;
   /** Resolves when the link is open or has failed. */
   readonly opening: Promise<void>;
+  /** `leaving`: the other store is draining. The link takes no new calls, and closes after its last one. */
   state: "opening" | "open" | "leaving" | "closed" = "opening";
   /** When the last message came from the other store, in monotonic time. */
   lastReceivedAtMs = -Infinity;
@@ -56,6 +57,10 @@ class Link {
     this.#stream.send({ clusterId: host.clusterId, isMark: true });
   }
 
+  /**
+   * Forwards a call. It ends as `misdirected` if it was not sent, so that it can be retried, and as `connectionLost`,
+   * with an unknown outcome, if the link closes first.
+   */
   serve(call: ReplicaCall): CallListener {
     if (this.state !== "open" || this.#stream.queuedBytes > QUEUED_BYTES) {
       call.end(outcomeOf(ERRORS.misdirected));
@@ -112,6 +117,7 @@ class Link {
 
   #onMessage({ frames, isLeaving, isMark }: RelayFrames): void {
     this.lastReceivedAtMs = this.#clock.monotonicMs();
+    // A mark is a flow-control ping. Its echo acknowledges all earlier bytes (in-flight-limiter.ts).
     if (isMark) this.#stream.send({ isMark });
     if (this.state === "opening") {
       this.state = "open";
@@ -121,6 +127,7 @@ class Link {
     if (isLeaving && this.state === "open") {
       this.state = "leaving";
       this.#onUnusable();
+      // No call has ID 0, so this only closes the link if it is idle.
       this.#forget(0);
     }
     for (const frame of frames) this.#onFrame(frame);

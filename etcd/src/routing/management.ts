@@ -39,7 +39,10 @@ export class Management {
     this.#routeTo = routeTo;
   }
 
-  /** Rejects with a RheaError. */
+  /**
+   * Sends a request to the keyspace's leader. A creation first waits for PD to make the region, in whose log it is then
+   * proposed. Describing or deleting an absent keyspace succeeds. Rejects with a RheaError.
+   */
   async manage(init: ManageKeyspaceRequestInit): Promise<KeyspaceInfo> {
     const bytes = toBytes(ManageKeyspaceRequest, init);
     const request = ManageKeyspaceRequest.decode(bytes);
@@ -76,7 +79,10 @@ export class Management {
     return lookup;
   }
 
-  /** Rejects with an EtcdError. */
+  /**
+   * Concurrent callers share one attempt, and losing the race to another store counts as success. Rejects with an
+   * EtcdError.
+   */
   createDefault(): Promise<void> {
     const action = KeyspaceAction.KEYSPACE_CREATE;
     return (this.#creatingDefault ??= this.manage({

@@ -22,11 +22,15 @@ export class RelayService implements StreamListener<RelayFrames> {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #deps: Dependencies;
   readonly #sender: FrameSender;
+  /**
+   * The open calls. Any listener callback may end its call synchronously, so membership is checked again after each.
+   */
   readonly #calls = new TransientMap<number, { readonly flow: FlowWindow; listener?: CallListener }>();
   readonly #inFlightLimiter = new InFlightLimiter(() => {
     this.#sender.flush();
     this.#stream.send({ isMark: true });
   });
+  /** Whether the peer's first message has named this cluster. No call is served before that. */
   #hasHandshake = false;
   /**
    * Whether the peer echoes flow-control pings (in-flight-limiter.ts). Older stores do not, so only per-call windows

@@ -5,7 +5,7 @@
 import type { Tenant } from "@rhea/common/admission";
 import type { RoutingContext } from "./routed-call.js";
 
-/** Clients renew after a third of the TTL, so even the shortest lease tolerates a shorter delay. */
+/** A delay below this endangers no lease: the shortest TTL is 2 s, and clients renew after a third of it. */
 const DELAYED_MS = 500;
 
 /** The observations of one tick. */

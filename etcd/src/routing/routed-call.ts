@@ -118,7 +118,7 @@ export class RoutedCall implements CallListener {
     return this.method.service === undefined;
   }
 
-  /** A watch sends its second request only after an answer. */
+  /** Only the first request is kept for retries, so a watch must not send its second before it has a response. */
   onMessage(request: Uint8Array): void {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;

@@ -1,4 +1,7 @@
-/** Changes of users and roles, with etcd's rules. Passwords never enter the log: `secret` is their hash. */
+/**
+ * Applies changes of users and roles on every replica, with etcd's rules. Nothing is rolled back, so each command makes
+ * all its checks before its first write. Passwords never enter the log: `secret` is their hash.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import type { KeyspaceUser } from "@rhea/proto";
 import {

@@ -1,4 +1,8 @@
-/** A keyspace's users and roles, as stored. */
+/**
+ * A keyspace's users and roles in memory. The maps always equal the stored rows: change them only with `saveUser` and
+ * `saveRole`, which write the row and decode it again. Apply enforces `MAX_BYTES`, so all replicas must have the same
+ * value.
+ */
 import { KeyspaceRole, KeyspaceUser, toBytes, type KeyspaceRecord } from "@rhea/proto";
 import { Permission, PermissionType } from "@rhea/proto/etcd";
 import type { Rows } from "../host.js";
@@ -46,6 +50,7 @@ export class AuthStore {
     return this.#bytes;
   }
 
+  /** Updates memory from a row, or its deletion, without writing it. Any change invalidates all cached permissions. */
   restore(key: string, row: Uint8Array | undefined): void {
     const [name, own] = [nameOfKey(key), row && new Uint8Array(row)];
     this.#bytes += (own === undefined ? 0 : key.length + own.length) - (this.#sizes.get(key) ?? 0);

@@ -61,7 +61,10 @@ export class Authorizer {
   }
 }
 
-/** Throws unless the keyspace is serving and still admits the caller's connection. */
+/**
+ * Throws unless the keyspace is serving and still admits the caller's connection. `caller.authority` is the digest of
+ * the client's CA, or empty without TLS.
+ */
 export function requireAccess(state: KeyspaceState, caller: KeyspaceCaller | null): void {
   const phase = state.record.state;
   if (phase === Phase.KEYSPACE_LOADING && state.record.replaced !== null) throw ERRORS.replacing;
@@ -73,6 +76,7 @@ export function requireAccess(state: KeyspaceState, caller: KeyspaceCaller | nul
   if (problem !== undefined) throw new EtcdError(CODE.permissionDenied, `rhea: ${problem}`);
 }
 
+/** `spans` are sorted and never touch, so a permitted range lies within a single one. */
 function requireWithin(spans: readonly Span[], { start, end }: Span): void {
   const around = spans[firstWhere(spans, (span) => span.start > start) - 1];
   if (around === undefined || around.end < end || around.end <= start) throw ERRORS.permissionDenied;

@@ -147,7 +147,10 @@ export class KeyspaceState {
     return this.#authorities.has(authority);
   }
 
-  /** Loads a stored row. Rows must arrive in key order. */
+  /**
+   * Loads a stored row. Rows must arrive in key order, which puts leases before their keys, and each key's versions
+   * oldest first.
+   */
   restore({ key, value }: Row): void {
     if (key.startsWith(ROW.version)) {
       const kv = KeyValue.decode(value);
@@ -218,7 +221,10 @@ export class KeyspaceState {
     this.#written = 0;
   }
 
-  /** Adds a version from another etcd, with its original revisions. */
+  /**
+   * Adds a version from another etcd, with its original revisions. Keys that are loaded without history may share a
+   * revision, so the default `sub` is the version count, which keeps their row keys distinct.
+   */
   import(kv: KeyValue, sub = this.#versions): void {
     this.#write(toLatin1(kv.key), kv, sub);
     this.#revision = Math.max(this.#revision, kv.modRevision);

@@ -1,4 +1,7 @@
-/** The checks and errors that the commands for a loading keyspace share. */
+/**
+ * The checks and errors that the commands for a loading keyspace share. The checks run at apply, before a command
+ * writes anything, so they may depend only on the request and on replicated state.
+ */
 import { KEYSPACE_LOAD_LIMITS, KeyspaceState as Phase, type ManageKeyspaceRequest } from "@rhea/proto";
 import type { KeyValue } from "@rhea/proto/etcd";
 import { CODE, EtcdError } from "../status.js";
@@ -26,7 +29,9 @@ export function isValidPut({ key, createRevision, modRevision, version }: KeyVal
   return key.length > 0 && hasRevisions && version >= 1 && version <= max;
 }
 
-/** Throws unless these versions and the request's leases fit the quota. */
+/**
+ * Throws unless these versions and the request's leases fit the quota. A key counts twice: in its row and in the index.
+ */
 export function requireRoom(state: KeyspaceState, request: ManageKeyspaceRequest, versions: readonly KeyValue[]): void {
   const growth = versions.reduce((sum, { key, value }) => sum + 2 * key.length + value.length + ROW_OVERHEAD, 0);
   if (state.bytes + growth + request.leases.length * ROW_OVERHEAD > state.quotaBytes)

@@ -21,12 +21,14 @@ export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, 
   const { auth } = request;
   requireLoading(state, request);
   if (auth === null || !Number.isSafeInteger(auth.revision)) throw invalid(request, "its auth state is malformed");
+  // A trial run on a throwaway store finds every error before anything is written.
   try {
     yield* saveAll(new AuthStore({ put: () => undefined }), request, auth);
   } catch (error) {
     // Clients would retry this code.
     throw error instanceof EtcdError && error.code === CODE.resourceExhausted ? refused(request, error.message) : error;
   }
+  // A loading keyspace has a token secret only if its users and roles were loaded before.
   if (state.record.tokenSecret.length > 0) {
     const isRepeated =
       state.record.isAuthEnabled === auth.isEnabled && state.authStore.count === auth.users.length + auth.roles.length;

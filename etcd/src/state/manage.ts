@@ -1,6 +1,9 @@
 /**
  * Applies administrators' commands that create, load, configure and delete a keyspace. Each is idempotent and names the
- * keyspace by its ID.
+ * keyspace by its ID. The ID keeps a late retry from changing a newer keyspace of the same name.
+ *
+ * A keyspace goes from absent to serving, directly or through loading, and back through deleting. A replacement takes
+ * it to loading under a new ID. Nothing is rolled back, so each command makes its checks before its first write.
  */
 import { toLatin1 } from "@rhea/common";
 import {

@@ -64,7 +64,11 @@ export function needsFullScan(request: RangeRequest): boolean {
   return isSorted || minModRevision !== 0 || maxModRevision !== 0 || minCreateRevision !== 0 || maxCreateRevision !== 0;
 }
 
-/** Writes all of a RangeResponse but its header. */
+/**
+ * Writes all of a RangeResponse but its header. `current` is the revision to read if the request names none. The caller
+ * checks permissions and `requireRevision` first. Outside apply, it must also discard the result if a compaction passes
+ * the revision while this yields.
+ */
 export function* range(
   state: KeyspaceState,
   { span, request }: OperationOf<"range">,

@@ -14,7 +14,10 @@ import { invalid, isValidPut, quoteKey, refused, requireLoading, requireRoom } f
 import { NO_END } from "./span.js";
 import { prefetchBatches } from "./version-prefetcher.js";
 
-/** The position of an empty keyspace. */
+/**
+ * The position of an empty keyspace. A position stands for all versions up to its `revision`, plus `sub` versions of
+ * the next. The stored position never goes back.
+ */
 export const REPLAY_START: ReplayPosition = { revision: 1, sub: 0 };
 
 /** Events name a key's lease but not its TTL. A placeholder tracks the keys until the lease is loaded. */

@@ -7,12 +7,17 @@ import type { ImageVersion } from "../image.js";
 /** The first byte of a row's key. A scan reaches leases before the versions attached to them. */
 export const ROW = { lease: "l", record: "m", role: "r", user: "u", version: "v" } as const;
 
-/** A row's overhead in bytes, mostly memory. */
+/**
+ * A row's overhead in bytes, mostly memory. Apply checks the quota with it, so all replicas must have the same value.
+ */
 export const ROW_OVERHEAD = 200;
 
 const TWO_32 = 2 ** 32;
 
-/** Big-endian: the revision in 8 bytes, its sub in 4. */
+/**
+ * `ROW.version` (118), the revision in 8 bytes, and the sub-revision in 4. Both are big-endian, so that rows sort by
+ * revision.
+ */
 export function versionKey({ revision, sub }: { readonly revision: number; readonly sub: number }): string {
   const high = Math.floor(revision / TWO_32);
   // prettier-ignore

@@ -14,7 +14,7 @@ const FOLLOWED_KEYS = 32_768;
 
 /** Only one `read` may run at a time. An abandoned `read` invalidates the cache. */
 export class ChangeHistory {
-  /** True while every applied entry is recorded. */
+  /** True while every applied entry is recorded. It never becomes true again, because the cache must have no gap. */
   #isFollowing = true;
   readonly #state: KeyspaceState;
   readonly #span: Span;
@@ -39,7 +39,7 @@ export class ChangeHistory {
     return start === this.#span.start && end === this.#span.end;
   }
 
-  /** Takes the changes of an entry. */
+  /** Call it with the changes of every applied entry, in order, while `state.revision` is still that of the entry. */
   follow(changes: readonly Change[]): void {
     this.#isFollowing &&= changes.every(({ key }) => (this.#followedKeys += costOfKey(key)) <= FOLLOWED_KEYS);
     if (!this.#isFollowing) return;

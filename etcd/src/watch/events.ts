@@ -1,4 +1,7 @@
-/** Which changes a watcher gets, and in which responses. */
+/**
+ * Selects a watcher's changes and divides them into responses. Events stay in revision order, and those of one revision
+ * share a response unless the watcher accepts fragments, because a client resumes after the last revision that it saw.
+ */
 import { firstWhere } from "@rhea/common";
 import type { Host } from "../host.js";
 import { Reply } from "../replies/reply.js";

@@ -7,8 +7,8 @@ import type { Overlay } from "../overlay/overlay.js";
 import { PackedLayer } from "../overlay/packed-layer.js";
 
 /**
- * Further rows are packed where they can be. One deletion has a row for each of its keys, and no follower can refuse
- * it.
+ * Rows beyond this count are packed into shared buffers where possible, to save heap. One range deletion writes a
+ * tombstone row for each of its keys, and a follower cannot refuse a committed entry.
  */
 const MAX_UNPACKED_ROWS = 1_024;
 
@@ -47,7 +47,9 @@ export class EntryRows {
     tracked.addRange({ start: packed.keyAt(0), end: `${packed.keyAt(packed.size - 1)}\0` });
   }
 
-  /** Nothing may be put afterwards. */
+  /**
+   * Hands all rows to the overlay, packed ones first so that newer ones replace them. Nothing may be put afterwards.
+   */
   publish(): void {
     if (this.#packed !== undefined) this.#overlay.putAll(this.#packed);
     for (const [key, value] of this.#unpacked) this.#overlay.put(key, value);

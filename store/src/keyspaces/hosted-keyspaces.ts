@@ -51,9 +51,15 @@ export class HostedKeyspaces implements RegionKeyspaces {
     const hosted = region && this.#hosted.get(region);
     if (region === undefined || hosted === undefined) return;
     this.#hosted.delete(region);
+    // A newer region may already host a keyspace of this name.
     if (this.all.replicaOf(hosted.name) === hosted.replica) this.all.drop(hosted.name);
   }
 
+  /**
+   * Applies an entry's commands. If it returns a promise, the next entry must wait for it. The rows and the applied
+   * index are published in one synchronous step, so that a crash keeps both or neither. A region that is merging or
+   * holds no keyspace drops the commands; that depends only on replicated state, so all replicas agree.
+   */
   apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined {
     const { regionId, descriptor, mergeState } = region;
     if (mergeState !== undefined || keyspaceAt(descriptor.start, descriptor.end) === undefined) {
@@ -113,6 +119,7 @@ function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Omit<H
     if (region?.isLeader !== true || region.isFrozen) return undefined;
     return keyspaceAt(region.descriptor.start, region.descriptor.end) === name ? undefined : region;
   };
+  /** Proves absence. ReadIndex confirms that this store still leads the other region and has applied its splits. */
   const hasNoRegion = async (name: string): Promise<boolean> => {
     const region = otherAt(name);
     await region?.requireNode().readIndex();

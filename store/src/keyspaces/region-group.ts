@@ -11,7 +11,10 @@ import { EntryRows } from "./entry-rows.js";
 
 const SLICE_ROWS = 128;
 
-/** Stands for a proposer in the region's queue. A keyspace answers its commands itself. */
+/**
+ * Stands for a proposer in the region's queue. A keyspace answers its commands itself at apply, so any reply from the
+ * region means that no such answer will come.
+ */
 export class ProposerSink implements ReplySink {
   readonly proposer: Proposer;
 
@@ -37,6 +40,10 @@ export class RegionGroup implements Group, Rows {
   readonly regionId: number;
   readonly #region: Region;
   readonly #prefix: string;
+  /**
+   * The rows of the entry that is being applied. `get` sees them at once, but scans and the engine only after
+   * `publish`, so that a crash never stores part of an entry.
+   */
   #pending: EntryRows;
 
   constructor(region: Region) {

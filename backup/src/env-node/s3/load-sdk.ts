@@ -1,3 +1,4 @@
+/** Loads the AWS SDK on first use, so that a command without S3 does not pay for it. The import must stay dynamic. */
 import type { sdk } from "./sdk.js";
 
 export async function loadSdk(): Promise<typeof sdk> {

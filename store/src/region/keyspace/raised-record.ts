@@ -1,6 +1,7 @@
 /**
- * Raises a keyspace's revision in its rows. That revision is the highest of 1, its compacted revision and its newest
- * version's.
+ * Raises an etcd keyspace's revision after a recovery that may have lost writes, so that no revision is used twice. The
+ * revision is derived from the rows, and is at least the compacted one. Raising that therefore raises both, and makes
+ * watchers list again. It runs at apply, and reads only replicated state.
  */
 import { EMPTY_BYTES } from "@rhea/common";
 import { ROW, leastRevisionOf } from "@rhea/etcd";
@@ -13,8 +14,8 @@ import type { Region } from "../region.js";
 import type { Row } from "../write-revision.js";
 
 /**
- * The keyspace's record, compacted `margin` revisions ahead. Undefined if the region serves no keyspace. Throws
- * CORRUPTION.
+ * Returns the keyspace's record, compacted `margin` revisions ahead, or undefined if the region serves no keyspace. The
+ * caller writes it as the region's next revision, and reloads the keyspace. Throws CORRUPTION.
  */
 export async function raisedKeyspaceRecord(region: Region, margin: number): Promise<Row | undefined> {
   const { overlay } = region.context;

@@ -40,6 +40,10 @@ export class DataConnections {
     this.#logger = logger;
   }
 
+  /**
+   * Returns the object's connection, and first releases one with another address or uid. Calls for one key must come
+   * from one sync at a time, because a release closes the watch and may close the store.
+   */
   open(key: string, { id, connect, objectUid }: StoreAddress): Connection {
     const current = this.#byObject.get(key);
     if (current?.id === id && current.objectUid === objectUid) return current;

@@ -1,4 +1,9 @@
-/** Merges a RheaData's inline data and its sources into one set of keys. */
+/**
+ * Merges a RheaData's inline data and its sources into one set of keys.
+ *
+ * Pure. A missing source or an invalid key refuses the whole object, because keys that are left out would be pruned
+ * from the store. Keys are sorted, so that the same data always gives the same digest in its ownership record.
+ */
 import { LIMITS } from "@rhea/proto";
 import { sourceRefOf, type RheaDataSpec, type SourceObject, type SourceRef } from "../index.js";
 import { RECORD_PREFIX } from "./records.js";

@@ -12,7 +12,10 @@ export class DriftWatch {
     this.#requestSync = requestSync;
   }
 
-  /** Starts the watch unless it is running. Call it before each sync. */
+  /**
+   * Starts the watch unless it is running. Await it before each sync reads the keys, so that a change is seen by either
+   * the read or the watch. Calls must not overlap.
+   */
   async start(store: DataStore, prefix: string): Promise<void> {
     if (this.#running?.store === store && this.#running.prefix === prefix) return;
     this.close();
@@ -28,7 +31,7 @@ export class DriftWatch {
     this.#follow(changes).then(onEnd, onEnd);
   }
 
-  /** Selects the keys to report. Call it before they are read. */
+  /** Selects the keys to report. Call it before they are read, or a change in between would be ignored. */
   track(desired: DesiredData | Refusal): void {
     this.#keys = new Set(desired.kind === "apply" ? desired.entries.keys() : []);
   }

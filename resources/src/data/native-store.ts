@@ -7,7 +7,8 @@ export function nativeStore(client: RheaClient): DataStore {
   return {
     limits: { keys: TRANSACTION_LIMITS.keys, bytes: TRANSACTION_LIMITS.requestBytes },
     async read(keys) {
-      // A transactional read would lock the keys and write to the raft log.
+      // No snapshot is needed, because the commit checks the ownership records that it changes. A transactional read
+      // would lock the keys and write to the raft log.
       const values = await client.multiGet(keys);
       return new Map(keys.map((key, index) => [key, values[index]]));
     },

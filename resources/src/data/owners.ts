@@ -1,3 +1,7 @@
+/**
+ * Looks up which RheaData objects own keys, from the ownership records that records.ts describes. The answers are only
+ * for display and advice, so a damaged record counts as no owner.
+ */
 import type { RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RECORD_PREFIX, claimPath, decodeClaims, decodeInventory, type Claim } from "./records.js";
@@ -31,6 +35,7 @@ export async function dataOwners(
 export async function dataObjectsAt(client: Pick<RheaClient, "iterator">, prefix: string): Promise<string[]> {
   const names = new Set<string>();
   for await (const { key, value } of client.iterator({ prefix: RECORD_PREFIX })) {
+    // An object's record is at PREFIX@NAME. It outlives the object, and then has an empty manager.
     const [, own, name = ""] = /^(.*)@([^@/]+)$/s.exec(String(key).slice(RECORD_PREFIX.length)) ?? [];
     if (own === undefined || !(own.startsWith(prefix) || prefix.startsWith(own))) continue;
     try {

@@ -1,6 +1,10 @@
 /**
- * Decides the one transaction that brings a store to what a RheaData declares. Pure. `records.ts` describes the
- * ownership records.
+ * Decides the one transaction that brings a store to what a RheaData declares. Pure.
+ *
+ * Ownership is recorded in the store (records.ts): an object's inventory lists what it applied last, and the claims of
+ * a directory name the owner of each key. A key has at most one owner, and an object deletes only keys that it owns.
+ * The transaction checks every record that it writes, and always raises the inventory's sequence number. So of two
+ * plans made from the same inventory at most one commits, and two objects cannot claim one key.
  */
 import { createHmac } from "node:crypto";
 import type { Declaration } from "./declaration.js";

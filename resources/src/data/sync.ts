@@ -26,6 +26,7 @@ export async function previewData({ store, applier, rng, loadDesired }: SyncOpti
   const desired = await loadDesired();
   if (desired.kind === "refused") return desired;
   try {
+    // Keep the inventory of the first read: the commit must check the one from before `loadDesired`.
     const values = new Map(await store.read(keysInvolved(applier, desired, inventory))).set(key, inventory);
     return planData({ applier, desired, values, limits: store.limits, salt: rng.bytes(16).toString("hex") });
   } catch (error) {

@@ -18,7 +18,11 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   16: "PERMISSION_DENIED",
 };
 
-/** Connects on demand, and moves to the next address after UNAVAILABLE. */
+/**
+ * Connects on demand, and moves to the next address after UNAVAILABLE. All calls share one session, so a timeout or
+ * UNAVAILABLE in one fails the others too, including watches. Nothing is retried here, and a failed call may have been
+ * applied.
+ */
 export class EtcdChannel {
   /** etcd's auth token, sent with every call unless it is empty. */
   token = "";
@@ -33,6 +37,7 @@ export class EtcdChannel {
 
   /**
    * Sends one request and yields the responses. With a signal, the call is a stream that stays open until it aborts.
+   * The timeout then covers only its first response.
    */
   async *call(method: string, request: Uint8Array, signal?: AbortSignal): AsyncGenerator<Buffer, void> {
     const { name, timeoutMs = TIMEOUT_MS } = this.#target;

@@ -3,7 +3,10 @@ import type { EtcdSpec } from "@rhea/resources";
 
 type Routes = Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain">;
 
-/** Unused settings are undefined, because an older store refuses flags that it does not know. */
+/**
+ * Unused settings are undefined, because an older store refuses flags that it does not know. Lists are sorted, so that
+ * reordering the spec restarts no store. `portOffset` separates the ports of local stores, which share one host.
+ */
 export function routeSettings({ keyspacePorts = [], serverNames = [], keyspaceDomain }: Routes = {}, portOffset = 0) {
   const listOf = (entries: string[]) => (entries.length === 0 ? undefined : entries.sort());
   return {

@@ -1,4 +1,9 @@
-/** Derives the configuration of stores and PD members from the spec. Pods get it as flags, local processes as YAML. */
+/**
+ * Derives the configuration of stores and PD members from the spec. Pods get it as flags, local processes as YAML.
+ *
+ * A process refuses to start with a key that it does not know, and a pod may run an older image than the operator. So a
+ * key that was added after the first release is passed only when the spec needs it.
+ */
 import { Document } from "yaml";
 import { flagName } from "@rhea/common";
 import { CLUSTER_SETTINGS, type ClusterSettingName } from "@rhea/proto";
@@ -30,7 +35,7 @@ export function clusterSettings(desired: DesiredCluster) {
 }
 
 export function pdSettings(desired: DesiredCluster): ProcessSettings {
-  // An older image refuses a key that it does not know.
+  // `isNew` matches the settings that an older image lacks. They are left out while they have PD's default.
   const keyed = Object.entries(clusterSettings(desired)).map(([name, value]) => {
     const row = CLUSTER_SETTINGS[name as ClusterSettingName];
     const isNew = /^(learners|merge|locationLabels|isolationLevel)/.test(name);

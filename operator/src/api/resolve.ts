@@ -1,4 +1,9 @@
-/** Applies the defaults to a RheaCluster, which gives the desired state for the planner and the object builders. */
+/**
+ * Applies the defaults to a RheaCluster, which gives the desired state for the planner and the object builders.
+ *
+ * Pure. The object must have passed the CRD's schema and rules, which are not checked again. Each default must equal
+ * the one in its field's description in the CRD; a test compares them.
+ */
 import {
   quantityBytes,
   type AutoscaleSpec,
@@ -263,7 +268,10 @@ function storageOf(spec: StorageSpec | undefined, defaultSize: string): DesiredS
   return { size, ...defined({ className: spec?.className, metadata: spec?.metadata }) };
 }
 
-/** Fills in the defaults of one kind of pod. */
+/**
+ * Fills in the defaults of one kind of pod. A resource with a limit gets no default request, which could exceed that
+ * limit. Kubernetes then requests the limit.
+ */
 export function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<string, string>>): DesiredPod {
   const limits = texts(spec.resources?.limits);
   const defaults = Object.entries(defaultRequests).filter(([key]) => limits[key] === undefined);

@@ -36,13 +36,19 @@ const FIELDS: Readonly<Record<Subject, typeof COMMON>> = {
   },
 };
 
-/** Quoted text, or a command up to the end of its clause. Users copy these, so they stay as they are. */
+/**
+ * Quoted text, or a command up to the end of its clause. Users copy these, so they stay as they are. It must have
+ * exactly one capture group, so that `split` puts the matches at the odd indexes.
+ */
 const VERBATIM =
   /("[^"]*"|`[^`]*`|(?<!\w)'[^']*'|\b(?:rheactl|rhea-pd|etcdctl|kubectl|aws|npm) (?:"[^"]*"|(?![;,:.] )[^)])*)/;
 const PD_FLAGS = ["await-restore"];
 const FLAG = /(?<=^|[ (])((?:with|use|see) )?--([a-z][-a-z0-9]*)(=?)/g;
 
-/** A restore's flag that has no field is shown with the command that takes it. */
+/**
+ * Replaces flags with the fields that set them. A restore's flag that has no field is shown with the command that takes
+ * it.
+ */
 export function nameFields(message: string, subject: Subject): string {
   return message
     .split(VERBATIM)
@@ -50,6 +56,7 @@ export function nameFields(message: string, subject: Subject): string {
     .join("");
 }
 
+/** The literal phrases must match the wording of `rheactl`. They contain flags, so they are replaced before FLAG is. */
 function rewriteProse(text: string, subject: Subject): string {
   return text
     .replaceAll("--bootstrap=if-exists", "restoreFrom: { ifExists: true }")

@@ -1,4 +1,7 @@
-/** The restorable window and the BackupHealthy condition. */
+/**
+ * Derives a cluster's `status.backup` and its BackupHealthy condition from the report of the backup agent, the `rheactl
+ * backup run` process that archives continuously. Pure.
+ */
 import type { BackupLocation, ClusterBackupStatus } from "../api/index.js";
 import { nameFields } from "./field-names.js";
 import type { JobState } from "./job-state.js";
@@ -54,7 +57,10 @@ interface BackupHealthInput {
   readonly wallMs: number;
 }
 
-/** The last known times outlive the agent, but not a change of destination. */
+/**
+ * While the agent does not answer, the times of the previous status (`before`) are kept, since its backups can still be
+ * restored. They are dropped if the destination has changed.
+ */
 export function backupHealth(input: BackupHealthInput): { status: ClusterBackupStatus; condition: BackupCondition } {
   const { s3, directory } = input.location;
   const destination = (s3 === undefined ? [directory?.path, directory?.claimName] : [s3.url, s3.endpoint])
@@ -69,6 +75,10 @@ export function backupHealth(input: BackupHealthInput): { status: ClusterBackupS
   };
 }
 
+/**
+ * The first match wins. A suspension or a restore explains why no agent runs, so they precede the agent's failures.
+ * Staleness precedes Starting, so that an agent that stops answering ends up False and not Unknown.
+ */
 function classifyHealth(
   { gate, isSuspended, lastPoint, agent, report, wallMs }: BackupHealthInput,
   { latestRestorableTime: latest, lastVerifiedTime: verified }: ClusterBackupStatus,

@@ -1,4 +1,8 @@
-/** What a platform observes of a job. */
+/**
+ * The state of a job, which is a run of `rheactl` for a backup or restore in a pod or a local process, and its
+ * translation into status messages. The job may be of an older version than the operator, so its output is parsed
+ * leniently, and an unknown command or flag is reported as a need to upgrade.
+ */
 import type { RheaBackupStatus } from "../api/index.js";
 import { nameFields, type Subject } from "./field-names.js";
 

@@ -1,4 +1,7 @@
-/** The runs of `rheactl` that a spec asks for. */
+/**
+ * Derives from a spec the `rheactl` commands that back up and restore, for pods and local processes alike. Pure. A
+ * platform may run a job again after a crash, so every restore has `--skip-if-restored`.
+ */
 import {
   isCrossNamespace,
   keyspaceNameOf,
@@ -49,7 +52,10 @@ export function onDemandJob(backup: BackupSpec): Job {
   return { ...agentJob(backup), kind: "once", flags: {} };
 }
 
-/** Whether a new cluster refuses clients until its restore job has ended. A shared PD cannot start a guest closed. */
+/**
+ * Whether a new cluster refuses clients until its restore job has ended. A cluster that uses another cluster's PD never
+ * does, because the mark is a setting with which its own PD would have to start.
+ */
 export function startsClosed({ backup, restoreFrom, pd }: RheaClusterSpec): boolean {
   return (restoreFrom ?? backup) !== undefined && pd?.cluster === undefined;
 }

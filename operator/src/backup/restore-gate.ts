@@ -1,6 +1,10 @@
 /**
- * Whether a cluster waits for its restore. PD records that when the cluster is bootstrapped, and the restore clears it,
- * so neither an edited spec nor a lost status can start a restore on a cluster that has served.
+ * Derives the Restored condition and the state of the restore gate, a mark in PD that makes a cluster refuse clients.
+ * Pure.
+ *
+ * The operator starts a restore only while the gate is `closed`. PD sets that mark when the cluster is bootstrapped,
+ * and the restore clears it, so neither an edited spec nor a lost status can start a restore on a cluster that has
+ * served. The Restored condition is read back in the next reconcile, so its reasons are state and must not be renamed.
  */
 import { STARTED_EMPTY } from "@rhea/proto";
 import type { Condition, RheaClusterSpec } from "../api/index.js";

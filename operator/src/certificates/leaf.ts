@@ -1,4 +1,10 @@
-/** Checks one leaf certificate's Secret, and plans its renewal or the update of its CA bundle. */
+/**
+ * Checks one leaf certificate's Secret, and plans its renewal or the update of its CA bundle.
+ *
+ * Pure: execute.ts generates the keys. A CA rotation counts its waits from the `writtenAt` annotation, so a Secret
+ * without a plausible one is rewritten even if nothing else differs. A certificate that is due stays in place while the
+ * active CA has no key to sign another.
+ */
 import type { Authority, SecretContent } from "./authority.js";
 import { intermediatesPem, isSameBundle, readCertificates } from "./authority.js";
 import { canonicalAddress, describe, isPair, isSignedBy, type CertificateInfo } from "./parse.js";

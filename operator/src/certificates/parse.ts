@@ -30,7 +30,10 @@ export interface CertificateInfo {
 /** The cache size. Every reconcile checks the certificates, and a signature takes 0.2 ms. */
 const CACHE_SIZE = 4_096;
 
-/** Memoizes a function. */
+/**
+ * Memoizes a pure function of one or two PEM texts. The cache is keyed by their hash, so it retains no private key.
+ * Callers share the results, and must not change them.
+ */
 function memoize<T>(compute: (one: string, other: string) => T): (one: string, other?: string) => T {
   const cache = new Map<string, T>();
   return (one, other = "") => {

@@ -52,6 +52,7 @@ export function loadKubeConfig(
   async function connect(refresh: boolean): Promise<KubeConnection> {
     if (refresh) {
       const reloaded = isInCluster ? context : loadContext(options.kubeconfig, name);
+      // The endpoint's server is fixed, and must never be sent credentials that are meant for another one.
       if (reloaded.server === server) context = reloaded;
       credentials = credentialSource(context, closing.signal);
     }

@@ -84,6 +84,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   readonly #closing = new AbortController();
   #running: Promise<void> | undefined;
   #hasSynced = false;
+  /** The store reflects every change up to this version, so the next watch resumes from it. */
   #resourceVersion = "";
   #consecutiveFailures = 0;
   #wasForbidden = false;
@@ -91,6 +92,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   #interrupt = new AbortController();
   #wantsRelist = true;
   #syncWaiters: Waiter[] = [];
+  /** Callers of `relist` whose list has not started yet. Invariant: if there are any, `#wantsRelist` is true. */
   #relistWaiters: Waiter[] = [];
   readonly #selection: Selection;
 

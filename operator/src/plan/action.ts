@@ -89,7 +89,10 @@ export interface PlanPart {
   readonly blocked: readonly Blocked[];
 }
 
-/** The empty part. Callers compare with it by identity. */
+/**
+ * The empty part. Callers compare with it by identity to decide whether the next concern may act, so a planner that has
+ * nothing to do must return this object and not a copy.
+ */
 export const EMPTY_PLAN: PlanPart = { actions: [], blocked: [] };
 
 /** Joins parts in order. The result is never `EMPTY_PLAN` itself, which some callers compare by identity. */

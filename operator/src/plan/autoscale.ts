@@ -1,4 +1,10 @@
-/** The autoscaler: the part of the plan that chooses the number of stores. */
+/**
+ * The autoscaler: the part of the plan that chooses the number of stores.
+ *
+ * Pure: the platform keeps the returned state and passes it back in `observed.autoscale`. A new number enters that
+ * state only if it is acted on, so the Plan and Paused modes start no cooldown. `lowSinceMs` and `highSinceMs` are
+ * cleared whenever their condition stops holding, and by each change, but are kept while PD gives no complete view.
+ */
 import type { DesiredAutoscale } from "../api/resolve.js";
 import { defined } from "../defined.js";
 import { evaluateCapacity } from "./capacity.js";

@@ -85,7 +85,12 @@ function domainsOf(stores: readonly PdStore[], { config }: PdView): { label: str
   return { label: "cluster", sizes: [stores.length] };
 }
 
-/** Whether domains with `sizes` stores stay within `ratio` of the target, once PD has balanced them. */
+/**
+ * Whether domains with `sizes` stores stay within `ratio` of the target, once PD has balanced them. PD spreads a
+ * region's voters evenly, so each domain holds between the floor and the ceiling of `votersPerDomain` copies of the
+ * data. Three things must hold: all copies fit, including learners; every domain can take the floor; and the voters fit
+ * with no domain above the ceiling.
+ */
 function fits(
   { total, targetPerStore }: Demand,
   sizes: readonly number[],

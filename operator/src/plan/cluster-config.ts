@@ -5,7 +5,11 @@ import type { Context } from "./store-health.js";
 import type { PdUser } from "./observed.js";
 import { planRevocations } from "./revocations.js";
 
-/** Plans an update of PD's dynamic configuration, including users and revocations, if it differs from the spec. */
+/**
+ * Plans an update of PD's dynamic configuration, including users and revocations, if it differs from the spec. PD
+ * replaces its users with the list that is sent, but only adds to its revocations. Given a view of PD, the result is
+ * EMPTY_PLAN itself only if nothing differs or is blocked, which the Ready condition relies on.
+ */
 export function planClusterConfig(context: Context): PlanPart {
   const { view, desired } = context;
   if (view === undefined) return EMPTY_PLAN;

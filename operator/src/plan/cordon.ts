@@ -6,7 +6,8 @@ import { isRegistered } from "./victim.js";
 
 /**
  * Evicts raft leaders from stores on cordoned nodes, ahead of a node drain. The eviction lease is renewed while the
- * node is cordoned. Stores are handled one at a time, and the last store that can lead is never evicted.
+ * node is cordoned. Stores are handled one at a time, and the last store that can lead is never evicted. Nothing
+ * releases the lease: it expires after the node is uncordoned.
  */
 export function planCordons({ view, stores }: Context): PlanPart {
   if (view === undefined) return EMPTY_PLAN;

@@ -1,4 +1,7 @@
-/** Reports full and nearly full disks. It only reports: no action waits for space, because actions are the way out. */
+/**
+ * Reports full and nearly full disks in the plan's blocked entries. No action waits for free space, because adding and
+ * replacing stores is how a cluster gets more.
+ */
 import { EMPTY_PLAN, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 
@@ -19,7 +22,10 @@ export function checkSpace(context: Context): PlanPart {
   return joinParts(diskFull === undefined ? EMPTY_PLAN : blocked("stores", diskFull), checkUsage(context));
 }
 
-/** Reports stores that have filled nine tenths of `stores.storage.size`. */
+/**
+ * Reports stores that have filled nine tenths of `stores.storage.size`. Usage is rounded down to tenths, because each
+ * change of the text is a status write.
+ */
 function checkUsage({ stores, desired: { storageBytes } }: Context): PlanPart {
   if (storageBytes === undefined) return EMPTY_PLAN;
   const tenthOf = (bytes: number) => Math.floor((bytes / storageBytes) * 10);

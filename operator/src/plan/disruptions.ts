@@ -33,6 +33,10 @@ function pdMinAvailable({ view, pds }: Pick<Context, "view" | "pds">): number {
   return voters <= 1 ? forSoleVoter : Math.floor(voters / 2) + 1 + readyButUnresponsive;
 }
 
+/**
+ * Returns the responsive stores, less the number of voters that the weakest region can lose (`spare`). The budget
+ * cannot say which pods may go, so every eviction is assumed to hit that region.
+ */
 function storesMinAvailable({ view, stores }: Pick<Context, "view" | "stores">): number {
   const present = stores
     .filter((store) => isMember(store) || store.isLeaving || store.health.kind === "draining")

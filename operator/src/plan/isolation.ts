@@ -9,7 +9,8 @@ import type { PdConfig, PdStore } from "./observed.js";
 
 /**
  * Whether the rule allows a voter on `store`, given voters on `others`. PD enforces it; this only avoids requests that
- * PD would reject.
+ * PD would reject. A store without the level's label is never allowed. Equal values count as different domains if a
+ * wider label differs, such as rack 1 in two zones.
  */
 export function isIsolated(store: PdStore, others: readonly PdStore[], config: PdConfig): boolean {
   const { isolationLevel: level = "", locationLabels = "" } = config;

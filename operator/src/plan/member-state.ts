@@ -51,7 +51,10 @@ export function failureOf({ process }: MemberRecord, deadAfterMs: number, now: n
   return `it ${cause}has been failing for more than ${seconds(deadAfterMs)}`;
 }
 
-/** Whether the process was certainly not running when PD was polled. */
+/**
+ * Whether the process was certainly not running when PD was polled. Only then can the view justify deleting its data: a
+ * process that ran after the poll may have registered or joined since.
+ */
 export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number): boolean {
   switch (process.kind) {
     case "exited":

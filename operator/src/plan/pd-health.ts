@@ -81,6 +81,11 @@ interface HealthInput {
   readonly isRollingOut: boolean;
 }
 
+/**
+ * The first match wins. A `dead` or `removed` member has its data deleted, so both need a view from PD's leader, unless
+ * the disk is known to be lost. A member that crashes on new settings during a rollout is not dead, because its
+ * replacement would crash too.
+ */
 function classifyPd(
   record: PdRecord,
   { member, hasLeader, isRollingOut }: HealthInput,

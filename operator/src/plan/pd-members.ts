@@ -72,7 +72,7 @@ function reportDataLoss({ record, health }: ClassifiedPd, context: Context): Pla
 
 /** Stops a removed member, then deletes its data. */
 function deleteRemovedMember({ record, health, member }: ClassifiedPd, { pds, now }: Context, view: PdView): PlanPart {
-  // it may have joined since
+  // Only a fresh view proves the removal: a new member may have joined since an older poll.
   if (health.kind !== "removed" || member !== undefined || view.ageMs >= FRESH_POLL_MS) return EMPTY_PLAN;
   const { name, process } = record;
   const proof = `PD's ${pds.length - 1} other members no longer list it`;

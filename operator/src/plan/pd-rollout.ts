@@ -7,7 +7,8 @@ import { cannotReturn } from "./node-conflict.js";
 /**
  * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has
  * moved. Each waits until all the others are healthy voters. Regions and stores do not matter here: they serve without
- * PD.
+ * PD. The stores' rollout starts only when this returns EMPTY_PLAN itself, because stores must not run a newer version
+ * than PD.
  */
 export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
   const members = pds.filter(({ health }) => health.kind !== "dead" && health.kind !== "removed");

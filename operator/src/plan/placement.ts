@@ -3,8 +3,10 @@ import type { SpreadDecision } from "./spread.js";
 import { isMember, type Context } from "./store-health.js";
 
 /**
- * Gives each store that is started its placement. Dead and leaving stores are left out, so that a replacement can take
- * over their host.
+ * Adds scheduling hints to the actions that add or start a store, so it must run after they are all planned. A store is
+ * spread only among the stores that stay, so that a replacement can take over the host of a dead or leaving one.
+ * `extra`, a store that is added only to improve the spread, is also restricted to the hosts where it does so. A
+ * platform with one machine gets no hints.
  */
 export function placeStores({ observed, stores }: Context, { extra }: SpreadDecision, part: PlanPart): PlanPart {
   if (observed.schedulableHosts === undefined) return part;

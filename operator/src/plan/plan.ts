@@ -28,7 +28,7 @@ import { protectVolumes } from "./volumes.js";
 export interface Plan {
   /** Actions are executed in Reconcile alone. A pause that is over counts as Reconcile. */
   readonly mode: DesiredCluster["mode"];
-  /** Executed in order. A failed action is left to the next reconcile. */
+  /** No action depends on the success of another. A failed action is left to the next reconcile. */
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   readonly status: PlannedStatus;
@@ -55,6 +55,7 @@ export function plan(observed: Observed, desired: DesiredCluster, now: number): 
   const scaling = decideScaling(context);
   const spread = decideSpread(context, scaling.wanted);
   const colocation = findColocation(context);
+  // protectVolumes must come last, so that it sees every stop and restart.
   const part = protectVolumes(context, placeStores(context, spread, decide(context, scaling, spread)));
   return {
     mode,

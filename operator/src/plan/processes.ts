@@ -76,7 +76,7 @@ export function planSuspend({ observed, stores, pds }: Context): PlanPart {
 }
 
 function ensurePdRunning({ record, health }: ClassifiedPd, { now }: Context, isFirst: boolean): PlanPart {
-  // see planPdMembers
+  // planPdMembers deletes or replaces such a member. Started without its disk, it could vote twice in one term.
   if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return EMPTY_PLAN;
   return start(record, now, {
     kind: "startPd",

@@ -1,4 +1,10 @@
-/** The part of the plan that moves replicas off dead stores, and deletes stores that are removed. */
+/**
+ * The part of the plan that moves replicas off dead stores, and deletes stores that are removed.
+ *
+ * A peer is replaced only if its region has reported recently, has a quorum of responsive voters, and has no running
+ * operation. A registered store becomes a tombstone only when no region has a peer on it, and its data is deleted only
+ * after that. Each step is derived from PD's view, so a restarted operator continues where it stopped.
+ */
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
 import { isMember, isServing, isTransient, isEmpty, type Context, type ClassifiedStore } from "./store-health.js";

@@ -1,4 +1,10 @@
-/** Decides which certificate revocations PD still lacks, and reports those that cannot take effect yet. */
+/**
+ * Decides which certificate revocations PD still lacks, and reports those that cannot take effect yet.
+ *
+ * A revocation refuses the certificates of one name that are valid from before its time, and cannot be undone. So one
+ * with a future time is held back, since it would also refuse every replacement issued until then. The administrator's
+ * waits until the operator has a newer certificate, or the operator would lock itself out of PD.
+ */
 import { CREDENTIALS_LEVEL, MAX_REVOCATIONS, RevocationList, needsLevel, type Revocation } from "@rhea/proto";
 import type { Blocked } from "./action.js";
 import type { PdView } from "./observed.js";

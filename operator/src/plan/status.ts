@@ -34,7 +34,10 @@ export interface PlannedStatus {
   readonly autoscale?: { readonly wantedStores: number; readonly regionsPerStore?: number; readonly message: string };
 }
 
-/** Describes the cluster and what is about to happen to it. Pure. */
+/**
+ * Describes the cluster and what is about to happen to it. Pure. Messages must hold no elapsed times, because each
+ * change is a status write.
+ */
 export function makeStatus(
   context: Context,
   scaling: Scaling,

@@ -223,6 +223,11 @@ interface HealthInput {
   readonly isRollingOut: boolean;
 }
 
+/**
+ * The first match wins. Unless its disk is lost, a registered store is dead only if two sources agree: PD has had no
+ * heartbeat for `deadAfterMs`, and the platform knows a cause. Silence alone may be a partition from PD. Without a view
+ * the heartbeat's age counts as 0, so an outage of PD makes no store dead.
+ */
 function classifyStore(
   record: StoreRecord,
   { pd, view, isRollingOut }: HealthInput,

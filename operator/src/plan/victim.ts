@@ -1,4 +1,9 @@
-/** Chooses which store a scale-in removes. */
+/**
+ * Chooses which store a scale-in removes.
+ *
+ * It only ranks the candidates. The caller must check that enough stores remain. The ordinal breaks all ties, so every
+ * reconcile makes the same choice from the same input.
+ */
 import { soleInDomain } from "./isolation.js";
 import type { Context, ClassifiedStore } from "./store-health.js";
 import type { Host, PdStore } from "./observed.js";

@@ -1,3 +1,7 @@
+/**
+ * Converts a RheaKeyspace's spec into the settings of its keyspace, for Kubernetes and local clusters. The spec must
+ * have passed the CRD's schema, or its quantities and durations become NaN.
+ */
 import { parseDuration } from "@rhea/common";
 import { clientSettingsOf, type KeyspaceSettingsInit } from "@rhea/proto";
 import { quantityBytes, type RheaKeyspaceSpec } from "../api/index.js";

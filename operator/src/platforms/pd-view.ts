@@ -1,4 +1,10 @@
-/** Converts the responses of PD's admin API into the planner's `PdView`, for both platforms. */
+/**
+ * Converts the responses of PD's admin API into the planner's `PdView`, for both platforms.
+ *
+ * The view comes from several calls, so it is not a snapshot: its stores and regions may disagree. If any call fails,
+ * the whole poll does. A region without a health entry counts as having no quorum and no recent report, so that the
+ * planner leaves it alone.
+ */
 import type { Admin } from "@rhea/client";
 import {
   CLUSTER_SETTINGS,
@@ -40,6 +46,7 @@ export type PdReads = Pick<Admin, "clusterInfo" | "stores" | "regions" | "operat
 export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdView> {
   const options = { timeoutMs };
   const info = await admin.clusterInfo(options);
+  // PD keeps `loss` after a rebuild. `rebuiltAt` is 0 until then, and `whole` is false until all ranges have reported.
   const recordsLost = info.loss?.rebuiltAt === 0 ? info.loss.evidence : undefined;
   const [stores, regions, operations] = await (recordsLost !== undefined
     ? NO_RECORDS

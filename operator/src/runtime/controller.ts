@@ -1,4 +1,9 @@
-/** Workers that take keys from a queue and reconcile them. */
+/**
+ * Workers that take keys from a queue and reconcile them.
+ *
+ * The queue hands a key to one worker at a time, so reconciles of one object never overlap. That needs `done` after
+ * every `take`, which is why a reconcile's error never leaves the worker's loop.
+ */
 import { RheaError, type Clock, type Logger } from "@rhea/common";
 import type { ReconcileOutcome } from "./metrics.js";
 import type { WorkQueue } from "./work-queue.js";

@@ -199,7 +199,7 @@ export class LeaderElection {
       await this.#attempt();
       const jitterMs =
         this.#leadership === undefined ? this.#options.rng.int(Math.ceil(RETRY_PERIOD_MS * JITTER_RATIO)) : 0;
-      // closed
+      // The delay rejects only after `close()`, which also ends the loop.
       await delay(this.#options.scheduler, RETRY_PERIOD_MS + jitterMs, this.#lifetime.signal).catch(() => undefined);
     }
   }

@@ -35,6 +35,8 @@ export function buildPdPod(input: PdPodInput): Pod {
   // from starting empty, while an existing cluster keeps running.
   const awaitRestore = input.requiresRestore === true && !hasServed ? true : undefined;
   const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins, awaitRestore };
+  // What an empty volume means. `existing`: the disk is lost, so exit. `lost`: bootstrap a PD that must be rebuilt from
+  // the stores. `new`: bootstrap or join as usual.
   const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";
   return buildPod({ ...input, component: "pd", hasLogVolume: false, plugins: configMap, settings, initialState });
 }

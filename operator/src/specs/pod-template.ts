@@ -1,6 +1,9 @@
 /**
  * Merges a podTemplate over the operator's pod. Unknown fields are passed on, and the API server's strict validation
  * names them.
+ *
+ * The operator's pod is not modified. Its container stays the first, and every value that the template does not touch
+ * keeps its identity, because the callers' checks find the template's changes by comparing references.
  */
 import { RheaError } from "@rhea/common";
 import type { PodTemplate } from "../api/index.js";

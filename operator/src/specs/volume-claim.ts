@@ -1,4 +1,10 @@
-/** Builds the PersistentVolumeClaims of stores and PD members. */
+/**
+ * Builds the PersistentVolumeClaims of stores and PD members.
+ *
+ * A claim is built only to be created, never to be applied over an existing one: CREATED_EMPTY_ANNOTATION lets the
+ * planner delete the volume of a store that never registered. The operator's labels and annotations override the
+ * user's.
+ */
 import type { MetadataSpec, DesiredStorage } from "../api/index.js";
 import type { ObjectMeta, PersistentVolumeClaim } from "../kube/index.js";
 import {

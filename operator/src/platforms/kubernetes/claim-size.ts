@@ -1,4 +1,9 @@
-/** The sizes of bound claims: how they follow the spec, and how far the spec may be lowered. */
+/**
+ * The sizes of bound claims: how they follow the spec, and how far the spec may be lowered.
+ *
+ * A volume never shrinks. A claim's request is lowered only to back out of an unfinished expansion, and only if it
+ * still equals the operator's own request in REQUESTED_SIZE_ANNOTATION, so a size that a user raised by hand stays.
+ */
 import { quantityBytes } from "@rhea/resources";
 import type { RheaClusterStatus } from "../../api/index.js";
 import type { PersistentVolumeClaim, StorageClass } from "../../kube/index.js";

@@ -1,4 +1,9 @@
-/** The RheaCluster controller: informers, work queue and workers around `reconcileCluster`. */
+/**
+ * The RheaCluster controller: informers, work queue and workers around `reconcileCluster`.
+ *
+ * The workers start only after every cache has synced, because a reconcile takes an object that is not in the cache for
+ * missing. A closed controller cannot be started again: the operator creates a new one each time it becomes the leader.
+ */
 import type { Scheduler } from "@rhea/common";
 import { RESOURCES, Informer, type Change, type KubeObject, type Resource } from "../../kube/index.js";
 import { createController, Expectations, WorkQueue, type RuntimeMetrics } from "../../runtime/index.js";

@@ -1,4 +1,9 @@
-/** Records Kubernetes Events on a RheaCluster for executed actions, blocked work, slow stores and replica repairs. */
+/**
+ * Records Kubernetes Events on a RheaCluster for executed actions, blocked work, slow stores and replica repairs.
+ *
+ * Each function compares its list with that of its previous call, so pass the complete list, at most once per
+ * reconcile. The lists are kept only in memory, so a restarted operator may repeat an event.
+ */
 import { API_VERSION, KIND } from "../../api/index.js";
 import { defined } from "../../defined.js";
 import {

@@ -1,4 +1,10 @@
-/** Maps a store or PD member to its Kubernetes node, which the planner calls a host. */
+/**
+ * Maps a store or PD member to its Kubernetes node, which the planner calls a host.
+ *
+ * The planner fails a member over if its host stays lost, and a node that is not in the cache counts as gone, so the
+ * cache must have synced. A deleted node leaves no timestamp: its time is kept in memory, and restarts with the
+ * operator.
+ */
 import type { Node, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import type { Host } from "../../plan/index.js";
 import type { Caches } from "./deps.js";

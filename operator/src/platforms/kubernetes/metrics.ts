@@ -1,4 +1,9 @@
-/** The operator's per-cluster Prometheus gauges, set by each reconcile. */
+/**
+ * The operator's per-cluster Prometheus gauges, set by each reconcile.
+ *
+ * A value that a reconcile cannot determine, such as the region counts while PD is down, keeps its last value. Series
+ * stay until `forget` is called for their cluster.
+ */
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
 import type { Expiries } from "../../certificates/index.js";

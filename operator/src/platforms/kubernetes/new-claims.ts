@@ -1,6 +1,9 @@
 /**
- * Claims of members that have not served yet. A mistyped size or class must neither block a replacement nor outlast its
- * correction.
+ * Creates and discards the volume claims of members that have not served yet.
+ *
+ * A mistyped size or class must not block a repair, so a replacement that gets no volume in time falls back to the size
+ * and class of the existing claims. Once the spec is corrected, claims that are still pending with the old values are
+ * deleted. No data can be lost by that: only claims that the operator created empty and that were never bound qualify.
  */
 import { RheaError } from "@rhea/common";
 import { quantityBytes } from "@rhea/resources";

@@ -7,7 +7,12 @@ import { schedulableHosts } from "./schedulable-hosts.js";
 import { nextOrdinal, pdRecords, storeRecords } from "./records.js";
 import type { Times } from "./times.js";
 
-/** Builds the planner's input from the informer caches and the placement driver's view. */
+/**
+ * Builds the planner's input from the informer caches and the placement driver's view. It makes no request, but updates
+ * `reconcilerState`: container runs and lost nodes are recorded, and the refusal of a member's start is forgotten once
+ * it has a pod. Timestamps are converted to the monotonic clock of `times`, so the planner must be called with
+ * `times.nowMs`.
+ */
 export function observe(
   { caches }: Pick<PlatformDeps, "caches">,
   objects: ClusterObjects,

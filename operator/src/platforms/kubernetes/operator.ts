@@ -1,4 +1,9 @@
-/** A whole operator in one process: election, events, and a controller per watched namespace while it leads. */
+/**
+ * A whole operator in one process: election, events, and a controller per watched namespace while it leads.
+ *
+ * Each term as leader gets new controllers and caches, because another operator may have acted in between. A candidate
+ * that does not lead has none, and reports itself ready, so that it does not hold up the rollout of its Deployment.
+ */
 import { RheaError } from "@rhea/common";
 import type { KubeClient } from "../../kube/index.js";
 import { EventRecorder, LeaderElection } from "../../runtime/index.js";

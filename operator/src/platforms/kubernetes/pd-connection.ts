@@ -54,6 +54,7 @@ export async function pollPd(
     }
   }
   if (reconcilerState.view === undefined) return undefined;
+  // A view from before a pod disappeared must not count as fresh, or the plan could delete that pod's volume as unused.
   const ageMs = Math.max(
     clock.monotonicMs() - reconcilerState.view.atMs,
     reconcilerState.hasPodGone ? FRESH_POLL_MS : 0,

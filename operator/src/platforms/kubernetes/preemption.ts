@@ -1,4 +1,7 @@
-/** Takes quota back from a gateway or the backup agent, for a member with data. */
+/**
+ * Deletes a gateway or backup agent pod when a ResourceQuota refuses the pod of a store or PD member that has data.
+ * Kubernetes' own preemption does not apply to quotas.
+ */
 import { RESOURCES } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import { selectorOf } from "../../specs/index.js";
@@ -32,6 +35,7 @@ export async function preemptForData(
   const selector = { namespace: objects.identity.namespace, labels: selectorOf(objects.identity, "gateway") };
   const gateways = [...deps.caches.pods.store.values()].filter(({ metadata }) => isSubset(selector, metadata));
   const agent = findJobPod(context, agentPodName(objects.identity));
+  // A pod within its grace period still counts against the quota, and may be about to free enough. Wait for it.
   if ([...gateways, agent].some((pod) => Date.parse(pod?.metadata?.deletionTimestamp ?? "") > times.wallMs))
     reconcilerState.preemptedMs = times.nowMs;
   if (times.nowMs - Math.max(sinceMs, reconcilerState.preemptedMs) < DELAY_MS) return [];

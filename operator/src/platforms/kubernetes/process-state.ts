@@ -1,4 +1,10 @@
-/** Derives the planner's process state from a pod's status, and tracks crash loops. */
+/**
+ * Derives the planner's process state from a pod's status, and tracks crash loops.
+ *
+ * A pod's status shows only the current and the previous run of a container, so the start of a crash loop
+ * (`failingSinceMs`) is kept in `runs`. It carries over from run to run until one lasts STABLE_RUN_MS. After an
+ * operator restart it counts from the last exit, which can only delay a failover.
+ */
 import { defined } from "../../defined.js";
 import {
   rheaContainer,

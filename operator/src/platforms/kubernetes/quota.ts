@@ -3,7 +3,8 @@ import type { Pod } from "../../kube/index.js";
 
 /**
  * Whether an error is a ResourceQuota's refusal of a pod that will fit once `old` is deleted. A dry run counts both
- * pods.
+ * pods. The amounts are parsed from the API server's message, so the operator needs no permission to read quotas. Any
+ * other message gives false.
  */
 export function fitsQuotaWithout(old: Pod, message: string): boolean {
   const match = /exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)$/.exec(message);
@@ -24,6 +25,10 @@ function amountsOf(list = ""): ReadonlyMap<string, number> {
   return new Map(pairs.map(([name = "", quantity]) => [name, milli(quantity)]));
 }
 
+/**
+ * What a pod counts against a quota: the sum of its containers and sidecars, or its largest init container if that is
+ * more.
+ */
 function usageOf({ spec }: Pod, name: string): number {
   if (name === "pods" || name === "count/pods") return milli("1");
   const kind = name.startsWith("limits.") ? "limits" : "requests";

@@ -1,6 +1,11 @@
 /**
  * The RheaCluster reconciler: observe, plan, sync owned objects, execute the actions, write the status. It is
  * level-triggered.
+ *
+ * At most one reconcile of a cluster runs at a time, and only once the caches show the previous one's writes. Owner
+ * references come first, so that `deletionPolicy: Retain` protects the volumes even if a later step fails. Ordinals and
+ * the marks that members have served are written before the actions. If that fails, no action stops or deletes a
+ * member, whose pod may be the last evidence of them.
  */
 import { RheaError } from "@rhea/common";
 import { withBackupConditions } from "../../backup/index.js";
@@ -85,7 +90,7 @@ export async function reconcileCluster(
   const view = await pollPd(deps, before, reconcilerState);
   const object = liveCluster(caches, key); // the caches may have changed during the poll
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
-  // its templates are unchecked
+  // The dry run above checked the pod templates of the earlier generation only.
   if (object.metadata.generation !== cached.metadata?.generation) return { requeueAfterMs: 0 };
   const times = readClocks(clock);
   const objects = pauseRollout(gatherObjects(key, object, caches, deps.settings), templates);

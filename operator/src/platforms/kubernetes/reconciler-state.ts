@@ -21,8 +21,8 @@ export interface GuestRegistration {
 }
 
 /**
- * One cluster's in-memory state between reconciles. It only saves work, and may be lost at any time. Times are
- * monotonic.
+ * One cluster's in-memory state between reconciles. It is lost whenever the operator restarts or stops leading, so
+ * safety must not depend on it: a loss only repeats work and events, and restarts waits. Times are monotonic.
  */
 export class ReconcilerState {
   /** The RheaCluster's uid. A recreated cluster gets new state. */

@@ -22,7 +22,7 @@ export function createSharedCaches(options: Options) {
     if (isRelevant(change)) notify();
   };
   const informers = {
-    // changes show in their claims
+    // Volumes need no listener, because their binding or loss also changes their claim, which queues its cluster.
     persistentvolumes: new Informer({ ...options, resource: RESOURCES.persistentVolumes }),
     nodes: new Informer({ ...options, resource: RESOURCES.nodes, onChange: onNodeChange }),
     storageclasses: new Informer({ ...options, resource: RESOURCES.storageClasses, onChange: notify }),

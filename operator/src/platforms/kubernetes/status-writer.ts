@@ -24,6 +24,8 @@ export function needsWrite(
 ): boolean {
   const text = JSON.stringify(status);
   const last = reconcilerState.statuses.get(name);
+  // A subset of the live status may have dropped a field. To notice that, compare with the last write, or if none is
+  // remembered, in the other direction too.
   const isSame = isSubset(status, live) && (last === undefined ? isSubset(live, status) : last.text === text);
   if (isSame) return false;
   const canWait =
@@ -31,7 +33,7 @@ export function needsWrite(
   return !(canWait && isSubset(JSON.parse(last.text), live) && nowMs - last.atMs < COUNTS_EVERY_MS);
 }
 
-/** Remembers that a status was written. */
+/** Call it only after the write has succeeded, because `needsWrite` takes this text for what the API server has. */
 export function rememberWrite(reconcilerState: ReconcilerState, name: string, status: object, nowMs: number): void {
   reconcilerState.statuses.set(name, { text: JSON.stringify(status), atMs: nowMs });
 }

@@ -1,6 +1,10 @@
 /**
  * Builds the status of a RheaCluster and its RheaStores: the planner's status, plus timestamps, endpoints and
  * certificates.
+ *
+ * Later reconciles read parts of it back as state: the cluster id, the image, PD's member ids and next ordinal, and the
+ * times of autoscaling, spreading and blocked entries. It is written by server-side apply, so a field that is left out
+ * here is deleted.
  */
 import type {
   BlockedStatus,

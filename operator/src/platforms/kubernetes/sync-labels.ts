@@ -1,5 +1,7 @@
 /**
  * Copies nodes' topology labels to their stores in the placement driver (PD), since a pod knows only its node's name.
+ *
+ * PD spreads replicas by these labels. They are only added or changed, never removed.
  */
 import type { Admin } from "@rhea/client";
 import { RheaError, type Logger } from "@rhea/common";

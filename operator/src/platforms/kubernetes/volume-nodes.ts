@@ -1,4 +1,10 @@
-/** Compares the nodes that can mount a member's volumes with those that would accept its next pod. */
+/**
+ * Compares the nodes that can mount a member's volumes with those that would accept its next pod.
+ *
+ * If there is no node in both sets, the member has a `nodeConflict`, and the planner avoids restarting it. The cause
+ * `excluded` can make the planner replace a running member and move its data, so temporary taints must never produce
+ * it.
+ */
 import type { DesiredPod } from "../../api/index.js";
 import type { Node, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import type { MemberRecord } from "../../plan/index.js";

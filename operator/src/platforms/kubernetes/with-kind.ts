@@ -7,7 +7,12 @@ interface Part {
   close(): Promise<void>;
 }
 
-/** Runs another kind's informer and workers beside a controller of clusters, once that kind can be listed. */
+/**
+ * Runs another kind's informer and workers beside a controller of clusters, once that kind can be listed. Its CRD may
+ * be missing, so neither the clusters nor `hasSynced` wait for it. Its workers can start before the clusters' caches
+ * have synced, which its reconciler must check. `onClosing` runs after the workers are cancelled and before they are
+ * awaited, to end the calls that they are blocked in.
+ */
 export function withKind(
   options: ClusterControllerOptions,
   clusters: ClusterController,

@@ -13,7 +13,11 @@ export type SourceReading =
   /** The previous spec stays in effect. */
   | { readonly kind: "refused"; readonly message: string };
 
-/** Polls a source, and reports each change of its content once. */
+/**
+ * Polls a source, and reports each change of its content once. `previous` is the cluster that was accepted last, for
+ * the rules on immutable fields. A refusal is also reported only once, so the caller must remember it. The first poll
+ * is never `unchanged`.
+ */
 export type SourceReader = (previous: RheaCluster | undefined) => SourceReading;
 
 /** Makes a reader. It compares content, not times: editors save in many ways. */

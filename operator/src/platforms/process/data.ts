@@ -120,6 +120,7 @@ export class LocalData {
     item.problem = isRefused ? line : undefined;
     // There is nothing to release if it has another manager, or its keyspace is gone.
     const isDone = !isRefused || result.reason === "Blocked" || result.reason === "NOT_FOUND";
+    // `accept` may have replaced the item during the sync, and the new item must stay.
     if (item.document === undefined && isDone && this.#items.get(key) === item) {
       this.#items.delete(key);
       this.#connections.release(key);

@@ -1,4 +1,9 @@
-/** Decides the state with which an operator starts on a data directory, new or used. */
+/**
+ * Decides the state with which an operator starts on a data directory, new or used.
+ *
+ * The state is written once, after all checks, so a refused start leaves the file unchanged. The cluster id and the
+ * port base change only while no process runs, because processes keep those that they started with.
+ */
 import { RheaError, randomClusterId } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import type { ClusterManifests, RheaCluster } from "../../api/index.js";

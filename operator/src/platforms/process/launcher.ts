@@ -1,4 +1,8 @@
-/** Starts processes: picks their ports, writes their settings. */
+/**
+ * Picks the ports of a local cluster's processes, writes their config files and starts them. A process keeps its ports
+ * across restarts if it can, because others know it by its address. The ports of stopped processes are therefore not
+ * given to others.
+ */
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
@@ -64,7 +68,10 @@ export async function servesEtcd(script: string): Promise<boolean> {
   );
 }
 
-/** Starts a process of this name with these settings. */
+/**
+ * Starts a process of this name with these settings. `--config FILE` must be its only arguments, because a later
+ * operator finds the process by that command line.
+ */
 export async function launch(layout: Layout, supervisor: Supervisor, name: string, script: string, config: string) {
   const configFile = layout.configFile(name);
   mkdirSync(dirname(configFile), { recursive: true });

@@ -84,7 +84,10 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   }
 }
 
-/** The reconcile loop. */
+/**
+ * The reconcile loop. It holds the data directory's lock until `stop` or `detach` has finished. Reconciles never
+ * overlap, and shutdown waits for the current one, so that none restarts a process that was just stopped.
+ */
 class Operator implements LocalCluster {
   readonly dataDir: string;
   readonly #options: LocalClusterOptions;
@@ -219,6 +222,7 @@ class Operator implements LocalCluster {
       await this.#looping;
     } finally {
       await this.#data.close();
+      // The backup agent stops before the stores, which it needs to archive the last writes.
       await this.#jobs.stopAll();
       if (!stopProcesses && this.#platform.state.accepted.spec.backup !== undefined)
         this.#emit("warning: no backups are taken without an operator: attach one, or run rheactl backup run");
@@ -252,6 +256,7 @@ class Operator implements LocalCluster {
     const iteration = ++this.#iterations;
     await this.#reloadFile();
     const observed = await this.#platform.observe(this.#desired);
+    // Checked between observing and planning: if the directory was moved, the observation shows every disk as lost.
     this.#lock.requireHeld();
     const planned = (this.#options.decide ?? plan)(observed, this.#desired, nodeClock.monotonicMs());
     const decided = await this.#backups.sync(planned, observed.view);

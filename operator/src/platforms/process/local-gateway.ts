@@ -1,4 +1,9 @@
-/** Keeps a local cluster's HTTP gateway running. It holds no data, so the planner does not know it. */
+/**
+ * Keeps a local cluster's HTTP gateway running. It holds no data, so the planner does not know it.
+ *
+ * The reconcile loop calls `sync`, never concurrently. After a crash the gateway restarts at once, and then with
+ * backoff. It delays the cluster's Ready condition only until its first answer, and for at most MAX_START_MS.
+ */
 import { get } from "node:http";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";

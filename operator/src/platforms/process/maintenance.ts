@@ -1,4 +1,9 @@
-/** Implements `rhea --status`, `--stop` and `--reset` on a data directory that another process may be running. */
+/**
+ * Implements `rhea --status`, `--stop` and `--reset` on a data directory that another process may be running.
+ *
+ * `--status` takes no lock and writes nothing. `--stop` ends the operator first, which would otherwise restart the
+ * processes, and then takes the lock to stop any that are left. `--reset` deletes only after that.
+ */
 import { existsSync, rmSync } from "node:fs";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";

@@ -45,7 +45,12 @@ const INSPECTION_TIMEOUT_MS = 5_000;
 
 /**
  * Observes local processes and executes the plan's actions on them, for the loop in local-cluster.ts. The data
- * directory must be locked.
+ * directory must be locked. Calls that change the state must not overlap.
+ *
+ * The operator may crash between any two steps. So a member and its ports are written to the state file before its
+ * process starts, and its entry is removed only after its directory. A drain is recorded as the operator's before PD is
+ * asked, or it could be taken for a user's, which is never cancelled. A member that has served is never started on an
+ * empty directory.
  */
 export class Platform {
   readonly #options: PlatformOptions;

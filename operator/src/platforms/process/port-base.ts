@@ -1,4 +1,10 @@
-/** The ports that each process of a local cluster gets unless they are busy. Pure. */
+/**
+ * The ports that each process of a local cluster gets unless they are busy. Pure.
+ *
+ * Ports come in blocks of ten. The first block holds two ports for each of PD's at most five members; their ordinals
+ * keep rising, and so wrap around. Each store has one of the next blocks, and uses at most its first three ports, which
+ * leaves base + 15 for the gateway. These are only preferences: the launcher resolves collisions.
+ */
 import type { OperatorState, ProcessEntry } from "./state-file.js";
 
 const DEFAULT_BASE = 7400;

@@ -1,4 +1,8 @@
-/** Picks loopback ports for the processes of a local cluster. */
+/**
+ * Picks loopback ports for the processes of a local cluster.
+ *
+ * A port is probed, not reserved, so another program may take it before the process listens.
+ */
 import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -50,7 +54,9 @@ export async function pickPort(preferred: readonly number[], taken: ReadonlySet<
   }
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const port = randomInt(FREE_FIRST, FREE_END);
-    if (Math.floor(port / RAFT_PORT_OFFSET) % 2 === 1) continue; // left to raft
+    // A member's raft port is RAFT_PORT_OFFSET above its client port, so every second block of that size is left to
+    // raft.
+    if (Math.floor(port / RAFT_PORT_OFFSET) % 2 === 1) continue;
     if (!taken.has(port) && (await isFree(port))) return port;
   }
   throw new RheaError("UNAVAILABLE", `no free port among ${ATTEMPTS} tried in ${FREE_FIRST}..${FREE_END}`);

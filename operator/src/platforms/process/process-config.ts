@@ -54,6 +54,8 @@ export function pdConfig(
   return asYaml({
     ...settingsOf(layout, state, entry),
     dataDir: layout.pdDir(name),
+    // What an empty directory means. `existing`: the disk is lost, so exit. `lost`: bootstrap a PD that must be rebuilt
+    // from the stores. `new`: bootstrap a new cluster.
     ...(initialised ? { initialState: "existing" } : isFirst ? { initialState: hasServed ? "lost" : "new" } : {}),
     join: isFirst ? undefined : others,
     awaitRestore: (state.accepted.spec.restoreFrom ?? state.accepted.spec.backup) === undefined ? undefined : true,

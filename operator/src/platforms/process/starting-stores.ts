@@ -5,9 +5,14 @@ import { localAddress } from "./ports.js";
 import type { StoreEntry } from "./state-file.js";
 
 const TIMEOUT_MS = 800;
+/** Must match the startup phases that a store's /readyz reports, such as "starting: recovering its log". */
 const OPENING_DATA = /^starting: \w+ its (?:data|log)/;
 
-/** Marks a store as not ready if PD has long waited for its first heartbeat, and the store is opening its data. */
+/**
+ * Marks a store as not ready if PD has long waited for its first heartbeat, and the store is opening its data. The
+ * planner gives such a store much longer before it restarts it. Probing begins halfway through START_GRACE_MS, so that
+ * the mark is there before that period ends.
+ */
 export async function withReadiness(
   process: ProcessState,
   { name, statusPort }: Pick<StoreEntry, "name" | "statusPort">,

@@ -169,7 +169,10 @@ function corrupt({ stateFile: file, root, commands }: Layout, what: string, caus
   return new RheaError("CORRUPTION", `${file} ${what}: ${advice}`, { details: { file }, cause });
 }
 
-/** Writes the state durably. */
+/**
+ * Replaces the file atomically and durably, so a crash leaves the old state or the new one. The caller must hold the
+ * data directory's lock, and calls must not overlap.
+ */
 export async function writeState(layout: Layout, state: OperatorState): Promise<void> {
   mkdirSync(layout.operatorDir, { recursive: true });
   await replaceFile(nodeDisk, layout.operatorDir, "state.json", Buffer.from(JSON.stringify(state, undefined, 2)));

@@ -24,6 +24,10 @@ export interface Command {
   readonly logFile: string;
 }
 
+/**
+ * Invariant: `identity` is set exactly while `state` is running or stopping. `failures` and `failingSinceMs` describe
+ * the current crash loop: they survive a restart, and are reset by `stop` or a run of STABLE_RUN_MS.
+ */
 interface Entry {
   state: ProcessState;
   identity: ProcessIdentity | undefined;

@@ -2,6 +2,7 @@
 export interface Wakeup {
   /** Ends the current wait, or else the next one. */
   notify(): void;
+  /** Only one wait may be pending at a time. It consumes all notifications so far. */
   wait(timeoutMs: number): Promise<void>;
 }
 

@@ -1,4 +1,9 @@
-/** The informer and the worker of RheaBackups. */
+/**
+ * The informer and the worker of RheaBackups.
+ *
+ * RheaBackups are reconciled only once the clusters' caches have synced, or an existing cluster would be reported as
+ * missing. Changes of pods queue nothing here: `reconcileBackup` polls until the backup has ended.
+ */
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";

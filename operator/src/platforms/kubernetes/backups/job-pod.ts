@@ -1,4 +1,11 @@
-/** Reconciles the pod of a backup or restore job, and derives the job's state from it. */
+/**
+ * Reconciles the pod of a backup or restore job, and derives the job's state from it.
+ *
+ * A pod's name follows from its cluster or the object that it works for, so a repeated reconcile cannot start a second
+ * one. The pod carries a hash of its inputs, including the contents of its Secrets, and is replaced when that changes.
+ * The pod of a backup on demand (`once`) is replaced here only while it cannot start, so that an edit neither
+ * interrupts nor repeats the backup.
+ */
 import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import { secretsOf } from "../../../api/index.js";

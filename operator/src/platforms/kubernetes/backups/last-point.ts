@@ -1,4 +1,11 @@
-/** Orders a suspension: the agent archives the last writes, then it stops, and then the stores do. */
+/**
+ * Orders the steps of `spec.suspend`: the backup agent archives the last writes in a restore point, then the agent
+ * stops, and then the stores do.
+ *
+ * The agent archives in rounds, and reports how many it has completed. The last point counts as archived after two
+ * more, because only the second is sure to have begun after the suspension. The wait is kept in memory, so an operator
+ * restart begins it again. A missed point is remembered in the BackupHealthy condition.
+ */
 import type { AgentReport, JobState, LastPoint } from "../../../backup/index.js";
 import type { Plan } from "../../../plan/index.js";
 import type { ReconcileContext } from "../reconcile-context.js";
@@ -41,7 +48,7 @@ export function trackLastPoint(
   // An older agent counts no rounds.
   if (report !== undefined && rounds === undefined) return report.error === undefined ? undefined : "missing";
   if (rounds !== undefined) {
-    // A restarted agent counts from 0. The first round to end may have begun before the suspension.
+    // A restarted agent counts from 0, so the baseline is the lowest count seen.
     wait.rounds = Math.min(wait.rounds ?? rounds, rounds);
     if (rounds >= wait.rounds + 2) return (wait.outcome = "archived");
   }

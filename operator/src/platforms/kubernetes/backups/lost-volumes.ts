@@ -1,4 +1,10 @@
-/** Turns a RheaCluster that has outlived all its volumes into a new cluster, which `spec.restoreFrom` then fills. */
+/**
+ * Turns a RheaCluster that has outlived all its volumes into a new cluster, which `spec.restoreFrom` then fills.
+ *
+ * The caller checks `needsNewCluster` in every reconcile, repeats `removeLostCluster` until it returns nothing, and
+ * only then calls `beginNewCluster`. The status keeps the old cluster until that last write, so an interrupted run is
+ * resumed. The new cluster id keeps surviving processes and clients from mixing the two histories.
+ */
 import { defined } from "../../../defined.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { FRESH_POLL_MS, type Blocked } from "../../../plan/index.js";

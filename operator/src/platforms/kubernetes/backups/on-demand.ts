@@ -1,4 +1,9 @@
-/** Reconciles one RheaBackup. A failure is final, but a pod that is evicted or deleted is replaced. */
+/**
+ * Reconciles one RheaBackup. A failure is final, but a pod that is evicted or deleted is replaced.
+ *
+ * The result is read from the pod, so a successful pod is deleted only once the status says Completed. In the other
+ * order, an operator crash between the two would repeat the backup.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { API_VERSION, BACKUP_KIND, type RheaBackupSpec, type RheaBackupStatus } from "../../../api/index.js";
 import { gateOf, onDemandJob, onDemandStatus, type JobState } from "../../../backup/index.js";

@@ -1,4 +1,10 @@
-/** The part of a cluster's reconcile that concerns `spec.restoreFrom` and `spec.backup`. */
+/**
+ * The part of a cluster's reconcile that concerns `spec.restoreFrom` and `spec.backup`.
+ *
+ * The restore gate, PD's mark that the cluster refuses clients, decides which pod may start. The restore starts only
+ * while it is `closed`, so that it never overwrites a cluster that has served. The backup agent starts only while it is
+ * `open`, so that a half-restored cluster is never archived. While it is `unknown`, neither starts.
+ */
 import { RheaError } from "@rhea/common";
 import type { ClusterBackupStatus } from "../../../api/index.js";
 import {
@@ -94,7 +100,8 @@ function canStartRestore({ objects, plan }: ReconcileContext): boolean {
 }
 
 /**
- * An image that cannot check the destination starts empty, as with its own operator. PD refuses once a restore began.
+ * Opens a new cluster whose image is too old to check the destination for a former cluster's backups. The cluster
+ * starts empty, as it did under the operator of that version. PD refuses the call if a restore has begun.
  */
 async function openUnchecked({ deps, objects, reconcilerState }: ReconcileContext): Promise<JobState> {
   try {
@@ -131,6 +138,10 @@ async function removePod(
     deps.logger.log("warn", "a backup pod could not be deleted", { pod: object, error: reason });
 }
 
+/**
+ * Returns the agent's latest `report`, for the metrics, and the rate-limited `published` one, for the status. During a
+ * suspension every call polls, because `trackLastPoint` needs a report from after its start.
+ */
 async function pollAgent(
   { deps, objects, reconcilerState, times: { nowMs } }: ReconcileContext,
   pod: Pod | undefined,

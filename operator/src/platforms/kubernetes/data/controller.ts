@@ -1,4 +1,9 @@
-/** The informer and the workers of RheaData objects. */
+/**
+ * The informer and the workers of RheaData objects.
+ *
+ * Updates of the status alone queue nothing, or each reconcile would trigger the next. Besides changes of the spec and
+ * deletions, an object is queued by its own requeue interval, and by `DataConnections` when a declared key changes.
+ */
 import { DataConnections } from "@rhea/resources/data";
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";

@@ -1,4 +1,9 @@
-/** Reconciles one RheaData: finds its store, applies or releases its keys, and reports the result. */
+/**
+ * Reconciles one RheaData: finds its store, applies or releases its keys, and reports the result.
+ *
+ * The finalizer is set before the first write to the store, so that no object owns keys without it. It is removed once
+ * the keys are released, or if a PERMANENT problem rules that out. Leadership is checked before every write.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { RheaError } from "@rhea/common";
 import {

@@ -1,4 +1,9 @@
-/** Decides which store a RheaData refers to, and whether its namespace may write there. */
+/**
+ * Decides which store a RheaData refers to, and whether its namespace may write there.
+ *
+ * The native store is written with the cluster administrator's certificate, so `grantProblem` is the only check that
+ * keeps a namespace out of others' keys. A keyspace is written with the tenant's own certificate.
+ */
 import type { DataConnections, StoreAddress } from "@rhea/resources/data";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, namespaceProblem } from "../../../api/index.js";
 import { keyOf, objectKey } from "../../../kube/index.js";

@@ -102,8 +102,8 @@ async function applyDeployment(context: ReconcileContext, gateway: DesiredGatewa
 }
 
 /**
- * The kubelet refreshes a pod's Secrets when the pod changes, and otherwise within about 90 s, so a failure only
- * delays.
+ * Annotates the gateway's pods with the versions of their Secrets, because the kubelet refreshes a pod's mounted
+ * Secrets when the pod changes. It otherwise does so within about 90 s, so a failed patch is ignored.
  */
 async function refreshVolumes(context: ReconcileContext): Promise<void> {
   const versions = cachedSecrets(context).map(({ metadata }) => metadata?.resourceVersion);
@@ -157,7 +157,9 @@ function find<T extends KubeObject>(
   return deps.kube.find(resource, { namespace: identity.namespace, name }, { timeoutMs: TIMEOUT_MS });
 }
 
-/** Records no expectations, which no cache would satisfy. */
+/**
+ * A writer for objects that are read from the API server, so the next reconcile need not wait for a cache to show them.
+ */
 function uncachedWriter({ deps: { kube, isLeader }, objects }: ReconcileContext): Writer {
   return new Writer({ kube, isLeader }, objects.key, undefined, () => TIMEOUT_MS);
 }

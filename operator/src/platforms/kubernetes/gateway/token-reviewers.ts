@@ -49,7 +49,10 @@ export async function pruneTokenReviewers(deps: PlatformDeps, namespace: string 
   }
 }
 
-/** `change` either adds or removes subjects. */
+/**
+ * Patches the version that it read, and retries after a conflict, so concurrent updates are not lost. `change` must
+ * either add or remove subjects, because an unchanged length is taken to mean that nothing changed.
+ */
 async function updateSubjects(
   { kube, isLeader, settings }: PlatformDeps,
   change: (subjects: Subjects) => Subjects,

@@ -1,4 +1,10 @@
-/** Executes one planned step for a RheaKeyspace, against the API server or the Rhea cluster. */
+/**
+ * Executes one planned step for a RheaKeyspace, against the API server or the Rhea cluster.
+ *
+ * The operator may crash between any two steps, so each step leaves a state from which the planner can continue. Every
+ * write checks leadership first. Updates of Kubernetes objects carry the observed resourceVersion, so one that was
+ * planned from an outdated object fails with KUBE_CONFLICT.
+ */
 import type { KeyspaceAdmin, KeyspaceInfo } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { API_VERSION, KEYSPACE_KIND, keyspaceNameOf } from "../../../api/index.js";

@@ -11,7 +11,10 @@ import { wantedCas } from "./plan-secrets.js";
 
 const LEVEL_8_FIELDS = ["maxRequestBytes", "maxTxnOps", "passwordLogin", "clientCA", "clientNames"] as const;
 
-/** A cluster reports weights from feature level 8 on. */
+/**
+ * Whether the cluster's feature level is at least 8, which LEVEL_8_FIELDS need. KeyspaceInfo does not carry the level,
+ * but has a weight from that level on.
+ */
 const hasLevel8 = ({ settings }: KeyspaceInfo): boolean => typeof settings?.weight === "number";
 
 const sorted = (cas: readonly Uint8Array[] = []) => cas.map((der) => Buffer.from(der).toString("base64")).sort();

@@ -1,4 +1,14 @@
-/** Decides the next step for one RheaKeyspace. Pure. */
+/**
+ * Decides the next step for one RheaKeyspace. Pure.
+ *
+ * The order of the steps makes a crash between any two safe. The finalizer is set before the keyspace is created or
+ * adopted. Its ID is then recorded in the status and in an annotation, before it gets certificates. The keyspace trusts
+ * a CA before a client's certificate is issued from it.
+ *
+ * Once an ID is recorded, a missing keyspace is never created again. Another of the same name is adopted only if it is
+ * a restored copy, or the user changes the annotation. Clients would otherwise get empty or foreign data without
+ * notice.
+ */
 import { KeyspaceState, type KeyspaceChange, type KeyspaceInfo } from "@rhea/client";
 import { weightOf } from "@rhea/proto";
 import { clusterNamespaceOf, namespaceProblem, reservedNameProblem } from "../../../api/index.js";

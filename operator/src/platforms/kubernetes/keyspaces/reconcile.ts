@@ -1,4 +1,9 @@
-/** Reconciles one RheaKeyspace: observes it, plans and executes steps one at a time, and writes the status. */
+/**
+ * Reconciles one RheaKeyspace: observes it, plans and executes steps one at a time, and writes the status.
+ *
+ * The first plan comes from the caches, and only decides whether a step is needed. Steps can delete data or grant
+ * access, so they are planned again from objects that are read from the API server.
+ */
 import { RheaError } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf } from "../../../api/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";

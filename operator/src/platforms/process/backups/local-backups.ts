@@ -1,4 +1,11 @@
-/** Applies `spec.backup`, `spec.restoreFrom` and the RheaBackup documents of a cluster file. */
+/**
+ * Applies `spec.backup`, `spec.restoreFrom` and the RheaBackup documents of a cluster file.
+ *
+ * The reconcile loop calls `accept` and `sync`, never concurrently. The restore runs only while PD marks the new
+ * cluster as closed to clients (`gate`), and backups start only once it is open, so a half-restored cluster is never
+ * archived. A RheaBackup's result, even a failure, is saved in the state file, and that name never runs again. One that
+ * is interrupted before that runs again at the next start.
+ */
 import type { ClusterBackupStatus, ClusterManifests } from "../../../api/index.js";
 import {
   agentJob,

@@ -1,4 +1,11 @@
-/** Runs backup and restore jobs as `rheactl` processes. */
+/**
+ * Runs backup and restore jobs as `rheactl` processes.
+ *
+ * Unlike stores, jobs never outlive the operator: a watchdog kills them, and their state is kept only in memory.
+ * Nothing restarts by itself, so the caller repeats `ensure` in each reconcile. Calls for one name must not overlap.
+ * Secrets reach a job through its environment or owner-only files, never through its arguments, which other users can
+ * see.
+ */
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { nodeClock } from "@rhea/common/env-node";

@@ -14,8 +14,8 @@ export interface Disruptions {
  * sole store or member. Unresponsive pods that are still Ready raise the minimum, because Kubernetes takes about 40 s
  * to notice a dead node. A sole PD member that could not return is not evicted if it can be replaced first.
  */
-export function computeDisruptions({ view, stores, pds }: Context): Disruptions {
-  return { storesMinAvailable: storesMinAvailable({ view, stores }), pdMinAvailable: pdMinAvailable({ view, pds }) };
+export function computeDisruptions(context: Context): Disruptions {
+  return { storesMinAvailable: storesMinAvailable(context), pdMinAvailable: pdMinAvailable(context) };
 }
 
 /** A budget counts ready pods, sidecars included. */
@@ -23,7 +23,7 @@ function countsAsHealthy(member: { readonly record: MemberRecord }): boolean {
   return passesReadiness(member) && !isPodUnready(member.record.process);
 }
 
-function pdMinAvailable({ view, pds }: Pick<Context, "view" | "pds">): number {
+function pdMinAvailable({ view, pds }: Context): number {
   const forSoleVoter = pds.some(({ record }) => record.canLeaveNode === true) ? pds.length : 0;
   if (view === undefined) return pds.length <= 1 ? forSoleVoter : pds.length;
   const voters = view.members.filter(({ isVoter }) => isVoter).length;
@@ -37,7 +37,7 @@ function pdMinAvailable({ view, pds }: Pick<Context, "view" | "pds">): number {
  * Returns the responsive stores, less the number of voters that the weakest region can lose (`spare`). The budget
  * cannot say which pods may go, so every eviction is assumed to hit that region.
  */
-function storesMinAvailable({ view, stores }: Pick<Context, "view" | "stores">): number {
+function storesMinAvailable({ view, stores }: Context): number {
   const present = stores
     .filter((store) => isMember(store) || store.isLeaving || store.health.kind === "draining")
     .filter((store) => !isUnused(store) || store.record.refusal === undefined);

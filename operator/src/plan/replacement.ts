@@ -105,7 +105,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
     const fromName = fromIds.get(lost.storeId) ?? "";
     const unsafe = unsafeReason(context, view, region);
     if (unsafe !== undefined) {
-      blockers.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
+      blockers.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe}` });
       continue;
     }
     // A learner needs no target: PD removes it, and adds another when it can.
@@ -151,13 +151,13 @@ function recentlyFailed(view: PdView, { regionId }: PdRegion): boolean {
 }
 
 /** Why a region's membership must not be touched now. */
-function unsafeReason(context: Context, view: PdView, region: PdRegion): { readonly reason: string } | undefined {
+function unsafeReason(context: Context, view: PdView, region: PdRegion): string | undefined {
   if (!isFresh(region, view)) {
     const advice = "if it has no leader, the logs of its stores say what they are waiting for";
-    return { reason: `its last report is older than ${seconds(REPORT_FRESH_MS)}; ${advice}` };
+    return `its last report is older than ${seconds(REPORT_FRESH_MS)}; ${advice}`;
   }
   const quorum = quorumOf(context, region);
-  return quorum.hasQuorum ? undefined : { reason: quorum.text };
+  return quorum.hasQuorum ? undefined : quorum.text;
 }
 
 /**

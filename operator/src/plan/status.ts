@@ -185,7 +185,7 @@ function pdStatus({ record, member, health }: ClassifiedPd): PdMemberStatus {
   return {
     name: record.name,
     ...(member === undefined ? {} : { id: member.memberId }),
-    state: stateOf(health.kind),
+    state: STATES[health.kind],
     ready: health.kind === "live",
     ...(message === undefined ? {} : { message }),
   };
@@ -205,7 +205,7 @@ function storeStatus({ record, pd, health }: ClassifiedStore): StoreStatus {
         : (degradationOf(pd) ?? earlierOomKill(record) ?? "");
   return {
     name: record.name,
-    state: stateOf(health.kind),
+    state: STATES[health.kind],
     ready: health.kind === "live",
     ...(pd === undefined
       ? {}
@@ -220,10 +220,6 @@ function storeStatus({ record, pd, health }: ClassifiedStore): StoreStatus {
     ...(record.version === undefined ? {} : { version: record.version }),
     ...(message === "" ? {} : { message }),
   };
-}
-
-function stateOf<K extends ClassifiedStore["health"]["kind"]>(kind: K): (typeof STATES)[K] {
-  return STATES[kind];
 }
 
 const STATES = {

@@ -70,7 +70,7 @@ function skewsOf(
   const counters = topologyKeys.map((key) => {
     const counts = new Map<string, number>();
     for (const { record } of stores) {
-      const domain = domainOf(record.host, key);
+      const domain = record.host?.labels[key];
       if (domain !== undefined) counts.set(domain, (counts.get(domain) ?? 0) + 1);
     }
     const least = Math.min(...counts.values());
@@ -78,13 +78,9 @@ function skewsOf(
   });
   return (host) =>
     counters.map(({ key, surplusOf }) => {
-      const domain = domainOf(host, key);
+      const domain = host?.labels[key];
       return domain === undefined ? 0 : surplusOf(domain);
     });
-}
-
-function domainOf(host: Host | undefined, key: string): string | undefined {
-  return host?.labels[key];
 }
 
 /** Compares two tuples of equal length lexicographically. */

@@ -4,7 +4,7 @@
  * each store and each member of the placement driver (PD). Every other concern, such as scaling, replacement or
  * rollout, then plans independently in its own file. `status` and `conditions` report the outcome.
  */
-export { plan } from "./plan.js";
+export { modeNow, plan } from "./plan.js";
 export type { Plan } from "./plan.js";
 export { describeStep } from "./action.js";
 export type { Action, Blocked, StorePlacement } from "./action.js";

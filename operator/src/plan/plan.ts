@@ -135,7 +135,7 @@ function dropRedundantActions({ actions, blocked: blockers }: PlanPart): PlanPar
 }
 
 /** The effective mode: a pause expires at `untilMs`. */
-function modeNow({ mode, pause }: DesiredCluster, wallMs: number): DesiredCluster["mode"] {
+export function modeNow({ mode, pause }: DesiredCluster, wallMs: number): DesiredCluster["mode"] {
   return mode === "Paused" && pause?.untilMs !== undefined && wallMs >= pause.untilMs ? "Reconcile" : mode;
 }
 

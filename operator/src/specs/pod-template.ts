@@ -6,6 +6,7 @@
  * keeps its identity, because the callers' checks find the template's changes by comparing references.
  */
 import { RheaError } from "@rhea/common";
+import { isMap } from "@rhea/resources";
 import type { PodTemplate } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 
@@ -109,8 +110,4 @@ function mergeMaps(ours: Fields, theirs: Fields, path: string): Fields {
 export function itemsOf(list: unknown, path: string): readonly Fields[] {
   if (list === undefined) return [];
   return Array.isArray(list) && list.every(isMap) ? list : refuse(path, "must be a list of maps");
-}
-
-function isMap(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -3,7 +3,7 @@ import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { rheaContainerStatus } from "../../kube/index.js";
 import { FRESH_POLL_MS, type PdView, type Observed } from "../../plan/index.js";
-import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
+import { clientSecretName, memberAddress, secretTexts, serviceAddress } from "../../specs/index.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PdTarget, PlatformDeps } from "./deps.js";
@@ -154,7 +154,6 @@ export function observeAdministrator(
 
 function credentialsOf({ caches }: Pick<Deps, "caches">, { identity }: ClusterObjects): PdTarget["tls"] {
   const secret = caches.secrets.store.get(`${identity.namespace}/${clientSecretName(identity)}`);
-  const text = (name: string) => Buffer.from(secret?.data?.[name] ?? "", "base64").toString("utf8");
-  const [ca, cert, key] = [text("ca.crt"), text("tls.crt"), text("tls.key")];
+  const { "ca.crt": ca = "", "tls.crt": cert = "", "tls.key": key = "" } = secretTexts(secret ?? {});
   return ca === "" || cert === "" || key === "" ? undefined : { ca, cert, key };
 }

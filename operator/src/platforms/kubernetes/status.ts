@@ -14,7 +14,7 @@ import type {
   StoreStatus,
 } from "../../api/index.js";
 import { defined } from "../../defined.js";
-import type { Blocked, Observed, Plan } from "../../plan/index.js";
+import { describeBlocked, type Blocked, type Observed, type Plan } from "../../plan/index.js";
 import { clientSecretName, etcdUrl, selectorOf, serviceAddress } from "../../specs/index.js";
 import { withTimes } from "../conditions.js";
 import type { CertificatesState } from "./certificates.js";
@@ -122,7 +122,7 @@ function withBlocked(
 ): Plan["status"]["conditions"] {
   const added = blocked.filter((entry) => !plan.blocked.includes(entry));
   if (added.length === 0) return conditions;
-  const messages = added.map(({ object, reason }) => `${object}: ${reason}`);
+  const messages = added.map(describeBlocked);
   const isRefused = added.some(({ isRefusedWrite }) => isRefusedWrite === true);
   return conditions.map((condition) => {
     if (condition.type === "Ready" && condition.status === "True" && isRefused)

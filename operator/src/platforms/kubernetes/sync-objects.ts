@@ -93,7 +93,7 @@ export async function ensureObject<T extends KubeObject>(
   wanted: NoInfer<T>,
   writer: Writer,
 ): Promise<void> {
-  const live = store.get(`${wanted.metadata?.namespace ?? ""}/${wanted.metadata?.name ?? ""}`);
+  const live = store.get(objectKey(wanted));
   if (live?.metadata?.deletionTimestamp !== undefined) return; // made again when it is gone
   if (live === undefined || !isUpToDate(wanted, live)) await writer.apply(resource, wanted);
 }

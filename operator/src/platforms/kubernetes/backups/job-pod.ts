@@ -23,6 +23,7 @@ import { currentImage, imageForPods } from "../cluster-image.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
 import { findInitProblem, findProblem } from "../pending.js";
+import { isQuotaRefusal } from "../refusals.js";
 import { isSubset } from "../subset.js";
 import { ensureObject } from "../sync-objects.js";
 import { abortsReconcile, attempt, type Writer } from "../writer.js";
@@ -136,7 +137,7 @@ async function requireValid({ deps }: JobContext, pod: Pod): Promise<void> {
     await deps.kube.create(RESOURCES.pods, pod, { isDryRun: true, isStrict: true, timeoutMs: READ_TIMEOUT_MS });
   } catch (error) {
     const { code, message } = RheaError.from(error);
-    if (code !== "ALREADY_EXISTS" && !message.includes("exceeded quota")) throw error;
+    if (code !== "ALREADY_EXISTS" && !isQuotaRefusal(message)) throw error;
   }
 }
 

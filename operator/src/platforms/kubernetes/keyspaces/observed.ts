@@ -4,6 +4,7 @@ import { KEYSPACE_KIND, type RheaKeyspaceSpec, type RheaKeyspaceStatus } from ".
 import { gateOf } from "../../../backup/index.js";
 import { trustBundle, type KeyPair } from "../../../certificates/index.js";
 import { RESOURCES, objectKey, type KubeObject, type Resource, type Secret } from "../../../kube/index.js";
+import { modeNow } from "../../../plan/index.js";
 import { PORTS, etcdUrl, keyspaceLabels, secretTexts } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import type { ClusterObjects } from "../cluster-objects.js";
@@ -152,12 +153,11 @@ export function observeCluster(
   wallMs: number,
 ): ObservedCluster {
   const { desired, identity, pods } = objects;
-  const isPauseOver = desired.mode === "Paused" && (desired.pause?.untilMs ?? Infinity) <= wallMs;
   return {
     isEtcdEnabled: desired.etcd !== undefined,
     // From the spec, because disabling etcd does not withdraw permission.
     allowedNamespaces: objects.object.spec.etcd?.allowedNamespaces ?? [],
-    isPaused: desired.mode !== "Reconcile" && !isPauseOver,
+    isPaused: modeNow(desired, wallMs) !== "Reconcile",
     isRestoring: gateOf(objects.object.spec, objects.object.status?.conditions) !== "open",
     hasRestoreFrom: objects.object.spec.restoreFrom !== undefined,
     hasEndpoint: [...pods.store.values()].some(

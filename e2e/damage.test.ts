@@ -8,7 +8,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RheaError, type RheaClient } from "@rhea/client";
-import { suiteCluster } from "./harness/local-cluster.js";
+import { suiteCluster, untilAllApplied } from "./harness/local-cluster.js";
 import { startLoneStore } from "./harness/members.js";
 import { killAll, until } from "./harness/process.js";
 
@@ -40,6 +40,7 @@ describe("a cluster whose disks are hurt", function () {
 
   it("starts no group that a flipped bit has hit, names file and offset, and PD builds the peer anew", async () => {
     await fill(await cluster.start(), "flip");
+    await untilAllApplied(cluster);
     await cluster.stop();
     const directory = join(cluster.dataDir, "stores", "hurt-store-1", "log");
     const name = readdirSync(directory).find((file) => file.endsWith(".wal")) ?? "";

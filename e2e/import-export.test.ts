@@ -5,7 +5,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { RheaClient, SequencesOptions } from "@rhea/client";
-import { suiteCluster } from "./harness/local-cluster.js";
+import { suiteCluster, untilAllApplied } from "./harness/local-cluster.js";
 import { killAll, PROGRAMS, run } from "./harness/process.js";
 
 const HOUR_MS = 3_600_000;
@@ -78,6 +78,7 @@ describe("rheactl export and import", function () {
 
     const regions = JSON.parse(await rheactl("regions", "-o", "json")) as { regionId: number; keyspace?: string }[];
     const regionId = String(regions.find(({ keyspace }) => keyspace === "tenant")?.regionId);
+    await untilAllApplied(cluster);
     await cluster.stop();
     const stores = join(cluster.dataDir, "stores");
     const store = join(stores, readdirSync(stores)[0] ?? "");

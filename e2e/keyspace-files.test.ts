@@ -8,7 +8,7 @@ import { setTimeout } from "node:timers/promises";
 import type { Target } from "@rhea/cli";
 import type { Admin, KeyspaceAdmin } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
-import { suiteCluster } from "./harness/local-cluster.js";
+import { suiteCluster, untilAllApplied } from "./harness/local-cluster.js";
 import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { contentOf, etcdctl, fillEtcd, itWithEtcd, startEtcd, stopEtcds } from "./harness/real-etcd.js";
 
@@ -121,6 +121,7 @@ describe("moving between etcd and a keyspace", function () {
     assert.match(await keyspace(`${asReader} --without-auth`), /need a snapshot[^]*full access/);
     assert.equal(await etcdctl(await urlOf("c"), "get /private/b"), "/private/b\n2\n");
 
+    await untilAllApplied(cluster);
     await cluster.stop();
     const stores = join(cluster.dataDir, "stores");
     const replica = [join(stores, readdirSync(stores)[0] ?? ""), "region", String(regionId)];

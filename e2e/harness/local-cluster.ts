@@ -6,6 +6,7 @@ import { connect } from "@rhea/client/env-node";
 import type { RheaClient } from "@rhea/client";
 import type { RheaCluster } from "@rhea/operator";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
+import { until } from "./process.js";
 
 const READY_MS = 90_000;
 
@@ -19,6 +20,23 @@ export interface SuiteCluster {
   /** Starts it, again on the same data after a stop, and connects. */
   start(): Promise<RheaClient>;
   stop(): Promise<void>;
+}
+
+/**
+ * Resolves when all stores have applied the same entries, for a test that goes on to read one store's files: a write is
+ * acknowledged without the slowest replica. Every store must have a replica of every region.
+ */
+export async function untilAllApplied({ running }: SuiteCluster): Promise<void> {
+  const stores = running?.status().processes.filter(({ role }) => role === "store") ?? [];
+  const areEqual = async (): Promise<boolean> => {
+    const positions = stores.map(async ({ statusAddress }) => {
+      const response = await fetch(`http://${statusAddress}/debug/regions`);
+      const regions = (await response.json()) as { regionId: number; appliedIndex: number }[];
+      return String(regions.map(({ regionId, appliedIndex }) => `${regionId}: ${appliedIndex}`).sort());
+    });
+    return new Set(await Promise.all(positions)).size === 1;
+  };
+  await until("all stores have applied the same entries", areEqual, READY_MS);
 }
 
 /** Call it in a suite; its hooks make and remove the folder, and stop what still runs. */

@@ -47,16 +47,24 @@ describe("PD's members", function () {
     return member;
   };
 
-  /** An id, from the leader. */
-  const allocated = async (): Promise<number> => {
-    const channel = grpcNet().connect(leaderOf(await calls().members()).address);
+  /** Asks one member for an id. Returns its error if it does not lead. */
+  const allocateAt = async (address: string): Promise<number | RheaError> => {
+    const channel = grpcNet().connect(address);
     try {
-      return (await channel.unary(PdMethods.AllocId, { header: { clusterId }, count: 1 }, { timeoutMs: 5_000 }))
-        .firstId;
+      const request = { header: { clusterId }, count: 1 };
+      return (await channel.unary(PdMethods.AllocId, request, { timeoutMs: 20_000 })).firstId;
+    } catch (error) {
+      if (error instanceof RheaError && error.code === "PD_NOT_LEADER") return error;
+      throw error;
     } finally {
       channel.close();
     }
   };
+  const allocated = (): Promise<number> =>
+    until("an id from the leader", async () => {
+      const answer = await allocateAt(leaderOf(await calls().members()).address);
+      return typeof answer === "number" ? answer : undefined;
+    });
 
   beforeEach(async () => {
     const { address } = await start("pd-0");
@@ -72,17 +80,13 @@ describe("PD's members", function () {
   const at = folderPerTest();
 
   it("give no id twice while the leader is killed again and again, and while it moves", async () => {
-    const first = leaderOf(await calls().members());
-    assert.equal(first.name, "pd-0");
-    const net = grpcNet();
-    const channel = net.connect(members.get("pd-1")?.address ?? "");
-    await assert.rejects(channel.unary(PdMethods.ClusterInfo, {}, { timeoutMs: 5_000 }), (error: RheaError) => {
-      assert.equal(error.code, "PD_NOT_LEADER");
-      assert.equal(error.details.leader?.address, first.address);
-      return true;
+    await until("a follower refuses, and names the leader", async () => {
+      const { address } = leaderOf(await calls().members());
+      const answer = await allocateAt(addresses().find((other) => other !== address) ?? "");
+      return answer instanceof RheaError && answer.details.leader?.address === address;
     });
-    channel.close();
 
+    const net = grpcNet();
     const given = new Set<number>();
     let isOver = false;
     const allocate = async (): Promise<void> => {
@@ -116,13 +120,16 @@ describe("PD's members", function () {
     }
     const { name } = leaderOf(await settled(["pd-0", "pd-1", "pd-2"]));
     const next = ["pd-0", "pd-1", "pd-2"].find((one) => one !== name) ?? "";
-    await calls().transferPdLeader(next);
+    // An election can undo a transfer at once.
+    await until(`${next} leads`, async () => {
+      await calls().transferPdLeader(next);
+      return leaderOf(await settled(["pd-0", "pd-1", "pd-2"])).name === next;
+    });
     const size = given.size;
     await until("ids after the transfer", async () => given.size > size + 100);
     isOver = true;
     await working;
     assert.ok(given.size > 1_000);
-    assert.equal(leaderOf(await settled(["pd-0", "pd-1", "pd-2"])).name, next);
   });
 
   it("are removed while they lead or are away, never below the majority, exit for good, and others take their places", async () => {

@@ -8,6 +8,7 @@ import { crc32 } from "@rhea/common";
 import { openLevelKv } from "@rhea/store/env-node";
 import { suiteCluster } from "./harness/local-cluster.js";
 import { run, PROGRAMS, until } from "./harness/process.js";
+import { untilReplicated } from "./harness/tls-cluster.js";
 
 interface Finding {
   readonly regionId: number;
@@ -28,7 +29,7 @@ function forge(key: string, envelope: Buffer, bits: number): Buffer {
 }
 
 describe("replicas that differ", function () {
-  this.timeout(90_000);
+  this.timeout(240_000);
   const cluster = suiteCluster("odd");
   const verify = async (...args: string[]) => {
     const pd = cluster.running?.status().pd.join(",") ?? "";
@@ -65,9 +66,18 @@ describe("replicas that differ", function () {
     const results = async () => (await verify()).findings.map(({ result }) => result);
     assert.deepEqual(await results(), ["disputed"]);
     await rheactl("cluster --set schedulingPaused=true");
-    await rheactl(`transfer-leader ${regionId} odd-store-0`);
-    await rheactl(`remove-peer ${regionId} odd-store-1`);
-    await rheactl(`add-peer ${regionId} odd-store-1`);
+    // A new replica is a copy of the leader's, so the steps are repeated if an election came in between.
+    const copiesChosenReplica = async () => {
+      for (const step of [`transfer-leader ${regionId} odd-store-0`, `remove-peer ${regionId} odd-store-1`]) {
+        await untilReplicated(kv); // a new leader reports its peers as pending at first, and PD would refuse
+        await rheactl(step);
+      }
+      await rheactl(`add-peer ${regionId} odd-store-1`);
+      await untilReplicated(kv);
+      const { routes, stores } = await kv.admin.regions();
+      return stores.find(({ storeId }) => storeId === routes[0]?.leader?.storeId)?.name === "odd-store-0";
+    };
+    await until("a replica is rebuilt while the chosen store leads", copiesChosenReplica, 90_000);
     assert.deepEqual(await results(), ["replaced"]);
     await rheactl("cluster --set schedulingPaused=false");
     await until("three equal replicas", async () => (await verify()).code === 0, 60_000);

@@ -13,6 +13,8 @@ import { PD, STORES, TlsCluster } from "./harness/tls-cluster.js";
 
 const SECRET = "s3cr3t";
 const DENIED = { code: "PERMISSION_DENIED" };
+/** By default, a client resends a call to a store that pauses for a second, and both attempts get a line. */
+const PATIENT = { attemptTimeoutMs: 20_000 };
 const PROCEDURE = `export const name = "set";
 export const version = 1;
 export function run([key], args) {
@@ -85,7 +87,7 @@ describe("the audit log of a cluster", function () {
   });
 
   it("has one line for each write, also across regions and with a stale route", async () => {
-    const ada = await cluster.connect("client", "ada");
+    const ada = await cluster.connect("client", "ada", PATIENT);
     await ada.put("ada/a", SECRET);
     await until(
       "a region begins at ada/m",
@@ -139,7 +141,7 @@ describe("the audit log of a cluster", function () {
   });
 
   it("has refused reads, writes and administrative calls, and nothing internal", async () => {
-    const eve = await cluster.connect("client", "eve");
+    const eve = await cluster.connect("client", "eve", PATIENT);
     await assert.rejects(eve.get("ada/a"), DENIED);
     await assert.rejects(eve.scan({ prefix: "bob/" }), DENIED);
     await assert.rejects(eve.put("ada/a", SECRET), DENIED);

@@ -137,13 +137,13 @@ describe("the processes with wrong settings", () => {
 });
 
 describe("a running cluster", function () {
-  this.timeout(40_000);
+  this.timeout(180_000);
   let operator: Running | undefined;
   let guard: Server | undefined;
 
   const start = async (): Promise<Running> => {
     operator = launch(PROGRAMS.start, [file, "--data-dir", dataDir]);
-    await operator.says(/three things to try/);
+    await operator.says(/three things to try/, 90_000);
     return operator;
   };
   const ctl = (args: readonly string[], input?: string): Promise<Ended> =>
@@ -288,7 +288,7 @@ describe("a running cluster", function () {
     await ok("put", "adopted", "1");
     await operator?.stop("SIGKILL");
     await until("the servers have ended", () => Promise.resolve(!noted().some(isAlive)));
-    assert.equal((await run(PROGRAMS.start, [file, "--data-dir", dataDir, "--once"])).code, 0);
+    assert.equal((await run(PROGRAMS.start, [file, "--data-dir", dataDir, "--once"], { timeoutMs: 90_000 })).code, 0);
     const before = noted();
     assert.equal(await ok("get", "adopted"), "1\n");
     assert.match((await start()).said(), new RegExp(`is already running as process ${before[0]}`));

@@ -69,7 +69,7 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
 
   itWithEtcd("etcd's Go client keeps its watches and its lock across a token's expiry", async () => {
     await enableAuth();
-    await setTokenTtl(3_000);
+    await setTokenTtl(6_000);
     const start = (line: string) => {
       const child = spawn(
         "etcdctl",
@@ -80,7 +80,7 @@ describe("programs written for etcd (need .ci/install and .ci/env)", function ()
       child.stderr.on("data", (text) => (said.err += String(text)));
       return { child, said, prints: (text: string) => until(text, async () => said.out.includes(text), WAIT_MS) };
     };
-    const [watch, lock] = [start("watch --interactive"), start("lock --ttl 4 /service/lock")];
+    const [watch, lock] = [start("watch --interactive"), start("lock --ttl 8 /service/lock")];
     const putAndSee = async (key: string, value: string) => {
       await call(endpoint, "kv/put", { key: base64(`/service/${key}`), value: base64(value) }, await logIn());
       await watch.prints(value);

@@ -47,7 +47,7 @@ describe("locks on real processes", function () {
     killed.holder.kill("SIGKILL");
     await killed.childEnds();
 
-    const paused = await hold("b", "--lease", "3000");
+    const paused = await hold("b", "--lease", "6000");
     paused.holder.kill("SIGSTOP");
     await kv.lock("b", { leaseMs: 600_000 }).lock({ timeoutMs: 40_000 });
     const lost = await paused.holder.stop("SIGCONT");

@@ -46,7 +46,8 @@ describe("monitoring a cluster", function () {
     folder = mkdtempSync(join(tmpdir(), "rhea-monitoring-"));
     pd = await ready(launchMember("pd", join(folder, "pd"), []), 60_000);
     store = await ready(launchMember("store", join(folder, "one"), ["--pd", pd.address]), 60_000);
-    kv = await connect({ pd: [pd.address], timeoutMs: 60_000 });
+    // A call that is resent to a paused store would count twice.
+    kv = await connect({ pd: [pd.address], timeoutMs: 60_000, attemptTimeoutMs: 60_000 });
     await kv.put("k", "v");
   });
   after(async () => {

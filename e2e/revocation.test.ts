@@ -212,14 +212,11 @@ describe("a revoked certificate", function () {
     assert.match(await text(json), /"error"/);
     assert.match(await text(http), /is revoked/);
     for (const client of [leakedRoot, leakedAda]) {
-      await until("its open stream ends", () =>
-        client.get("ada/1", { timeoutMs: 500 }).then(
-          () => false,
-          () => true,
-        ),
-      );
+      // The client retries until its deadline, because its files may get a new certificate. A timeout without the
+      // cause may be a mere pause, after which the stream would still take a write.
+      const get = () => client.get("ada/1", { timeoutMs: 500 }).then(String, String);
+      await until("its open stream ends", async () => (await get()).includes("is revoked"), WAIT_MS);
       await assert.rejects(client.admin.clusterInfo(), REVOKED);
-      // The client retries until its deadline, because its files may get a new certificate.
       const put = () => client.put("ada/1", "leaked", { timeoutMs: 500 }).then(String, String);
       await until("a write fails with the cause", async () => (await put()).includes("is revoked"), WAIT_MS);
     }

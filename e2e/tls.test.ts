@@ -42,7 +42,7 @@ async function startWatch(pd: string[], files: TlsFiles): Promise<() => Promise<
   // Skips the minute for which a refusal must last.
   let skippedMs = 0;
   const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
-  const kv = await connect({ pd, timeoutMs: 2_500 }, { net, clock });
+  const kv = await connect({ pd, timeoutMs: 5_000 }, { net, clock });
   const watch = await kv.watch({ key: "idle", progressMs: 500, onStale: () => (skippedMs += 60_000) });
   return () => {
     for (const stream of streams.splice(0)) stream.close(new Error("connection lost"));

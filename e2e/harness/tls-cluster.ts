@@ -90,11 +90,12 @@ export class TlsCluster {
     };
   }
 
-  async connect(role: string, name: string): Promise<RheaClient> {
+  async connect(role: string, name: string, options: { attemptTimeoutMs?: number } = {}): Promise<RheaClient> {
     const client = await connect({
       pd: [this.address(PD)],
       tls: await this.certificate(role, name),
       timeoutMs: 30_000,
+      ...options,
     });
     this.#clients.push(client);
     return client;

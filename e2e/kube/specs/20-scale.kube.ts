@@ -1,22 +1,19 @@
-/** Scaling: out and in, taken back half-way, by kubectl scale, by the number of regions. */
+/** Scaling: out and in, taken back during the drain, by kubectl scale, by the number of regions. */
 import assert from "node:assert/strict";
 import { checksum, CommandError, note, startLoad, timed, useLane, type RheaClusterObject } from "../harness/index.js";
 
 const UP = ({ state }: { readonly state?: string }) => state === "Up";
 const countUp = (cluster: RheaClusterObject) => cluster.status?.stores?.filter(UP).length ?? 0;
-/** One region moves at a time, so that there is a half-way. */
-const SLOW = { config: { schedule: { operationLimit: 1 } } };
 const names = (cluster: RheaClusterObject) => (cluster.status?.stores ?? []).map(({ name }) => name);
 
 describe("scale", () => {
   const lane = useLane({ operator: true });
   const demo = () => lane.rheaCluster("demo");
   // Small regions, so that there is something to spread.
-  const spec = (replicas: number, more: object = {}, autoscale?: object) => ({
+  const spec = (replicas: number, autoscale?: object) => ({
     pd: { replicas: 1, storage: { size: "1Gi" } },
     stores: { replicas, storage: { size: "1Gi" }, ...(autoscale === undefined ? {} : { autoscale }) },
     regions: { replicas: 3, maxKeys: 200 },
-    ...more,
   });
 
   it("starts with three stores and data", async () => {
@@ -58,8 +55,8 @@ describe("scale", () => {
     assert.equal(claims.length, 3);
   });
 
-  it("a scale-in that is taken back half-way leaves the store where it was", async () => {
-    await demo().apply(spec(4, SLOW));
+  it("a scale-in that is taken back during the drain leaves the store where it was", async () => {
+    await demo().apply(spec(4));
     await demo().until(
       "four stores have regions",
       (c) => countUp(c) === 4 && (c.status?.stores ?? []).every(({ regions = 0 }) => regions > 0),
@@ -67,14 +64,19 @@ describe("scale", () => {
     );
     await demo().untilReady(60_000);
     const before = names((await demo().get()) ?? assert.fail());
-    await demo().apply(spec(3, SLOW));
+    // So few regions could all move before the status shows the drain, or before it is taken back.
+    const admin = await demo().admin();
+    await admin.setClusterConfig({ schedulingPaused: true });
+    await demo().apply(spec(3));
     const draining = await demo().until(
       "a store drains",
       (c) => c.status?.stores?.some(({ state }) => state === "Draining") === true,
       30_000,
     );
     note("taken back at", JSON.stringify(draining.status?.stores?.find(({ state }) => state === "Draining")));
-    await demo().apply(spec(4, SLOW));
+    await demo().apply(spec(4));
+    await demo().until("the drain is cancelled", (c) => countUp(c) === 4, 60_000);
+    await admin.setClusterConfig({ schedulingPaused: false });
     await demo().untilReady(90_000);
     assert.deepEqual(names((await demo().get()) ?? assert.fail()), before);
   });
@@ -90,7 +92,7 @@ describe("scale", () => {
       scaleInDelaySeconds: 5,
       cooldownSeconds: 1,
     });
-    await demo().apply(spec(4, {}, autoscale(target)));
+    await demo().apply(spec(4, autoscale(target)));
     const out = await timed(() => demo().until("five stores are up", (c) => countUp(c) === 5, 120_000));
     note(`autoscale ${regions} regions, ${target} per store: 4 -> 5`, `${out.seconds} s`);
     await assert.rejects(lane.kubectl(["scale", "rheacluster/demo", "--replicas=3"]), (error) => {
@@ -98,7 +100,7 @@ describe("scale", () => {
       assert.match(error.message, /autoscale/);
       return true;
     });
-    await demo().apply(spec(4, {}, autoscale(10_000)));
+    await demo().apply(spec(4, autoscale(10_000)));
     const back = await timed(() =>
       demo().until("three stores are left", (c) => names(c).length === 3 && countUp(c) === 3, 240_000),
     );

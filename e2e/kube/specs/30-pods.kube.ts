@@ -71,8 +71,14 @@ describe("pods", () => {
   it("a killed store process is back at once", async function () {
     needsNodes(this);
     const load = await startLoad(await demo().connect(), { writers: 2, pauseMs: 20, prefix: "kill/" });
-    await killContainer(await lane.get<Pod>("Pod", "demo-store-2"), "SIGKILL");
-    await demo().until("it is noticed", (c) => c.status?.stores?.some(({ state }) => state !== "Up") === true, 30_000);
+    const pod = await lane.get<Pod>("Pod", "demo-store-2");
+    await killContainer(pod, "SIGKILL");
+    // The cluster's status may never show so short an outage.
+    const isBack = async () => {
+      const container = (await lane.get<Pod>("Pod", "demo-store-2"))?.status?.containerStatuses?.[0];
+      return container?.ready === true && container.containerID !== pod?.status?.containerStatuses?.[0]?.containerID;
+    };
+    await until("another container is ready", isBack, 60_000);
     await demo().untilReady(60_000);
     const seen = await load.stop();
     note("kill -9 of a store: longest pause", `${seen.maxPauseMs} ms`);

@@ -1,6 +1,6 @@
 /** Sends a command on several keys that is atomic, and therefore never divided. */
-import { RheaError, fromLatin1 } from "@rhea/common";
-import { ReadKind, TRANSACTIONS_LEVEL, type CommandResult, type KvResult } from "@rhea/proto";
+import { RheaError } from "@rhea/common";
+import { TRANSACTIONS_LEVEL, type CommandResult, type KvResult } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { covers, type Route } from "../routing/route.js";
 import { Operation, type OperationInit } from "../sending/operation.js";
@@ -13,6 +13,7 @@ import {
   type CommandBody,
   type CallContext,
 } from "./call-context.js";
+import { featureLevelProbe } from "./older-stores.js";
 
 interface AtomicCall {
   readonly name: string;
@@ -92,13 +93,12 @@ export function sendAtomic(
 
 /** Learns the feature level, and returns the current route: the cached one may predate a merge. */
 function probe(ctx: CallContext, parent: Operation): Promise<Route | undefined> {
-  const { name, routeKey } = parent;
-  const read = { kind: ReadKind.READ_CONTAINS_KEY, key: fromLatin1(routeKey), withFeatureLevel: true };
+  const request = { name: parent.name, ...featureLevelProbe(parent.routeKey) };
   return new Promise((resolve, reject) => {
     const decode = (result: KvResult, { route }: Operation) => {
       if ((result.read?.featureLevel ?? 0) >= TRANSACTIONS_LEVEL) withTransactions.add(ctx);
       return route;
     };
-    ctx.sender.resubmit(new Operation({ name, routeKey, read, decode, resolve, reject }), parent);
+    ctx.sender.resubmit(new Operation({ ...request, decode, resolve, reject }), parent);
   });
 }

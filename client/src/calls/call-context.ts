@@ -16,7 +16,7 @@ import {
 import type { KnownCluster } from "../known-cluster.js";
 import { timeoutOf, type CallOptions, type ClientOptions } from "../options.js";
 import type { Router } from "../routing/router.js";
-import type { Operation } from "../sending/operation.js";
+import { Operation, type OperationInit } from "../sending/operation.js";
 import type { Sender } from "../sending/sender.js";
 
 /** Shared by the calls of one client. */
@@ -45,6 +45,16 @@ export interface StepOptions extends CallOptions {
 export function submit(ctx: CallContext, operation: Operation, options: StepOptions | undefined): void {
   operation.earlierMs = options?.[EARLIER_MS] ?? 0;
   ctx.sender.submit(operation, timeoutOf(options, ctx.options.timeoutMs), options?.signal ?? undefined);
+}
+
+/** An operation whose decoded result is a `T`. */
+export type Request<T> = Omit<OperationInit, "resolve" | "reject" | "decode"> & {
+  readonly decode: (result: KvResult, operation: Operation) => T;
+};
+
+/** Submits one operation, and resolves with its decoded result. */
+export function send<T>(ctx: CallContext, request: Request<T>, options: CallOptions | undefined): Promise<T> {
+  return new Promise((resolve, reject) => submit(ctx, new Operation({ ...request, resolve, reject }), options));
 }
 
 /** Encodes a command with the operation's identity, giving it a fresh one if it has none. Throws BATCH_TOO_LARGE. */

@@ -2,9 +2,9 @@
 import { toLatin1 } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS, ReadKind, type KvResult, type LockCommandInit } from "@rhea/proto";
 import type { LockOwner as WireOwner } from "@rhea/proto";
-import { commandResult, readResult, encodeCommand, submit, type CallContext } from "../calls/call-context.js";
+import { commandResult, encodeCommand, readResult, send, type CallContext } from "../calls/call-context.js";
 import type { CallOptions } from "../options.js";
-import { Operation, type OperationInit } from "../sending/operation.js";
+import type { Operation, OperationInit } from "../sending/operation.js";
 
 /** The holder of a lock, as others see it. It may have changed since it was read. */
 export interface LockOwner {
@@ -91,8 +91,6 @@ export class LockRequests {
     init: Omit<OperationInit, "routeKey" | "resolve" | "reject"> & { readonly decode: (result: KvResult) => T },
     options: CallOptions | undefined,
   ): Promise<T> {
-    return new Promise((resolve, reject) => {
-      submit(this.#ctx, new Operation({ routeKey: toLatin1(this.#key), resolve, reject, ...init }), options);
-    });
+    return send<T>(this.#ctx, { routeKey: toLatin1(this.#key), ...init }, options);
   }
 }

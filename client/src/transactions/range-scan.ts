@@ -1,7 +1,8 @@
 /** One `tx.scan`: the stored entries under the callback's own writes, and the check that guards them. */
-import { EMPTY_BYTES, RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
-import { RANGE_CHECKS_LEVEL, ReadKind, TRANSACTION_LIMITS, TxnOp, needsLevel } from "@rhea/proto";
+import { EMPTY_BYTES, RheaError, isInRange, toLatin1 } from "@rhea/common";
+import { RANGE_CHECKS_LEVEL, TRANSACTION_LIMITS, TxnOp, needsLevel } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
+import { featureLevelProbe } from "../calls/older-stores.js";
 import type { Entry, ScanPlan } from "../calls/scan-options.js";
 import type { TransactionEntry } from "../calls/transaction-command.js";
 import { scanAtOneInstant } from "../snapshots/consistent-scan.js";
@@ -14,9 +15,7 @@ const withRangeChecks = new WeakSet<CallContext>();
 /** Stores refuse a range check too, but the client would retry that until its timeout. Throws VERSION_UNSUPPORTED. */
 export async function requireRangeChecks(call: ReadCall, plan: ScanPlan): Promise<void> {
   if (withRangeChecks.has(call.ctx)) return;
-  const routeKey = firstKeyIn(plan);
-  const read = { kind: ReadKind.READ_CONTAINS_KEY, key: fromLatin1(routeKey), withFeatureLevel: true };
-  const { result } = await call.send({ routeKey, read });
+  const { result } = await call.send(featureLevelProbe(firstKeyIn(plan)));
   if (result.featureLevel < RANGE_CHECKS_LEVEL)
     throw new RheaError("VERSION_UNSUPPORTED", needsLevel("reading a range for a transaction", RANGE_CHECKS_LEVEL));
   withRangeChecks.add(call.ctx);

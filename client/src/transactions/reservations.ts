@@ -1,10 +1,9 @@
 /** A transaction's places in the leaders' advisory queues, by which conflicting transactions run oldest first. */
 import { RheaError, fromLatin1, toLatin1, type Rng } from "@rhea/common";
 import { RESERVATION_LIMITS, LIMITS, ReadKind, type KvResult } from "@rhea/proto";
-import { readResult, submit, type CallContext } from "../calls/call-context.js";
+import { readResult, send, type CallContext } from "../calls/call-context.js";
 import { fanOut, type FanOutWork, type Piece } from "../calls/fan-out.js";
 import type { CallOptions } from "../options.js";
-import { Operation } from "../sending/operation.js";
 import type { Deadline } from "./deadline.js";
 
 /**
@@ -98,7 +97,7 @@ export class Reservations {
       isLongPoll: leaseMs > 0,
       decode: (result: KvResult) => readResult(result).exists,
     };
-    return new Promise((resolve, reject) => submit(this.#ctx, new Operation({ ...request, resolve, reject }), options));
+    return send(this.#ctx, request, options);
   }
 }
 

@@ -1,5 +1,5 @@
 /** Keys and values as callers give them, turned into bytes and checked before anything is sent. */
-import { EMPTY_BYTES, RheaError, toLatin1, prefixEnd } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, intersection, prefixEnd, toLatin1 } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 
 /** A caller's {@link KeyRange} once it is encoded. */
@@ -97,9 +97,8 @@ export function encodeRange(range: KeyRange): { start: string; end: string } {
     const message = `range: start ${quoteKey(from)} is not below end ${quoteKey(to)} (the end is exclusive)`;
     throw new RheaError("INVALID_ARGUMENT", message);
   }
-  const start = toLatin1(from.compare(prefix) > 0 ? from : prefix);
-  const [givenEnd, afterPrefix] = [toLatin1(to), prefixEnd(toLatin1(prefix))];
-  const end = afterPrefix !== undefined && (givenEnd === "" || afterPrefix < givenEnd) ? afterPrefix : givenEnd;
+  const withPrefix = { start: toLatin1(prefix), end: prefixEnd(toLatin1(prefix)) ?? "" };
+  const { start, end } = intersection({ start: toLatin1(from), end: toLatin1(to) }, withPrefix);
   if (end === "" || start < end) return { start, end };
   const message = `range: no key with prefix ${quoteKey(prefix)} lies between start and end, which are whole keys`;
   throw new RheaError("INVALID_ARGUMENT", message);

@@ -1,6 +1,7 @@
 /** Looks up a key's route by querying stores, for when PD is unavailable. */
-import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, toLatin1, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { RegionRoute } from "@rhea/proto";
+import { covers, toRoute } from "./route.js";
 import type { RouteResponse } from "./router.js";
 
 /** Stores that are asked at the same time. */
@@ -76,12 +77,7 @@ export function searchStores(
 }
 
 function routeContaining({ routes }: RouteResponse, key: Buffer): RegionRoute | undefined {
-  return routes.find(
-    ({ region }) =>
-      region !== null &&
-      Buffer.compare(region.startKey, key) <= 0 &&
-      (region.endKey.length === 0 || Buffer.compare(key, region.endKey) < 0),
-  );
+  return routes.find(({ region }) => region !== null && covers(toRoute(region), toLatin1(key)));
 }
 
 /**

@@ -1,5 +1,5 @@
 /** The part of a read that one region has answered, and the second round that validates it. */
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError, firstWhere, fromLatin1 } from "@rhea/common";
 import { ReadKind, SnapshotStep, SNAPSHOTS_LEVEL, needsLevel, type ReadInit, type ReadStamp } from "@rhea/proto";
 import type { Range } from "../keys.js";
 import type { Route } from "../routing/route.js";
@@ -64,13 +64,8 @@ export function belowSnapshotsLevel({ name }: ReadCall): RheaError {
 
 /** The last of `parts`, which are in key order, that starts at or before the key. */
 export function partAt(parts: readonly Part[], key: string): Part {
-  let [at, after] = [0, parts.length];
-  while (after - at > 1) {
-    const middle = (at + after) >>> 1;
-    if ((parts[middle]?.start ?? "") <= key) at = middle;
-    else after = middle;
-  }
-  const part = parts[at];
+  const after = firstWhere(parts, ({ start }) => start > key);
+  const part = parts[Math.max(0, after - 1)];
   if (part === undefined) throw new RheaError("INTERNAL", "a snapshot has no parts");
   return part;
 }

@@ -12,7 +12,7 @@
  *
  * A mark stays valid throughout, because a region inherits the revision and change logs of its ancestors.
  */
-import { RheaError, fromLatin1, intersection, overlaps, toLatin1 } from "@rhea/common";
+import { RheaError, firstWhere, fromLatin1, intersection, overlaps, toLatin1 } from "@rhea/common";
 import { WatchPosition, type ChangeMark } from "@rhea/proto";
 import type { Range } from "../keys.js";
 import { decodeToken, encodeToken } from "../token.js";
@@ -34,12 +34,7 @@ export function clipTo(position: Position, range: Range): Position {
 
 /** Moves a range within one of the parts to another mark, in place. */
 export function advance(position: Part[], part: Part): void {
-  let [at, after] = [0, position.length];
-  while (after - at > 1) {
-    const middle = (at + after) >>> 1;
-    if ((position[middle]?.start ?? "") <= part.start) at = middle;
-    else after = middle;
-  }
+  const at = Math.max(0, firstWhere(position, ({ start }) => start > part.start) - 1);
   const whole = position[at] ?? part;
   const below = whole.start < part.start ? [{ ...whole, end: part.start }] : [];
   const above = whole.end === part.end ? [] : [{ ...whole, start: part.end }];

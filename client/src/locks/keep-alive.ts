@@ -87,7 +87,7 @@ async function renew(ctx: CallContext, { key, ttlMs, version }: Renewal, options
 }
 
 async function keepAlive(shared: LockContext, key: Key, options: KeepAliveOptions): Promise<KeepAlive> {
-  const { ctx, scheduler, holds } = shared;
+  const { ctx, holds } = shared;
   const renewal = renewalOf(key, options, LOCK_LIMITS.minLeaseMs, LOCK_LIMITS.maxLeaseMs);
   const [{ signal, onLost }, requestedMs] = [options, ctx.clock.monotonicMs()];
   await renew(ctx, renewal, options);
@@ -96,7 +96,7 @@ async function keepAlive(shared: LockContext, key: Key, options: KeepAliveOption
   const lease: HeldLease = new HeldLease(
     {
       clock: ctx.clock,
-      scheduler,
+      scheduler: ctx.scheduler,
       name: () => `key ${quoteKey(renewal.key)}`,
       lostCode: "KEY_LOST",
       leaseMs: renewal.ttlMs,

@@ -28,10 +28,10 @@ export interface LockCalls extends DetachedLockCalls, LockInspectionCalls {
 /** `close` ends all holds as lost. It releases none: the work under them may still be running. */
 export function createLockCalls(
   ctx: CallContext,
-  { scheduler, rng }: ClientEnvironment,
+  { rng }: ClientEnvironment,
   retrying: RetryDependencies,
 ): { calls: LockCalls & RenewCalls; close(): void } {
-  const shared: LockContext = { ctx, scheduler, rng, holds: new Set(), isClosed: false };
+  const shared: LockContext = { ctx, rng, holds: new Set(), isClosed: false };
   const inspection = createLockInspectionCalls(ctx, retrying);
   return {
     calls: {

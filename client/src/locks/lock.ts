@@ -3,7 +3,7 @@
  * corrupt the count.
  */
 import { EventEmitter } from "node:events";
-import { RheaError, sleep, type ErrorCode, type Rng, type Scheduler } from "@rhea/common";
+import { RheaError, sleep, type ErrorCode, type Rng } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
 import { ACQUIRE, CALL } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
@@ -18,7 +18,6 @@ import { LockRequests, type LockOwner } from "./lock-requests.js";
 /** What the locks of one client share. */
 export interface LockContext {
   readonly ctx: CallContext;
-  readonly scheduler: Scheduler;
   readonly rng: Rng;
   /** The active leases. */
   readonly holds: Set<HeldLease>;
@@ -214,7 +213,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   }
 
   async #retryUntilAcquired(attempt: Attempt, mayWait: boolean): Promise<boolean> {
-    const { ctx, scheduler } = this.#shared;
+    const { ctx } = this.#shared;
     for (;;) {
       let failure: RheaError | undefined;
       try {
@@ -232,7 +231,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
         if (failure === undefined || this.#owner !== undefined) return false;
         throw failure;
       }
-      if (failure !== undefined) await sleep(scheduler, PAUSE_MS);
+      if (failure !== undefined) await sleep(ctx.scheduler, PAUSE_MS);
     }
   }
 
@@ -263,7 +262,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   }
 
   #begin(claim: number, fencingToken: number, requestedMs: number): void {
-    const { ctx, scheduler, holds } = this.#shared;
+    const { ctx, holds } = this.#shared;
     const { leaseMs, intervalMs } = this.#lease;
     const renew = async (timeoutMs: number): Promise<boolean> => {
       const lock = { acquirer: this.#acquirer, claim, leaseMs };
@@ -274,7 +273,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
       if (lost !== undefined) this.emit("lost", lost);
     };
     const name = (): string => `lock ${this.#name()} with token ${fencingToken}`;
-    const options = { clock: ctx.clock, scheduler, name, leaseMs, intervalMs, renew, onEnd };
+    const options = { clock: ctx.clock, scheduler: ctx.scheduler, name, leaseMs, intervalMs, renew, onEnd };
     const hold = new HeldLease({ ...options, lostCode: "LOCK_LOST" }, requestedMs);
     holds.add(hold);
     this.#hold = hold;

@@ -105,14 +105,13 @@ export class Sender {
 
   /**
    * Throws, with nothing sent, if the client is closed (SHUTTING_DOWN), too much is outstanding (SERVER_BUSY) or the
-   * signal has fired (CANCELLED). `sinceMs` is the start of the call, if that was earlier; `timeoutMs` still counts
-   * from now.
+   * signal has fired (CANCELLED).
    */
-  submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined, sinceMs?: number): void {
+  submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined): void {
     const now = this.#env.clock.monotonicMs();
     this.#admit(operation, signal);
     if (operation.priority !== "urgent") this.requireCapacity(1);
-    operation.startedMs = sinceMs ?? now;
+    operation.startedMs = now;
     operation.timeoutMs = timeoutMs;
     operation.deadlineMs = now + timeoutMs;
     if (signal !== undefined) this.#listenForAbort(operation, signal);

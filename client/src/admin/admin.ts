@@ -32,7 +32,7 @@ import { recoveryCalls } from "../recovery/recover.js";
 import { compareRegion, type RegionComparison } from "./compare-region.js";
 import { guestCalls, type GuestAdmin } from "./guests.js";
 import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
-import type { PdClient } from "./pd-client.js";
+import type { PdClient, WithTimeout } from "./pd-client.js";
 import { checkWeights } from "./weights.js";
 import { restoreCalls, type RestoreAdmin } from "./restore.js";
 import { createRetainedDataCalls, type StoreKept } from "./retained-data.js";
@@ -236,8 +236,6 @@ function present<T>(value: T | null, path: string): T {
   return value;
 }
 
-/** Fills in a call's default timeout. */
-type WithTimeout = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
 
 const originOf = (options: ChangeOptions | undefined): Origin => options?.origin ?? "user";
 

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { PdMethods, type GuestInfo } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
-import type { PdClient } from "./pd-client.js";
+import type { PdClient, WithTimeout } from "./pd-client.js";
 
 /** A cluster that uses the PD of another one, its host. */
 export interface GuestCluster {
@@ -66,10 +66,7 @@ function guestOf({ guest, state, problem, stores, connectedStores, regions, feat
   return { clusterId, name, authorities, origin, state, problem, stores, connectedStores, regions, featureLevel };
 }
 
-export function guestCalls(
-  pd: PdClient,
-  withTimeout: (options: CallOptions | undefined) => CallOptions & { timeoutMs: number },
-): GuestAdmin {
+export function guestCalls(pd: PdClient, withTimeout: WithTimeout): GuestAdmin {
   const { header } = pd;
   return {
     guests: async (options) =>

@@ -24,7 +24,7 @@ import {
   type ManageKeyspaceRequestInit,
 } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
-import type { PdClient } from "./pd-client.js";
+import type { PdClient, WithTimeout } from "./pd-client.js";
 import { checkWeights } from "./weights.js";
 
 /** Identifies one keyspace, as distinct from a later one of the same name. A {@link KeyspaceInfo} is accepted too. */
@@ -143,7 +143,6 @@ const ATTEMPT_MS = 4_000;
 const PAUSE_MS = 200;
 const REGIONS_PER_PAGE = 10_000;
 
-type WithTimeout = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
 type Dependencies = Pick<Environment, "scheduler" | "rng" | "clock">;
 
 export function keyspaceCalls(pd: PdClient, withTimeout: WithTimeout, dependencies: Dependencies): KeyspaceAdmin {

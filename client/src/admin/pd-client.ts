@@ -13,6 +13,9 @@ const ATTEMPT_TIMEOUT_MS = 3_000;
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 300;
 
+/** Fills in a call's default timeout. */
+export type WithTimeout = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
+
 export class PdClient {
   /** For every request: names the cluster as soon as it is known. */
   readonly header: KnownCluster;

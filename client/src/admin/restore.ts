@@ -1,7 +1,7 @@
 /** What a restore asks of PD. */
 import { PdMethods } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
-import type { PdClient } from "./pd-client.js";
+import type { PdClient, WithTimeout } from "./pd-client.js";
 
 /** The calls that `rheactl restore` makes to PD. `clusterInfo` reports their state as `restore` and `restoredFrom`. */
 export interface RestoreAdmin {
@@ -22,10 +22,7 @@ export interface RestoreAdmin {
   raiseTimestamps(physicalMs: number, options?: CallOptions): Promise<void>;
 }
 
-export function restoreCalls(
-  pd: PdClient,
-  withTimeout: (options: CallOptions | undefined) => CallOptions & { timeoutMs: number },
-): RestoreAdmin {
+export function restoreCalls(pd: PdClient, withTimeout: WithTimeout): RestoreAdmin {
   const { header } = pd;
   return {
     async beginRestore(backup, options) {

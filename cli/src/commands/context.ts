@@ -65,6 +65,12 @@ export async function promptUser({ stderr, stdin }: CliEnvironment, question: st
   }
 }
 
+/** Throws CANCELLED unless the user answers the question with `expected`. */
+export async function requireConfirmation(cli: CliEnvironment, question: string, expected: string): Promise<void> {
+  if ((await promptUser(cli, question)) === expected) return;
+  throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+}
+
 /** Runs `work` with Ctrl-C aborting `stop` instead of ending the process. */
 export async function interruptible<T>(cli: CliEnvironment, work: (stop: AbortController) => Promise<T>): Promise<T> {
   const stop = new AbortController();

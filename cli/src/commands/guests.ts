@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { RheaError, decodeText } from "@rhea/common";
-import { promptUser, print, wholeNumber, type CommandContext } from "./context.js";
+import { print, requireConfirmation, wholeNumber, type CommandContext } from "./context.js";
 
 export async function listGuests(context: CommandContext): Promise<void> {
   const guests = await (await context.admin()).guests();
@@ -45,8 +45,7 @@ export async function removeGuest(
 ): Promise<void> {
   const clusterId = wholeNumber(id, "the cluster's id");
   const question = `PD will never serve cluster ${clusterId} again. Type its id to continue: `;
-  if (!yes && (await promptUser(context.cli, question)) !== String(clusterId))
-    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  if (!yes) await requireConfirmation(context.cli, question, String(clusterId));
   await (await context.admin()).removeGuest(clusterId, { force });
   await print(context, { clusterId, removed: true }, ["RESULT"], [[`cluster ${clusterId} is removed`]]);
 }

@@ -5,7 +5,7 @@
 import { RheaError } from "@rhea/common";
 import type { PdSurvey, SurveyedStore } from "@rhea/client";
 import { keyText, renderTable, write } from "../output.js";
-import { promptUser, print, type CommandContext } from "./context.js";
+import { print, requireConfirmation, type CommandContext } from "./context.js";
 
 /** Stores reconnect within about this long after PD starts, so an incomplete preview is polled until then. */
 const RECONNECT_WAIT_MS = 10_000;
@@ -39,9 +39,7 @@ export async function rebuild(context: CommandContext, options: RebuildOptions):
       `nothing was changed: ${missing.join("; ")}: bring them back and retry, or add --incomplete: stores that return later are added then`,
     );
   }
-  if (options.yes !== true && (await promptUser(cli, 'Type "rebuild" to continue: ')) !== "rebuild") {
-    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
-  }
+  if (options.yes !== true) await requireConfirmation(cli, 'Type "rebuild" to continue: ', "rebuild");
   const since = preview.loss?.since ?? 0;
   const done = await admin.rebuildRecords({ preview: false, incomplete: options.incomplete === true, since });
   const result = { rebuilt: true, alreadyDone: done.alreadyDone, regions: preview.regionCount, nextId: preview.nextId };

@@ -5,7 +5,7 @@ import { keyspaceAt, storeStateName, type Admin, type RecoveredRegion, type Reco
 import { startProgress } from "../diagnostics.js";
 import { jsonBytes, keyText, renderTable, write } from "../output.js";
 import { explicitFlags, shellLine } from "./explicit-flags.js";
-import { promptUser, isTransient, printText, wholeNumber, type CommandContext } from "./context.js";
+import { isTransient, printText, requireConfirmation, wholeNumber, type CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 
 const POLL_MS = 250;
@@ -35,8 +35,7 @@ export async function recover(context: CommandContext, flags: RecoverOptions, co
   if (output === "table") await write(cli.stdout, describe(plan));
   else if (flags.yes !== true) await write(cli.stderr, describe(plan));
   if (flags.yes === true && flags.lost === undefined) await requireDisksGone(context, plan, command);
-  if (flags.yes !== true && (await promptUser(cli, 'Type "recover" to continue: ')) !== "recover")
-    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  if (flags.yes !== true) await requireConfirmation(cli, 'Type "recover" to continue: ', "recover");
   const lost = plan.stores.filter(({ state }) => state === "lost").map(({ storeId }) => storeId);
   const progress = startProgress(context);
   progress.show("recovering; if this is interrupted, run it again");

@@ -4,7 +4,7 @@ import type { KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { classifyCa } from "@rhea/etcd/files";
 import { KeyspaceState, clientSettingsOf, weightOf, type KeyspaceInfo } from "@rhea/proto";
-import { promptUser, print, type CommandContext } from "../commands/context.js";
+import { print, requireConfirmation, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
@@ -155,8 +155,7 @@ export async function deleteKeyspace(
       `keyspace ${name} is in a cutover: without rheactl keyspace cutover --undo, its etcd may refuse writes`,
     );
   const question = `Keyspace ${name} and its ${keys} keys will be gone for good. Type its name to continue: `;
-  if (!yes && (await promptUser(context.cli, question)) !== name)
-    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  if (!yes) await requireConfirmation(context.cli, question, name);
   await keyspaces.delete(info);
   await print(context, { name, deleted: true }, ["RESULT"], [[`keyspace ${name} is deleted`]]);
 }

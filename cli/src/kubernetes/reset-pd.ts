@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { RheaCluster } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
-import { promptUser } from "../commands/context.js";
+import { requireConfirmation } from "../commands/context.js";
 import { warn } from "../diagnostics.js";
 import { findRheaCluster, type FoundCluster } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
@@ -55,8 +55,7 @@ export async function resetPdIfLost(
   if (options.dryRun === true)
     throw new RheaError("UNAVAILABLE", `no plan can be shown yet. Without --dry-run: ${step}`);
   warn(context, `${step}.`);
-  if (options.yes !== true && (await promptUser(cli, 'Type "reset" to continue: ')) !== "reset")
-    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  if (options.yes !== true) await requireConfirmation(cli, 'Type "reset" to continue: ', "reset");
   if ((await kube.client.list(RESOURCES.pods, selection)).items.some(isReady))
     throw refusal("PD has come back, and nothing was changed: run recover again");
   // Claims go first, so that no pod restarts on one. A lost node would never confirm a graceful deletion.

@@ -53,9 +53,10 @@ export function durationText(ms: number): string {
 
 /** A key as one line of text: UTF-8 where it is printable, else with escapes. */
 export function keyText(key: Uint8Array): string {
-  const text = Buffer.from(key).toString();
-  const isText = Buffer.compare(Buffer.from(text), key) === 0;
-  if (isText) return text.replace(/[\\\p{Cc}]/gu, (char) => (char === "\\" ? "\\\\" : escapeByte(char.charCodeAt(0))));
+  if (isUtf8(key)) {
+    const text = Buffer.from(key).toString();
+    return text.replace(/[\\\p{Cc}]/gu, (char) => escapeByte(char.charCodeAt(0)));
+  }
   return Array.from(key, (byte) =>
     byte >= 0x20 && byte < 0x7f && byte !== 0x5c ? String.fromCharCode(byte) : escapeByte(byte),
   ).join("");

@@ -1,6 +1,7 @@
 /** Streams the entries of a range for `scan` and `export`. */
 import type { Entry, IteratorOptions, RheaClient } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { SNAPSHOTS_LEVEL } from "@rhea/proto";
 import { warn } from "../diagnostics.js";
 import type { CommandContext } from "./context.js";
 
@@ -28,7 +29,7 @@ export async function* scanEntries(
     }
     // Taking the snapshot failed, so no entry has been given yet.
     if (code !== "VERSION_UNSUPPORTED" || !consistent) throw cause;
-    warn(context, "the cluster is below feature level 9, so the keys are not read at one instant");
+    warn(context, `the cluster is below feature level ${SNAPSHOTS_LEVEL}, so the keys are not read at one instant`);
     yield* client.iterator({ ...range, bufSize: PAGE_ROWS });
   }
 }

@@ -1,6 +1,6 @@
 /** `rheactl watch`: prints changes as they happen, and on exit the position to resume from. */
 import { ERROR_CODES, RheaError } from "@rhea/common";
-import type { Watch, WatchEvent, WatchOptions } from "@rhea/client";
+import { CompactedError, type Watch, type WatchEvent, type WatchOptions } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
 import { startProgress, warn, type Progress } from "../diagnostics.js";
 import { jsonBytes, keyText, renderRecord, write } from "../output.js";
@@ -63,8 +63,7 @@ export async function watch(context: CommandContext, key: string | undefined, fl
       await printEvents(context, progress, events, limit, flags.base64 === true);
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      // Detect CompactedError without `instanceof`, because importing the client would slow the start of every command.
-      if ("oldest" in error && typeof error.oldest === "string") {
+      if (error instanceof CompactedError) {
         const { oldest } = error;
         warn(context, `to go on with the oldest changes that are kept: --from ${oldest}`, { oldest });
         events = undefined;

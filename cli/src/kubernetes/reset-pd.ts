@@ -1,5 +1,5 @@
 /** Replaces a PD that has lost its quorum with an empty one, whose records a recovery then rebuilds from the stores. */
-import { RheaError } from "@rhea/common";
+import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { RheaCluster } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
 import { requireConfirmation } from "../commands/context.js";
@@ -9,7 +9,6 @@ import type { PluginContext } from "./context.js";
 
 const POLL_MS = 1_000;
 const START_MS = 300_000;
-const EXIT_DISK_LOST = 7;
 
 export interface ResetPdOptions {
   /** The user asserts that the missing members are lost. */
@@ -84,7 +83,7 @@ function isMajorityLost({ status }: FoundCluster, pods: readonly Pod[]): boolean
   const members = status.pd?.list ?? [];
   const lastExit = (name: string) =>
     rheaContainerStatus(pods.find(({ metadata }) => metadata?.name === name))?.lastState?.terminated?.exitCode;
-  const lost = members.filter(({ name, state }) => state === "Dead" || lastExit(name) === EXIT_DISK_LOST);
+  const lost = members.filter(({ name, state }) => state === "Dead" || lastExit(name) === ERROR_CODES.DISK_LOST.exit);
   return lost.length * 2 > members.length;
 }
 

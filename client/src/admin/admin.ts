@@ -236,7 +236,6 @@ function present<T>(value: T | null, path: string): T {
   return value;
 }
 
-
 const originOf = (options: ChangeOptions | undefined): Origin => options?.origin ?? "user";
 
 const STATES: readonly string[] = ["joining", "member", "removing"] satisfies PdMemberState[];

@@ -25,6 +25,7 @@ export class PdClient {
   readonly #channels = new Map<string, RpcChannel>();
   /** When each channel was made, until a `call` on it succeeds. */
   readonly #openedMs = new WeakMap<RpcChannel, number>();
+  /** The index in `#addresses` of the presumed leader, shared by all calls. It stays valid: the list only grows. */
   #leader = 0;
   #isClosed = false;
 
@@ -92,6 +93,7 @@ export class PdClient {
         if (last === undefined || error.code !== "DEADLINE_EXCEEDED" || remainingMs >= ATTEMPT_TIMEOUT_MS) last = error;
         const isHint = this.#follow(error, address);
         const leftMs = deadlineMs - clock.monotonicMs();
+        // Only the first hints are followed at once, because members may point at each other during an election.
         const pauseMs =
           isHint && attempt < 4 ? 0 : backoffMs(this.#env.rng, attempt - 1, MIN_BACKOFF_MS, MAX_BACKOFF_MS);
         if (leftMs <= pauseMs) throw this.#timeoutError(path, options.timeoutMs, attempt, last);

@@ -1,3 +1,4 @@
+/** Checks the fair-share weights of users and keyspaces (tenants) before an admin call sends them. */
 import { RheaError } from "@rhea/common";
 import { PdMethods, TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "@rhea/proto";
 import type { CallOptions } from "../options.js";

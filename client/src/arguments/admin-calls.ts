@@ -1,4 +1,8 @@
-/** The signatures of the administrative calls. */
+/**
+ * The signatures of the administrative calls. `withChecks` runs them before each call, by position, so parameters must
+ * be listed in the call's order. A string beside a check lists wrong names for that field, which are refused with the
+ * right one. Calls that change the cluster refuse `dryRun`, because ignoring it would make the change.
+ */
 import { CLUSTER_SETTINGS, type KeyspaceSettings } from "@rhea/proto";
 import {
   arrayOf,
@@ -26,7 +30,7 @@ const MISPLACED: readonly UnsupportedOption[] = [
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the next argument" },
 ];
 
-// A grant without a prefix covers all keys.
+// A grant without a prefix covers all keys, so a misnamed prefix must be refused.
 const GRANT = shape({ prefix: [string, `${PREFIX[1]} prefixes key start range`], access: string });
 const SETTING_TYPES = { integer: number, boolean: flag, string };
 const CLUSTER_CONFIG = shape(

@@ -1,4 +1,8 @@
-/** The signatures of the client's data calls, and the entries of their lists. */
+/**
+ * The signatures of the client's data calls, and the entries of their lists. `withChecks` runs them before each call,
+ * by position, so parameters must be listed in the call's order. `unchecked` marks a value that the call validates
+ * itself. A string beside a check lists wrong names for that field, which are refused with the right one.
+ */
 import { RheaError } from "@rhea/common";
 import {
   arrayOf,

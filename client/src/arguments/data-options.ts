@@ -1,4 +1,10 @@
-/** The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place. */
+/**
+ * The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place.
+ *
+ * A field is a check, or a check with its aliases, separated by spaces. An alias is never accepted in place of the
+ * field: it is refused with the right name. The second argument of `shape` lists options that are refused because
+ * ignoring them would change the result. Other unknown properties pass, so that callers can share one object.
+ */
 import { RheaError } from "@rhea/common";
 import { abortSignal, boolean, bytes, callback, milliseconds, unchecked, unsigned, type Check } from "./checks.js";
 import { CONDITIONS, exceptIfAbsent } from "./conditions.js";

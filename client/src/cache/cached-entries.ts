@@ -71,7 +71,8 @@ export class CachedEntries {
       if (change.kind !== ChangeKind.CHANGE_PUT) remove(key);
       else if (change.keptRevision !== 0 && this.#entries.has(key)) this.#leaveGroup(key);
       else {
-        // A renewal can bring back a key whose group has expired in a region with a faster clock.
+        // A renewal (`keptRevision`) can bring back a key whose group has expired in a region with a faster clock. Any
+        // other put has the revision `step / 2`.
         this.put(change, encodeVersion(clusterId, change.keptRevision || change.step / 2));
         changed.add(key);
       }

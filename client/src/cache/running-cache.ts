@@ -1,4 +1,8 @@
-/** Fills a cache from a snapshot, and keeps it current. */
+/**
+ * Fills a cache from a snapshot, and keeps it current with a watch that starts at the snapshot's position, so no change
+ * is missed or applied twice. Each batch of changes is applied synchronously, so readers always see one instant. If the
+ * watch cannot continue, the keys are listed again, and the old contents are served until the new ones replace them.
+ */
 import { RheaError, fromLatin1, isInRange, sleep, toLatin1, type ErrorCode } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { CACHE_RANGE } from "../arguments/data-options.js";

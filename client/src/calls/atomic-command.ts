@@ -50,6 +50,9 @@ export function crossRegionOperation(
 /**
  * For commands that older clusters run within one region. If the keys lie in several, the command becomes a
  * transaction; below feature level 8 it is rejected with INVALID_ARGUMENT and `advice`.
+ *
+ * The command is first submitted for one region. If it does not fit, the sender hands it back to `divide`, which must
+ * resubmit it or release its sequence number (seq).
  */
 export function sendAtomic(
   ctx: CallContext,
@@ -66,7 +69,7 @@ export function sendAtomic(
         throw describeFailure(previous, "INVALID_ARGUMENT", why);
       }
       const next = crossRegionOperation(ctx, { ...call, command: () => command }, { resolve, reject });
-      // An attempt from before a split may have been applied.
+      // An attempt from before a split may have been applied. With the same seq, the stores recognize the duplicate.
       next.identity = previous.identity;
       return next;
     };

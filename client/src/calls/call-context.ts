@@ -57,7 +57,11 @@ export function send<T>(ctx: CallContext, request: Request<T>, options: CallOpti
   return new Promise((resolve, reject) => submit(ctx, new Operation({ ...request, resolve, reject }), options));
 }
 
-/** Encodes a command with the operation's identity, giving it a fresh one if it has none. Throws BATCH_TOO_LARGE. */
+/**
+ * Encodes a write with the operation's identity: the session and sequence number by which stores deduplicate it. An
+ * existing identity is kept, because an earlier attempt may have been applied. A field that is not copied here is not
+ * sent. Throws BATCH_TOO_LARGE.
+ */
 export function encodeCommand(ctx: CallContext, operation: Operation, body: CommandBody): void {
   const keys = body.entries?.length ?? 0;
   const maxKeys = maxKeysOf(body.kind);
@@ -99,7 +103,7 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
   setCommand(operation, init);
 }
 
-/** Encodes a command as it is. Throws BATCH_TOO_LARGE. */
+/** Encodes a command without adding an identity. Throws BATCH_TOO_LARGE. */
 export function setCommand(operation: Operation, init: CommandInit): void {
   const bytes = toBytes(Command, init);
   if (bytes.length > LIMITS.commandBytes) {

@@ -78,6 +78,10 @@ class FanOut<P extends Piece> {
   readonly #finish: (failures: PartFailure<P>[]) => void;
   readonly #failures: PartFailure<P>[] = [];
   readonly #reads: Operation[] = [];
+  /**
+   * The unfinished parts, plus one while `run` is sending. A part that is divided sends its successors before it is
+   * subtracted, so this reaches 0 exactly once.
+   */
   #open = 0;
 
   constructor(
@@ -113,6 +117,7 @@ class FanOut<P extends Piece> {
   #distribute(pieces: readonly P[], parent: Operation): void {
     const parts = partition(pieces, this.#ctx, this.#work);
     const identity = parent.maybeApplied ? parent.identity : undefined;
+    // Share before releasing: once a seq has no reference, stores may forget that they have applied it.
     if (identity !== undefined) for (let i = 0; i < parts.length; i++) identity.session.share(identity.seq);
     if (parent.identity !== undefined) parent.identity.session.end(parent.identity.seq);
     for (const part of parts) this.#send(part, parent, identity);

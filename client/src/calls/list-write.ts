@@ -98,6 +98,7 @@ async function writeInBatches(
   return [];
 }
 
+/** Batches get new sequence numbers, so a part is resent in batches only if it certainly was not applied. */
 const needsBatches = ({ error, maybeApplied }: Failure): boolean => error.code === "BATCH_TOO_LARGE" && !maybeApplied;
 
 /** Writes or deletes all entries. Throws PartialWriteError. */

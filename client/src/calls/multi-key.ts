@@ -1,4 +1,8 @@
-/** Calls on lists of keys and on ranges. */
+/**
+ * Calls on lists of keys and on ranges. Reads are by default of one instant. Writes are divided by region and can fail
+ * in part, except `compareAndPutAll`, which by default is one atomic command. All keys and values are encoded before
+ * anything is sent, so an invalid one writes nothing.
+ */
 import { RheaError } from "@rhea/common";
 import { CommandKind, type KeyValueInit, type KvResult } from "@rhea/proto";
 import { isObject } from "../arguments/checks.js";

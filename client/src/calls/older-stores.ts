@@ -1,4 +1,7 @@
-/** An older store denies a user every kind of request that it does not know, whatever the user's grants are. */
+/**
+ * Support for clusters that are not fully upgraded. An older store answers a user's request of an unknown kind with
+ * PERMISSION_DENIED, whatever the user's grants are. Only the feature level tells that from a real denial.
+ */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { ReadKind, needsLevel, type ReadInit } from "@rhea/proto";
 import type { CallOptions } from "../options.js";

@@ -64,6 +64,7 @@ export function planScan(ctx: CallContext, options: ScanOptions | undefined, isR
 
 export function entryOf({ cluster }: CallContext, { key, value, ttlMs, expired, revision }: KeyValue): Entry {
   const entry: { -readonly [K in keyof Entry]: Entry[K] } = { key: detach(key), value: detach(value) };
+  // A value of a partly expired group can still be visible. It must not look like one that never expires.
   if (expired || ttlMs > 0) entry.ttlMs = Math.max(1, ttlMs);
   if (revision > 0) entry.version = encodeVersion(cluster.clusterId, revision);
   return entry;

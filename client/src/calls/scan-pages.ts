@@ -1,4 +1,8 @@
-/** Reads a range page by page, from the regions' current state or from a cut. */
+/**
+ * Reads a range page by page, from the regions' current state or from a cut: one pinned engine snapshot per region, all
+ * of the same instant. A page never crosses a region's boundary. It returns the rest of the scan as a key range, so
+ * splits and merges between pages neither skip nor repeat a key. A page may be empty although more follow.
+ */
 import { RheaError, fromLatin1, toLatin1, intersection } from "@rhea/common";
 import {
   ReadKind,
@@ -31,7 +35,7 @@ export interface Page<T = KeyValue> {
 export interface StampedPage extends Page {
   /** Whether its region has more. */
   readonly isTruncated: boolean;
-  /** The keys that it covers; undefined if it has no stamp. */
+  /** The keys that it covers, with the region's state (stamp) for later validation; undefined without a stamp. */
   readonly part: Part | undefined;
 }
 

@@ -1,4 +1,8 @@
-/** The client's scans. */
+/**
+ * The client's scans. `scan` and `reverseScan` have one deadline, and by default read one instant. `iterator` has a
+ * deadline for each page, and reads one instant only on request, because stores must then hold a snapshot until its
+ * loop ends. `maxOutstanding` is checked only at the start, so it never stops a scan halfway.
+ */
 import { wantsOneInstant } from "../read-mode.js";
 import { scanAtOneInstant } from "../snapshots/consistent-scan.js";
 import { PinnedRange } from "../snapshots/pinned-range.js";

@@ -152,6 +152,7 @@ function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
 
 /** None of the calls is an async function: that would cost a second promise and three microtasks. */
 export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
+  // A caller who raises `maxOutstanding` wants a long queue, so its calls are not rejected early under overload.
   const priority = ctx.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
   const encode = (operation: Operation): void => encodeCommand(ctx, operation, operation.context as CommandBody);
 

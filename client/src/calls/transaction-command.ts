@@ -1,4 +1,8 @@
-/** Sends checks, gets, puts and deletes as one CMD_TRANSACTION. */
+/**
+ * Sends checks, gets, puts and deletes as one CMD_TRANSACTION. A version or range token of another cluster must never
+ * match, even if the revisions agree, so it is replaced by a value that fails its check. The command is therefore built
+ * only after the route lookup, when this cluster's id is known.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import {
   CommandKind,

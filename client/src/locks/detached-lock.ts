@@ -53,6 +53,7 @@ export function createDetachedLockCalls(ctx: CallContext): DetachedLockCalls {
   return {
     async renewLock(target, handle, options) {
       const [key, { leaseMs }] = [encodeKey(target), resolveLease(options)];
+      // Counted from before the request, and shortened for clock drift, so that it ends before the stores' lease.
       const untilMs = ctx.clock.monotonicMs() + leaseMs * TRUSTED_RATIO;
       const lock = { ...decodeHandle(handle), leaseMs };
       const response = await new LockRequests(ctx, key).command("renewLock", CommandKind.CMD_KEEP_LEASE, lock, options);

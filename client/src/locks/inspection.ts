@@ -74,6 +74,7 @@ async function* watchLock(
   };
   for (;;) {
     const result = await retries.run({ key: request.routeKey, isWanted: () => signal?.aborted !== true, attempt });
+    // `more` means that the poll ended without reading the holder. Every grant has a new token.
     if (result.more || tokenOf(result) === tokenOf(known)) continue;
     known = result;
     yield ownerFrom(known.lockOwner);

@@ -56,6 +56,7 @@ export class LockRequests {
     options: CallOptions | undefined,
   ): Promise<LockResponse> {
     const encode = (operation: Operation): void => encodeCommand(this.#ctx, operation, { kind, key: this.#key, lock });
+    // A renewal bypasses the client's queues, so that a backlog does not cost the lease.
     const priority = kind === CommandKind.CMD_KEEP_LEASE ? "urgent" : "normal";
     return this.#send({ name, encode, priority, decode: decodeResponse }, options);
   }
@@ -69,8 +70,9 @@ export class LockRequests {
   }
 
   /**
-   * Waits at the leader for a few seconds, at most until `untilMs`; true if the lock seems free. `sinceMs`: when the
-   * caller began. Both monotonic.
+   * Long-polls the leader for a few seconds, at most until `untilMs`. True means that the lock seems free, and is only
+   * a reason to try acquiring it. `sinceMs` is when the caller began to wait: the leader wakes the longest waiter
+   * first. Both times are monotonic.
    */
   waitUntilFree(sinceMs: number, untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { clock } = this.#ctx;

@@ -1,6 +1,9 @@
 /**
  * The client side of a distributed lock. Reentrancy is counted here, not by the store, so a lost response cannot
  * corrupt the count.
+ *
+ * Stores know a holder by its random acquirer id and a claim number, which rises with each attempt to acquire. A
+ * renewal or release names its claim, so one that arrives late cannot affect a later grant.
  */
 import { EventEmitter } from "node:events";
 import { RheaError, sleep, type ErrorCode, type Rng } from "@rhea/common";

@@ -1,5 +1,11 @@
 /**
- * The steps of a forced recovery. Each follows from what the stores report, so an interrupted run is simply repeated.
+ * Runs a forced recovery. Each step follows from what the stores report, so an interrupted run is simply repeated. A
+ * step must have finished on all surviving stores before the next begins:
+ *
+ * 1. Enter recovery mode, in which stores serve nobody, so that the plan rests on state that nothing else changes.
+ * 2. Commit on the stores, and then in PD. An abort is refused once any store has committed.
+ * 3. Reset the chosen replicas, discard the others, and raise the counters above what lost writes may have used.
+ * 4. Leave recovery mode. No region may serve earlier, or it could issue a revision or sequence number twice.
  */
 import { RheaError, sleep } from "@rhea/common";
 import { PdMethods, RAISE_LEVEL, RecoveryMethods, type RepairReplicasRequestInit, type Store } from "@rhea/proto";

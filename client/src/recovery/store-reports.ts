@@ -1,4 +1,8 @@
-/** Finds the stores of a cluster that may have lost its quorum, and collects their reports. */
+/**
+ * Finds the stores of a cluster that may have lost its quorum, and collects their reports. This changes nothing. A lost
+ * store is banned for good, so a store that answers or is connected to PD is never accepted as lost. A report has a
+ * `marker` while its store is in recovery mode.
+ */
 import { RheaError, isUnknownCall, sleep, toLatin1, callOnce, type Environment, type RpcMethod } from "@rhea/common";
 import { PdMethods, RAISE_LEVEL, RecoveryMethods, StoreState, type Store, type StoreReport } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";

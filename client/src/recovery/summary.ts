@@ -1,4 +1,10 @@
-/** Turns the stores' reports into the plan that a forced recovery runs, and the summary that users see. Pure. */
+/**
+ * Turns the stores' reports into the plan that a forced recovery runs, and the summary that users see. Pure.
+ *
+ * If a disk may be a stale copy, all regions are reset, because a quorum of copies has forgotten its votes and the
+ * counter values that it issued. A report has a `marker` while its store is in recovery mode, by which a repeated run
+ * keeps that decision. Margins are added to revisions and sequences, to skip the values that lost writes may have used.
+ */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { defaultMargins } from "@rhea/proto";
 import type { RecoveryOptions, RecoveryPlan, RecoveryStore } from "./api.js";

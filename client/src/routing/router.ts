@@ -1,6 +1,9 @@
 /**
  * Maps keys to regions, leaders and store addresses for the sender, like TiKV's region cache. Misses are looked up at
  * PD or the stores.
+ *
+ * Everything here may be stale. That costs only a retry, because stores check each request's epoch and leadership. A
+ * lookup never replaces a route with an older epoch, nor a known leader, since PD learns of elections late.
  */
 import { RheaError, fromLatin1, type Clock, type ErrorDetails, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { RegionRoute, Store } from "@rhea/proto";
@@ -64,6 +67,7 @@ export class Router {
   readonly #labels = new Map<number, Store["labels"]>();
   readonly #pendingLookups = new Map<string, Promise<void>>();
   readonly #refreshes = new WeakMap<Route, Refresh>();
+  /** No refresh starts before this monotonic time. Infinity while one is running. */
   #refreshAfterMs = 0;
   #outdatedLookups = 0;
 

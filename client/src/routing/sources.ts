@@ -1,4 +1,7 @@
-/** Where routes come from: PD, or any store. */
+/**
+ * The router's two sources of routes: PD, and the stores themselves for when PD is unavailable. A store's response
+ * counts only if it is of this client's cluster, because another cluster may have taken over its address.
+ */
 import { RheaError, type Net, type RpcChannel, type Scheduler } from "@rhea/common";
 import { KvMethods, PdMethods, type Store } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";

@@ -1,4 +1,8 @@
-/** Which store an attempt goes to, unless it is a read that prefers a replica (`replica-reads.ts`). Decides only. */
+/**
+ * Chooses the store for an attempt, unless it is a read that prefers a replica (`replica-reads.ts`). It sends nothing.
+ * Each store is tried at most once in a round, which lasts until the operation backs off or its route changes. If no
+ * store is left, the sender backs off.
+ */
 import type { Route } from "../routing/route.js";
 import type { Operation } from "./operation.js";
 import type { StoreConnection } from "./store-connection.js";
@@ -54,6 +58,7 @@ export function untried(operation: Operation, storeId: number, stores: KnownStor
   return operation.tried?.includes(storeId) === true ? undefined : stores.connectionTo(storeId);
 }
 
+/** Whether the store counts as unresponsive: for all operations, or for this one, until the store responds again. */
 export function isHanging({ avoided }: Operation, connection: StoreConnection, now: number): boolean {
   if (now < connection.unresponsiveUntilMs) return true;
   return (

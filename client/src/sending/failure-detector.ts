@@ -1,6 +1,7 @@
 /**
  * Detects attempts that wait on an unresponsive store or a deposed leader, and fails them over. The sender calls it on
- * every tick.
+ * every tick. Abandoning an attempt does not stop the store from applying it, so a write that was sent must be marked
+ * `maybeApplied`. Resending it is safe, because stores deduplicate writes.
  */
 import { RheaError } from "@rhea/common";
 import type { Router } from "../routing/router.js";

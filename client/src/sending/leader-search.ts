@@ -49,6 +49,7 @@ export class LeaderSearches {
       if (operation.connection !== stalled || this.#probingLeader.has(regionId)) return;
       this.#options.submit(this.#begin(this.#probingLeader, operation, regionId, stalled, search.deadlineMs));
     });
+    // With `sinceMs: Infinity`, the search avoids the stalled store even if that responds to other requests.
     search.avoided = { storeId: stalled.storeId, sinceMs: Infinity, untilMs: search.deadlineMs };
     // Shared, so that the search's failures appear in the operation's error.
     recordFailure(operation, stalled.storeId, "response overdue");

@@ -87,7 +87,7 @@ export interface OperationInit {
   readonly priority?: "sheddable" | "normal" | "urgent";
   /** For reads: the replica to ask first; absent: the leader. */
   readonly prefers?: ReadMode["prefers"];
-  /** A call's state that {@link decode} needs. */
+  /** The call's input for `encode`, so that all its operations can share one function. */
   readonly context?: unknown;
   /** Turns the answer into the call's result. Throwing rejects the call. */
   readonly decode: (result: KvResult, operation: Operation) => unknown;

@@ -1,6 +1,9 @@
 /**
  * Acts on the outcome of each attempt for the sender: updates the route and leader caches from it, and decides whether
  * the operation completes, is retried at once, or backs off.
+ *
+ * Each outcome leads to exactly one of `resolve`, `reject`, `retry` and `backOff`. An ambiguous outcome of a write sets
+ * `maybeApplied` first, so that the caller is never told that an applied write was not applied.
  */
 import { RheaError, type Clock, errorFromWire } from "@rhea/common";
 import type { KvResult } from "@rhea/proto";
@@ -46,6 +49,7 @@ export class ResponseHandler {
       this.#onErrorResponse(operation, errorFromWire(result.error), connection);
       return;
     }
+    // Only a write proves who leads: followers answer reads too.
     if (operation.isWrite && operation.route !== undefined) {
       const { regionId } = operation.route;
       if (this.#router.leaderOf(regionId) !== connection.storeId) this.#router.setLeader(regionId, connection.storeId);

@@ -53,7 +53,7 @@ export class Sender {
   readonly #outstanding = new TransientMap<number, Operation>(1_024);
   #serials = 0;
   readonly #limiter = new ConcurrencyLimiter();
-  /** Operations in backoff. */
+  /** Invariant: the number of operations in the state `waiting`. */
   #waiting = 0;
   #retries = 0;
   #roundRobin = 0;
@@ -262,7 +262,10 @@ export class Sender {
     this.#attempt(operation);
   }
 
-  /** Removes the operation from its backoff or connection. */
+  /**
+   * Removes the operation from its backoff or connection. It keeps its state, by which `describeFailure` tells that a
+   * write was sent and so may have been applied.
+   */
   #detach(operation: Operation): void {
     if (operation.state === "waiting") this.#waiting--;
     operation.connection?.abandon(operation);
@@ -385,6 +388,7 @@ export class Sender {
     operation.onAbort = undefined;
   }
 
+  /** Must run at most once per operation, because it releases the write's seq and its share of the store's load. */
   #settle(operation: Operation): void {
     this.#outstanding.delete(operation.serial);
     operation.state = "done";

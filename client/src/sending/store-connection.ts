@@ -2,6 +2,9 @@
  * The connection to one store: a channel, one bidirectional stream and a send queue. Queued operations are sent in one
  * message, grouped by region. It never retries: failures go to the sender. The hello message is both handshake and
  * ping.
+ *
+ * Every queued attempt ends in one `onResult` or `onLost`, unless it is abandoned. Request ids are never reused, so the
+ * response to an abandoned attempt is ignored, as are the events of a replaced stream.
  */
 import {
   RheaError,
@@ -120,7 +123,10 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   #channel: RpcChannel | undefined;
   #stream: RpcStream<KvResponses, KvRequestsInit> | undefined;
   #queue: Operation[] = [];
-  /** The request id under which each queued operation joined: an operation that left meanwhile has another one. */
+  /**
+   * Parallel to `#queue`: each operation's request id when it was queued. `abandon` leaves its entry in the queue, so
+   * an entry counts only while the operation still has this id and this connection.
+   */
   #queuedIds: number[] = [];
   readonly #inflight = new TransientMap<number, Operation>(1_024);
   /**
@@ -134,6 +140,7 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
   /** When the present stream was begun. */
   #openedMs = 0;
   #nextId = 1;
+  /** The stream has signalled backpressure. No operations are sent until it drains. */
   #isFull = false;
   #pauseMs = MIN_PAUSE_MS;
   #isClosed = false;

@@ -1,4 +1,8 @@
-/** Scans a range at one instant. A short scan is read and then validated; a long or contended one reads from pins. */
+/**
+ * Scans a range at one instant. A short scan reads its pages, each with a stamp of its region's state, and then
+ * validates that none has changed. A long scan, or one that fails validation, takes a cut instead: the stores pin an
+ * engine snapshot of each region, all of the same instant. If a pin is lost, it starts over with a new cut.
+ */
 import { intersection } from "@rhea/common";
 import { entryOf, type Entry, type ScanPlan } from "../calls/scan-options.js";
 import {
@@ -34,7 +38,8 @@ export function scanAtOneInstant(call: ReadCall, plan: ScanPlan, isRequired: boo
       return first ?? collect(call, plan, (request) => readCurrentPage(call, request, false));
     }
     if (first !== undefined && (await areOneInstant(call, parts))) return first;
-    // A scan that has reached its limit does not depend on the regions beyond.
+    // A scan that has reached its limit pins only the regions that it has read. If deletions have since left too few
+    // keys there, the next attempt pins the whole range.
     let range: Range = first?.[0].length === plan.limit ? throughRegion(plan, parts.at(-1)?.route ?? plan) : plan;
     for (let attempt = 0; ; attempt++, range = plan) {
       const result = await scanPinned(call, { ...plan, ...range }, pages);
@@ -88,6 +93,7 @@ async function scanPinned(
   const cut = await takeCut(call, plan, true);
   const isCurrent = ({ start, route, stamp }: Part): boolean => {
     const pinned = partAt(cut, start);
+    // A value can expire without a new revision, so a page is reused only if none of its values has a TTL.
     return pinned.route === route && pinned.stamp.revision === stamp.revision && stamp.validUntil === 0;
   };
   return withPins(call, cut, () =>

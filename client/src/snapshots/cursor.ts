@@ -1,4 +1,8 @@
-/** The state of a paged scan as a token. It grants nothing: pins belong to a user, and stores check every read. */
+/**
+ * Encodes the state of a paged scan as a token, from which another client can continue. For a consistent scan it names
+ * the pins: the engine snapshots that stores hold for it. Its parts are in key order and cover the range without gaps,
+ * so only their boundaries are encoded. A token grants nothing: pins belong to a user, and stores check every read.
+ */
 import { RheaError, fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { ScanCursor, type RangeSummary } from "@rhea/proto";
 import type { Range } from "../keys.js";

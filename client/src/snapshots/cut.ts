@@ -1,6 +1,9 @@
 /**
  * Takes a cut: one stamp (a record of a region's state) from every region of a read, such that all those states existed
  * at the same instant. See docs/internals/snapshots.md.
+ *
+ * An attempt stamps all regions, and only then validates that none has changed. If one has, a store briefly locks the
+ * regions against writes and stamps them again. With `pin`, stores also hold an engine snapshot of each stamped state.
  */
 import { EMPTY_BYTES, fromLatin1, intersection } from "@rhea/common";
 import { LIMITS, ReadCut, ReadKind, SnapshotStep, toBytes, type ReadCutPartInit, type ReadInit } from "@rhea/proto";
@@ -51,6 +54,7 @@ export function currentPosition(ctx: CallContext, range: Range, options: CallOpt
   return ReadCall.run(ctx, "watch", options, async (call) => positionOf(await takeCut(call, range, false)));
 }
 
+/** The watch position just after a cut. The changes of revision r have step 2r, so it resumes at 2r + 1. */
 export function positionOf(parts: readonly Part[]): Position {
   return parts.map(({ start, end, stamp: { revision, history } }) => ({
     start,

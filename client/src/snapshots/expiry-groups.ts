@@ -1,6 +1,7 @@
 /**
- * Shows a reader all values of an expiry group or none. Each region expires its members by its own clock, and returns
- * them for a little longer, marked as expired. The first member that a reader meets decides for the others.
+ * Shows a reader all values of an expiry group or none. A group is the values to which one atomic write gave the same
+ * TTL. Each region expires its members by its own clock, and returns them for a little longer, marked as expired. The
+ * first member that a reader meets decides for the others, so all rows of a read must pass through one `ExpiryGroups`.
  */
 import { sleep } from "@rhea/common";
 import { SNAPSHOT_LIMITS, type KeyValue } from "@rhea/proto";

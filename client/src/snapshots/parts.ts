@@ -1,4 +1,8 @@
-/** The part of a read that one region has answered, and the second round that validates it. */
+/**
+ * The part of a read that one region has answered, and the second round that validates it. A part's stamp identifies
+ * the state that was read: the region's revision, and the earliest expiry among the values. Validation must begin only
+ * after all parts have been read. If none has changed, all held at the moment between the two rounds.
+ */
 import { RheaError, firstWhere, fromLatin1 } from "@rhea/common";
 import { ReadKind, SnapshotStep, SNAPSHOTS_LEVEL, needsLevel, type ReadInit, type ReadStamp } from "@rhea/proto";
 import type { Range } from "../keys.js";

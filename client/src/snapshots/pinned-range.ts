@@ -1,4 +1,8 @@
-/** A range as it was at one instant, kept readable by renewing its pins. */
+/**
+ * A range as it was at one instant. Stores hold an engine snapshot (pin) of each of its regions, under a lease that
+ * this object renews until it is closed or reaches `maxAgeMs`. The owner must close it, because its timer keeps the
+ * process alive. Reads reject after that.
+ */
 import { RheaError, isInRange, toLatin1, type TimerHandle } from "@rhea/common";
 import { SNAPSHOT_LIMITS, type KeyValue } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
@@ -19,6 +23,7 @@ export class PinnedRange {
   readonly range: Range;
   readonly parts: readonly Part[];
   readonly #ctx: CallContext;
+  /** Shared by all reads, so that they agree on whether keys that were written with one TTL have expired. */
   readonly #groups = new ExpiryGroups();
   #timer: TimerHandle | undefined;
   #whyClosed: string | undefined;

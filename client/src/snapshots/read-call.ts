@@ -1,4 +1,7 @@
-/** One call that reads in several rounds: its deadline, its cancellation, and its requests in flight. */
+/**
+ * One call that reads in several rounds: its deadline, its cancellation, and its requests in flight. No request made
+ * with `send` outlives the call. Those requests bypass `maxOutstanding`, so that the limit cannot stop a call halfway.
+ */
 import { RheaError, sleep } from "@rhea/common";
 import type { ReadResult } from "@rhea/proto";
 import { EARLIER_MS, readResult, type CallContext, type StepOptions } from "../calls/call-context.js";

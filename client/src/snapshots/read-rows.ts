@@ -1,4 +1,8 @@
-/** Reads a list of keys, by default as they were at one instant. */
+/**
+ * Reads a list of keys, by default as they were at one instant. The first round reads each region with a stamp of its
+ * state, and the second validates that none has changed. If one has, the stores briefly lock the keys and pin engine
+ * snapshots of one instant (a cut), from which the keys are read again.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { LIMITS, ReadKind, SnapshotStep, type KeyValue, type ReadInit } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
@@ -100,6 +104,7 @@ async function readFound(
       if (options?.consistent === true && parts.length > 1) throw belowSnapshotsLevel(call);
       return [found, false];
     }
+    // A shared read validates even a single part, because another call may have joined after the store read it.
     if (await (endFirstRound ? areUnchanged : areOneInstant)(call, parts)) return [found, true];
     const cut = await lockedCut(call, parts, { pin: true, isRetry: attempt > 0 });
     const pinned = cut && (await withPins(call, cut, () => readKeysAt(call, cut, keys)));

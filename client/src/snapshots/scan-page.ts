@@ -1,5 +1,7 @@
 /**
- * `scanPage`: a scan in pages that needs no state in the client. The cursor names the pins, and each page renews them.
+ * `scanPage`: a scan in pages that needs no state in the client. For the first page, the stores pin an engine snapshot
+ * of each region, all of one instant. The cursor names those pins, and each later page renews their leases. They are
+ * released after the last page, or expire if the reader stops early.
  */
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { RangeDigest } from "@rhea/proto";

@@ -62,7 +62,10 @@ export interface SnapshotCalls {
   snapshot(options?: SnapshotOptions): Promise<Snapshot>;
 }
 
-/** With `forWatch`, the regions of the range record their changes from now on. */
+/**
+ * With `forWatch`, the regions of the range record their changes from now on. Call it before the snapshot is taken: a
+ * region records changes only while it is watched, so those just after the snapshot would be missing.
+ */
 export async function startRecording(
   { ctx, options: { signal, timeoutMs } }: ReadCall,
   range: Range,

@@ -1,4 +1,8 @@
-/** What a scan has read, as a check that fails once a key of its range is added, written or removed. */
+/**
+ * What a scan has read, as a check that fails once a key of its range is added, written or removed. The check carries
+ * the number of keys and a digest of their names and revisions, which the stores compute again at the commit. It must
+ * therefore summarize exactly the stored keys of its range. A range token is such a check as text.
+ */
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { RangeDigest, RangeToken, TRANSACTION_LIMITS, TxnOp, toBytes, type RangeSummary } from "@rhea/proto";
 import { mismatch } from "../arguments/checks.js";

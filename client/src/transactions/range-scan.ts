@@ -1,4 +1,8 @@
-/** One `tx.scan`: the stored entries under the callback's own writes, and the check that guards them. */
+/**
+ * One `tx.scan`. Its result is the stored entries merged with the callback's buffered writes. Its check, which the
+ * stores evaluate at the commit, summarizes only the stored entries, since checks see the state before the writes. A
+ * scan that reaches its limit is checked only up to its last entry.
+ */
 import { EMPTY_BYTES, RheaError, isInRange, toLatin1 } from "@rhea/common";
 import { RANGE_CHECKS_LEVEL, TRANSACTION_LIMITS, TxnOp, needsLevel } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
@@ -35,7 +39,7 @@ export async function scanWithWrites(
   await requireRangeChecks(call, plan);
   const own = [...writes].filter(([key]) => isInRange(key, plan.start, plan.end)).map(([, write]) => write);
   const puts = own.filter(({ ops }) => ops === TxnOp.TXN_PUT);
-  // Each delete may hide a stored entry.
+  // Each delete may hide a stored entry. One key beyond `rangeKeys` is enough for `summarize` to refuse the scan.
   const limit = Math.min(plan.limit + own.length - puts.length, TRANSACTION_LIMITS.rangeKeys + 1);
   const stored = await scanAtOneInstant(call, { ...plan, limit, withVersions: true }, true);
   const entries = stored

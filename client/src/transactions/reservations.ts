@@ -1,4 +1,8 @@
-/** A transaction's places in the leaders' advisory queues, by which conflicting transactions run oldest first. */
+/**
+ * A transaction's reservations: its places in the queues that leaders keep in memory for contended keys, by which
+ * conflicting transactions run oldest first. They only provide fairness. The commit's checks provide isolation, so
+ * losing a reservation is harmless. A transaction has the same age on all keys and in all runs, so waits form no cycle.
+ */
 import { RheaError, fromLatin1, toLatin1, type Rng } from "@rhea/common";
 import { RESERVATION_LIMITS, LIMITS, ReadKind, type KvResult } from "@rhea/proto";
 import { readResult, send, type CallContext } from "../calls/call-context.js";

@@ -1,4 +1,9 @@
-/** `transaction`: runs a callback optimistically, and again after each conflict. */
+/**
+ * `transaction`: runs a callback optimistically, and again after each conflict. Writes are buffered until the commit,
+ * which checks all reads, so a run that conflicts has written nothing. Any error ends the call, because a failed commit
+ * may have been applied. Before a retry, the transaction queues for the contended keys (reservations), so that a slow
+ * callback does not always lose to a fast one.
+ */
 import { fromLatin1, type Rng } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";
 import { backoffMs } from "../environment.js";
@@ -45,7 +50,8 @@ async function runUntilCommitted<T>(
     const isWritten = (key: string): boolean => written.has(key);
     let conflict: string | undefined;
     if ("value" in result) {
-      // Without this, the last winner would keep overtaking the queue.
+      // A run that writes a key for which others are queued joins the queue instead of committing. Otherwise the last
+      // winner would keep overtaking them.
       if (!reservations.hasExclusive) conflict = reads.reservedKeys.find(isWritten);
       conflict ??= await run.commit(deadline.remaining());
       if (conflict === undefined) return result.value;

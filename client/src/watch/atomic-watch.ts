@@ -93,6 +93,7 @@ export class RunningAtomicWatch implements AtomicWatch {
         const items = itemsOf(events);
         for (const [at, item] of items.entries()) {
           if (this.#ending !== undefined) break;
+          // Commit before the last yield, so that a position saved while handling that item covers the batch.
           if (at === items.length - 1) this.#reader.commit(batch);
           yield item;
         }

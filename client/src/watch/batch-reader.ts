@@ -1,4 +1,10 @@
-/** Reads a range's changes in batches that each end at one instant, for atomic watches and caches. */
+/**
+ * Reads a range's changes in batches that each end at one instant, for atomic watches and caches.
+ *
+ * Long polls detect that something has changed. The reader then takes a cut, which is a position in every region's
+ * changelog at one instant with no transaction half applied, and reads each changelog up to it. Within one region, a
+ * page that the store marks as consistent needs no cut. A changelog is ordered by step, which rises with the revision.
+ */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import { WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";

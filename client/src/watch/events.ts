@@ -42,6 +42,7 @@ export function eventOf(
 ): WatchEvent {
   const base: WatchEventBase = {
     key: detach(key),
+    // The changes of revision r have step 2r, and the expiry of a value that r overwrites has 2r - 1.
     revision: Math.ceil(step / 2),
     ...(previous !== null && { previous: detach(previous) }),
     ...(previousOmitted && { isPreviousOmitted: true }),

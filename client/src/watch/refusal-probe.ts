@@ -1,4 +1,8 @@
-/** Tells a refusal, which retries will not mend, from an outage. One probe serves all watches of a client. */
+/**
+ * Finds out whether a failing watch faces an outage, or servers that refuse this client because of its certificate or
+ * cluster id. The sender retries both alike, so this asks the servers on new connections. All watches of a client share
+ * one probe and its cached results.
+ */
 import { RheaError, type Net, type RpcChannel } from "@rhea/common";
 import { KvMethods, PdMethods } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";

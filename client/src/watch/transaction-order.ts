@@ -50,6 +50,7 @@ function precedenceGraph<C extends Change>(logs: readonly (readonly C[])[]): Tra
     let previous: Transaction<C> | undefined;
     for (const change of log) {
       const key = toLatin1(change.key);
+      // A change without a transaction ID is grouped by its revision (half its step, rounded up) and its key.
       const id = change.transactionId || `${Math.ceil(change.step / 2)} ${key}`;
       const transaction = byId.get(id) ?? { changes: [], successors: [], waitsFor: { key: 0, region: 0 } };
       byId.set(id, transaction);

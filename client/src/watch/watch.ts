@@ -1,4 +1,8 @@
-/** A running watch: long-polls each region for pages of changes, and queues them for the caller's iterator. */
+/**
+ * A running watch: long-polls each region for pages of changes, and queues them for the caller's iterator. The position
+ * never passes an event that the caller has not been given, so a resumed watch neither loses nor repeats one. Each
+ * key's events arrive in order, but there is no order between regions.
+ */
 import { RheaError, coversRange } from "@rhea/common";
 import type { ChangeMark, KeyChange } from "@rhea/proto";
 import type { CallContext } from "../calls/call-context.js";
@@ -70,6 +74,7 @@ export class RunningWatch implements Watch {
     const position = [...this.#position];
     const { page, last } = this.#delivering ?? {};
     if (page !== undefined && last !== undefined) {
+      // Changes are ordered by step and then by key, so appending a zero byte resumes just after the last event.
       const from = { ...page.next, step: last.step, key: Buffer.concat([last.key, Buffer.alloc(1)]) };
       advance(position, { start: page.start, end: page.end, from });
     }

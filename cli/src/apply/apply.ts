@@ -1,4 +1,8 @@
-/** `diff -f` and `apply -f`: compare RheaData documents with the cluster, or write each in one transaction. */
+/**
+ * `diff -f` and `apply -f`: compare RheaData documents with the cluster, or write each in one transaction. A RheaData
+ * declares the keys under a prefix. Documents are independent: if one is refused, the others are still written, and the
+ * command fails at the end.
+ */
 import { buffer } from "node:stream/consumers";
 import { RheaError } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";

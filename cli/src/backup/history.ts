@@ -1,4 +1,7 @@
-/** `rheactl backup history`. */
+/**
+ * `rheactl backup history`: shows how a key or keyspace changed over a backup's restore points, as periods in which its
+ * state stayed the same. It reads only the backup, so it misses a state that came and went between two points.
+ */
 import { findPoint, keyHistory, keyspaceHistory, parseAt } from "@rhea/backup";
 import type { KeyVersion, Period, TimeWindow } from "@rhea/backup";
 import { RheaError } from "@rhea/common";

@@ -1,4 +1,4 @@
-/** `rheactl backup list`. */
+/** `rheactl backup list`: shows a location's backups or restore points. It changes nothing, and needs no cluster. */
 import { listBackups, listPoints } from "@rhea/backup";
 import { print, type CommandContext } from "../commands/context.js";
 import { warn } from "../diagnostics.js";

@@ -1,4 +1,8 @@
-/** `restore`: plans, shows the plan, asks, and applies it. */
+/**
+ * `restore`: plans, shows the plan, asks, and applies it. Nothing is written before the confirmation. A restore is not
+ * atomic: a failed one leaves the target partly restored, and is completed by running it again with the same point.
+ * While a whole cluster is restored, it serves only clients with `forRestore`.
+ */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import {
@@ -166,6 +170,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
       `${text}dry run: nothing was changed\n`,
     );
   if (!yes) await confirm(context, "restore");
+  // The target may have changed while the plan was made or the prompt was open.
   await recheckTarget(dependencies, plan);
   const startMs = cli.now();
   const { keys, warnings } = await applyRestore(dependencies, plan).catch((cause: unknown) => {

@@ -1,3 +1,4 @@
+/** The result of a backup or restore job, which the operator reads from the pod's termination message. */
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { writeError } from "@rhea/common";

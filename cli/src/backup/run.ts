@@ -1,4 +1,7 @@
-/** `rheactl backup run`. */
+/**
+ * `rheactl backup run`: takes one full backup, or runs the agent that archives continuously. On an interrupt, the agent
+ * writes a last restore point before its requests are aborted.
+ */
 import { once } from "node:events";
 import { BackupAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
 import { RheaError, type Logger } from "@rhea/common";

@@ -1,4 +1,4 @@
-/** `rheactl backup verify`. */
+/** `rheactl backup verify`: reads and checks all that one restore point needs. It uses no cluster. */
 import { parseAt, verifyPoint } from "@rhea/backup";
 import { nodeClock } from "@rhea/common/env-node";
 import { optionalNumber, printText, type CommandContext } from "../commands/context.js";

@@ -1,5 +1,7 @@
 /**
  * Commands that change regions and stores through PD: split, merge, transfer-leader, add-peer, remove-peer, drain, ...
+ * PD carries out an operation on its own, so it continues if the command stops waiting. One that is still running at
+ * the timeout gets a warning, not an error.
  */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type Operation, type OperationRequest, type StoreInfo } from "@rhea/client";

@@ -20,10 +20,7 @@ export interface RebuildOptions {
   readonly incomplete?: boolean;
 }
 
-/**
- * Throws OPERATION_REFUSED if PD still has its metadata, or if the stores' reports (`preview` in the API) are
- * incomplete or conflict.
- */
+/** Throws OPERATION_REFUSED if PD still has its metadata, or if the stores' reports are incomplete or conflict. */
 export async function rebuild(context: CommandContext, options: RebuildOptions): Promise<void> {
   const { cli, output } = context;
   const admin = await context.admin();
@@ -40,6 +37,7 @@ export async function rebuild(context: CommandContext, options: RebuildOptions):
     );
   }
   if (options.yes !== true) await requireConfirmation(cli, 'Type "rebuild" to continue: ', "rebuild");
+  // `since` identifies the previewed loss, so that the call also succeeds if PD has been rebuilt meanwhile.
   const since = preview.loss?.since ?? 0;
   const done = await admin.rebuildRecords({ preview: false, incomplete: options.incomplete === true, since });
   const result = { rebuilt: true, alreadyDone: done.alreadyDone, regions: preview.regionCount, nextId: preview.nextId };

@@ -1,4 +1,8 @@
-/** `recover`: shows the plan of a forced recovery, asks, runs it, and waits for PD to add replicas. */
+/**
+ * `recover`: shows the plan of a forced recovery, asks, runs it, and waits for PD to add replicas. A recovery can lose
+ * acknowledged writes, and bans the lost stores for good. So it is given the confirmed plan, and refuses to do more.
+ * With `--yes`, a store counts as lost only if `--lost` names it or its disk is known to be gone.
+ */
 import type { Command } from "commander";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { keyspaceAt, storeStateName, type Admin, type RecoveredRegion, type RecoveryPlan } from "@rhea/client";

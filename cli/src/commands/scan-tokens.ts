@@ -1,4 +1,8 @@
-/** `scan --for-watch` and `--for-transaction`: a scan whose last line lets another command continue from it. */
+/**
+ * `scan --for-watch` and `--for-transaction`: a scan whose last line lets another command continue from it. That line
+ * has a position for `watch --from`, or a range token for `txn range`. It comes from the last page, whose token covers
+ * all pages before it.
+ */
 import type { Entry, ScanPage } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { renderRecord, write } from "../output.js";

@@ -1,4 +1,8 @@
-/** The steps of one cutover, in the order of their methods. See docs/internals/migration.md. */
+/**
+ * The steps of one cutover from etcd to the keyspace that follows it. Call `prepare`, then `fence`, and `recheck` if
+ * the clients were switched after that. The fence is an alarm that makes etcd refuse writes. The caller may open the
+ * keyspace only if all steps succeed, and must otherwise lift the fence. See docs/internals/migration.md.
+ */
 import { RheaError } from "@rhea/common";
 import {
   BatchSender,

@@ -1,4 +1,10 @@
-/** `keyspace cutover`: stops an etcd's writes and opens the keyspace that follows it, or undoes a failed attempt. */
+/**
+ * `keyspace cutover`: stops an etcd's writes and opens the keyspace that follows it, or undoes a failed attempt.
+ *
+ * The two sides never both take writes. A cutover records its ID in the keyspace, then fences etcd with an alarm that
+ * carries this ID, and only then opens the keyspace. Only the recorded ID can open it. All state is in the keyspace and
+ * etcd's alarms, so `--undo` also works after this process was killed.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { RheaError } from "@rhea/common";

@@ -1,4 +1,8 @@
-/** `keyspace import --follow`: copies a snapshot of a running etcd, and then its changes until the cutover. */
+/**
+ * `keyspace import --follow`: copies a snapshot of a running etcd, and then its changes until the cutover. The keyspace
+ * stores how far it has come, so an interrupted run can be resumed. It serves no client until `keyspace cutover`, a
+ * separate command, opens it.
+ */
 import { RheaError } from "@rhea/common";
 import { loadHistory, stopIfInterrupted, type LoadTarget, type Snapshot } from "@rhea/etcd/files";
 import { KeyspaceState, type KeyspaceInfo, type KeyspaceSettingsInit } from "@rhea/proto";

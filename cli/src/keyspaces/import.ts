@@ -1,4 +1,8 @@
-/** `keyspace import`: a running etcd, read at one revision, as the source of a new keyspace. */
+/**
+ * `keyspace import`: a running etcd, read at one revision, as the source of a new keyspace. Nothing stops etcd's
+ * writers, so `finish` checks for changes before the keyspace opens. Any write or change of users fails the import,
+ * unless `--force` is given. Keys that ended with their leases are tolerated, since that happens without a writer.
+ */
 import { RheaError } from "@rhea/common";
 import type { LoadSource } from "@rhea/etcd/files";
 import { EventType, type KeyValue } from "@rhea/proto/etcd";

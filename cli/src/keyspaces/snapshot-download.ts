@@ -37,6 +37,7 @@ export class SnapshotDownload {
     const path = join(tmpdir(), `rhea-import-${randomUUID()}`);
     const fd = (this.#fd = onDisk(() => openSync(path, "wx+", 0o600)));
     onDisk(() => unlinkSync(path));
+    // A member serves a snapshot from its own state. This linearizable read makes it catch up first.
     await currentHeader(this.#etcd);
     const update = progressBar(this.#context, progress, "reading a snapshot", bytesText);
     const pieces = this.#etcd.stream("Maintenance/Snapshot", Empty.encode({}), SnapshotResponse, signal);

@@ -64,6 +64,7 @@ export async function explain(context: PluginContext, name: string, storeName: s
   const pods = await listPods(kube, cluster);
   const names = storeName === undefined ? [name, ...pods.map(podName)] : [storeName];
   const { blocked = [], conditions = [], stores = [], plan = [] } = cluster.status;
+  // Only unhealthy conditions are findings: Stalled and Blocked if they are true, and the others if they are not.
   const findings =
     store === undefined
       ? conditions

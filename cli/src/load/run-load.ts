@@ -57,6 +57,7 @@ export async function generateLoad(
   const idle: Slot[] = [];
   const beginMs = performance.now();
   const isClosed = "outstanding" in load;
+  // Setting this to 0 stops new calls.
   let endMs = load.signal?.aborted === true ? 0 : beginMs + load.seconds * 1000;
   let [lastResponseMs, longestPauseMs, sent, completed] = [beginMs, 0, 0, 0];
   let timer: NodeJS.Timeout | undefined;

@@ -1,4 +1,7 @@
-/** `rheactl offline data list` and `export`. */
+/**
+ * `rheactl offline data list` and `export`, which read a stopped store's engine without changing it. They do not replay
+ * the log, so an export has only what this replica had applied. It warns if writes may be missing.
+ */
 import { resolve } from "node:path";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";

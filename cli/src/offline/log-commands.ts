@@ -1,4 +1,8 @@
-/** `rheactl offline log verify` and `dump`. */
+/**
+ * `rheactl offline log verify` and `dump`, which read a stopped store's write-ahead log and never repair it. The log is
+ * a series of segment files, whose checksummed frames hold the records of all raft groups. Both commands print what
+ * they can read before they fail for damage.
+ */
 import { RheaError } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { inspectLog, readLog, type LogInspection, type ReadItem, type ReadRecord } from "@rhea/raft/offline";
@@ -24,8 +28,8 @@ interface SegmentCount {
 }
 
 /**
- * `offline log verify DIR`: summarizes each WAL segment, and what opening the log would do. The JSON field
- * `corruptGroups` lists groups marked corrupt.
+ * `offline log verify DIR`: summarizes each WAL segment, and what opening the log would do. The JSON field `condemned`
+ * lists groups marked corrupt.
  * @throws RheaError CORRUPTION when an open would refuse the store or a group; LOCKED, NOT_FOUND.
  */
 export async function logVerify(context: Reporting, directory: string, options: LogOptions): Promise<void> {

@@ -10,8 +10,12 @@ export function withGrpcPrefix(message: Uint8Array): Buffer {
   return framed;
 }
 
-/** Reassembles messages from arbitrary pieces of a stream. */
+/**
+ * Reassembles messages from arbitrary pieces of a stream. It neither limits their length nor reads the compression
+ * flag. A message may share memory with its piece, so the caller must not reuse a piece that it has pushed.
+ */
 export class MessageAssembler {
+  /** Invariant: no piece is empty, so the first five contain the prefix. `#bytes` is their total length. */
   #pieces: Uint8Array[] = [];
   #bytes = 0;
 

@@ -7,6 +7,7 @@ import type { Scheduler } from "./env.js";
 /** Copying more than this is a long step. */
 export const LONG_STEP_BYTES = 2 << 20;
 
+/** A scheduler has an entry exactly while a callback that will run its queue is pending. */
 const queues = new WeakMap<Scheduler, (() => void)[]>();
 
 /** Queues `step` for a later iteration, in FIFO order. */

@@ -1,6 +1,7 @@
 /**
  * Opens the two ports of a store or PD member: the client port, and the peer port for raft and membership, which a
- * firewall can close to clients.
+ * firewall can close to clients. Until the cluster reaches `ROLES_LEVEL`, the client port serves the peer methods too,
+ * because older processes know only that port.
  */
 import type { ConfigOf } from "./config.js";
 import { RheaError } from "./errors.js";

@@ -14,6 +14,7 @@ interface Node<T> {
   readonly end: string;
   /** Orders equal starts. */
   readonly serial: number;
+  /** Random, and never above the parent's. That keeps the expected depth logarithmic. */
   readonly priority: number;
   greatestEnd: string;
   left: Node<T> | undefined;
@@ -40,6 +41,7 @@ export class RangeTree<T extends KeyRange> {
     return [...this.#nodes.keys()];
   }
 
+  /** The item must not be in the tree yet. Its range is copied, so a later change of the item has no effect. */
   add(item: T): void {
     const [serial, end] = [++this.#serials, item.end === "" ? NO_END : item.end];
     const priority = this.#rng.int(2 ** 30);
@@ -83,6 +85,7 @@ function collect<T>(node: Node<T> | undefined, key: string, found: T[]): void {
 const isBefore = <T>(a: Node<T>, b: Node<T>): boolean =>
   a.start === b.start ? a.serial < b.serial : a.start < b.start;
 
+/** Every change of a node's children goes through here, which keeps `greatestEnd` correct. */
 function link<T>(node: Node<T>, left: Node<T> | undefined, right: Node<T> | undefined): Node<T> {
   node.left = left;
   node.right = right;

@@ -6,7 +6,7 @@ import { RheaError } from "./errors.js";
 export class TaskQueue {
   readonly #options: { readonly concurrency: number; readonly failsFast: boolean };
   readonly #waiting = new Queue<Deferred>();
-  /** Tasks that wait or run. */
+  /** Tasks that wait or run. Those beyond `#waiting` hold a slot, and a task waits only while no slot is free. */
   #pending = 0;
 
   /** With `failsFast`, a task's failure also rejects the tasks that wait at that time. */

@@ -1,6 +1,10 @@
 /**
- * Runs tenants' jobs at four priority levels. It never idles while a job waits. It limits their time per
- * event-loop iteration, so that raft and the network keep running.
+ * Runs tenants' jobs at four priority levels, from the highest: leases, network, high and normal. Each level has a time
+ * budget per event-loop iteration, so that raft and the network keep running. A level runs only while those above it
+ * have no job that may run.
+ *
+ * Jobs never nest: a job that is submitted by another waits until that one has returned. Whenever a job is left
+ * waiting, the next iteration is scheduled, so the thread never idles while there is work.
  */
 import type { Environment } from "../env.js";
 import { FairQueue, type JobQueue, type Step } from "./fair-queue.js";
@@ -73,7 +77,8 @@ export class Dispatcher {
     )
       nowMs = endMs;
     this.#isRunning = false;
-    // A lightly loaded store spreads one iteration's time over many, which saves it a callback in each.
+    // While no job waits and little of the budgets is used, they carry over to later iterations without being renewed.
+    // That saves a lightly loaded store one callback per iteration.
     if (
       this.#scheduledAtMs !== undefined ||
       !(leases.needsNewIteration || network.needsNewIteration || high.needsNewIteration || normal.needsNewIteration)

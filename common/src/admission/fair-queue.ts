@@ -44,6 +44,7 @@ export class JobQueue {
   readonly weight: number;
   /** Where a job continues if it needs more than one quantum. */
   readonly overflow: JobQueue;
+  /** How long this queue's previous quantum took. It caps the cost of the next one. */
   lastRunMs = 0;
   virtualMs = 0;
 
@@ -81,7 +82,7 @@ export class Flow {
   readonly above: Flow | undefined;
   readonly queues: JobQueue[] = [];
   weight = 1;
-  /** Includes the job that is running. */
+  /** The jobs in all of its queues, plus the job that is running. */
   jobCount = 0;
   virtualMs = 0;
   /** When it last ran, or got its first job. */
@@ -105,12 +106,13 @@ export class Flow {
 }
 
 export class FairQueue {
-  /** Invariant: the flows with jobs. */
+  /** Invariant: it has each flow whose `jobCount` is above 0 exactly once, and no others. */
   readonly backlogged: Flow[] = [];
   readonly #above: FairQueue | undefined;
   readonly #clock: Clock;
   /** The flows whose `iterationMs` is above 0. */
   readonly #charged: Flow[] = [];
+  /** The level's virtual time. It follows the flow that is chosen to run, and never decreases. */
   #virtualMs = 0;
   /** The flow that keeps running until its virtual time reaches `#batchEndMs`. Invariant: it has jobs. */
   #current: Flow | undefined;

@@ -31,6 +31,7 @@ export class LoadShedder {
   readonly #clock: Clock;
   readonly #total: { rejected: number };
   readonly #overloaded: Set<LoadShedder>;
+  /** The start of the current series of delays above `BEGIN.delayMs`. A gap of over `BEGIN.forMs` ends a series. */
   #firstAbove = { atMs: 0, openCalls: 0 };
   #lastAboveMs = -Infinity;
   #overloadedUntilMs = -Infinity;
@@ -69,7 +70,7 @@ export class LoadShedder {
     this.#overloaded.add(this);
   }
 
-  /** For a call that is seen when it arrives. Unless it is rejected, {@link LoadShedder.endCall} must follow. */
+  /** Admits or rejects a call as it arrives. If it returns true, the caller must call `endCall` exactly once. */
   tryBeginCall(isWrite: boolean): boolean {
     if (this.#openCalls >= this.#limit && this.#isOverloaded) {
       if (!isWrite || this.#writeCredit < 1) return this.#reject();
@@ -87,7 +88,10 @@ export class LoadShedder {
     if (wasServed && !isWrite) this.#writeCredit = Math.min(this.#writeCredit + 1, this.#limit + MIN_WRITE_CREDIT);
   }
 
-  /** For a call in a batch, which is seen only when it leaves the queue. `queuedAtMs` is monotonic. */
+  /**
+   * Admits or rejects a call that is decoded only after it has waited, as part of a batch. Such calls are not counted
+   * as open, so their delay alone decides, and no `endCall` follows. `queuedAtMs` is monotonic.
+   */
   admitsQueued(queuedAtMs: number): boolean {
     const delayMs = this.#clock.monotonicMs() - queuedAtMs;
     this.observe(delayMs, 0);

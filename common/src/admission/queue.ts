@@ -1,5 +1,6 @@
 /** A FIFO queue with amortized O(1) operations. */
 export class Queue<T> {
+  /** The oldest items, in reverse order. The queue is `#front` reversed, followed by `#back`. */
   #front: T[] = [];
   #back: T[] = [];
 

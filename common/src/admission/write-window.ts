@@ -19,6 +19,7 @@ const PROCESSING_MS = 2;
 const DRIFT_MS_PER_MS = 1 / 2_000;
 
 export class WriteWindow {
+  /** The shortest recent time from proposal to apply. A minimum leaves out the queueing that the window causes. */
   #roundTripMs = 0;
   #sampledAtMs = -Infinity;
 

@@ -17,6 +17,7 @@ export class AuditQueue {
   readonly #batches: { readonly lines: string[]; bytes: number }[] = [];
   /** Includes the batch that is being written. */
   readonly #held = { lines: 0, bytes: 0 };
+  /** The only writer, so lines reach the sink in order. It is set while any line is held, and never rejects. */
   #writing: Promise<void> | undefined;
 
   constructor(sink: AuditSink, logger: Logger) {

@@ -15,6 +15,7 @@ function isAbsent(error: unknown): boolean {
  * That period is proportional, because most slow writes were only preempted.
  */
 const DIRECT = { bytes: 256 << 10, slowMs: 2, pauseRatio: 20, maxPauseMs: 1_000 } as const;
+/** The monotonic time at which synchronous writes resume, for all files of the process. */
 let directFromMs = 0;
 
 class NodeFile implements DiskFile {
@@ -112,7 +113,7 @@ async function makeDirectory(path: string): Promise<void> {
   } catch (error) {
     const parent = dirname(path);
     if (isAbsent(error) && parent !== path) {
-      // otherwise it was created concurrently, or allows no children
+      // If the parent exists, it was created concurrently or allows no children. One more attempt tells which.
       if (!(await exists(parent))) await makeDirectory(parent);
       await mkdir(path).catch(ignoreDirectory(path));
     } else await ignoreDirectory(path)(error);

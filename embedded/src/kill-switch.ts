@@ -13,6 +13,7 @@ export class KillSwitch {
   /** Runs nothing after `kill`. */
   readonly scheduler: Scheduler;
   readonly #held: Record<ResourceKind, Set<() => unknown>> = { connection: new Set(), storage: new Set() };
+  /** Guarded I/O that has started and not ended. It cannot rise after `kill`. */
   #pending = 0;
   #onIdle: (() => void) | undefined;
   #isKilled = false;
@@ -79,6 +80,7 @@ export class KillSwitch {
   async #releaseAll(): Promise<RheaError[]> {
     const errors = await this.#release("connection");
     if (this.#pending > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+    // Connections are released again, because pending I/O, such as a `listen`, may have registered more.
     return [...errors, ...(await this.#release("connection")), ...(await this.#release("storage"))];
   }
 

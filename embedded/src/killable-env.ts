@@ -1,6 +1,9 @@
 /**
  * Wraps an embedded store's disk, key-value engine and network, so that a {@link KillSwitch} can stop all of its I/O
  * after a fatal error.
+ *
+ * A file, engine or listener is registered for release within the guarded call that opens it. The switch waits for that
+ * call, so it also releases what finishes opening after `kill`. Synchronous reads change nothing, and need no guard.
  */
 import type { Disk, DiskFile, Net, RpcChannel, RpcServer } from "@rhea/common";
 import type { KvEngine } from "@rhea/store";

@@ -1,6 +1,11 @@
 /**
  * An in-process RPC transport between an embedded store and its client. Callers are not authenticated, since they could
  * read the store's files anyway.
+ *
+ * It behaves like gRPC towards both sides: messages cross as bytes, and a unary handler runs in a later event-loop
+ * iteration than its call. Each open call is registered with its channel and with the server, so closing either fails
+ * it with UNAVAILABLE. A unary call that ends before its handler starts never reaches it, but a running handler is not
+ * stopped.
  */
 import {
   RheaError,

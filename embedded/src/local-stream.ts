@@ -1,6 +1,9 @@
 /**
  * A stream whose two ends are in one process. Messages cross as bytes, as they would on a network: neither end sees
  * what the other does with its objects and buffers afterwards.
+ *
+ * Listeners run in a later event-loop iteration, never within `send` or `close`. A clean close reaches the other end
+ * after the queued messages, and an error discards them. Each listener gets `onClose` once, and nothing after it.
  */
 import { RheaError, type RpcStream, type Scheduler, type StreamListener } from "@rhea/common";
 
@@ -54,6 +57,7 @@ class StreamEnd<In, Out> implements RpcStream<In, Out> {
   readonly #parts: EndParts<In, Out>;
   #listener: StreamListener<In> | undefined;
   #isHeld = false;
+  /** A dispatch is scheduled or running. It ends by waking both ends, so no event is missed meanwhile. */
   #isDue = false;
   #isClosed = false;
 

@@ -133,7 +133,11 @@ function sortedKeys(keys: readonly string[]): string[] {
   return keys.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
 }
 
-/** Regions count from 2, as under PD. */
+/**
+ * Region ids start at 2, as under PD. Every node computes the same ids without asking the others, and they are stored
+ * with the data, so the formula must never change. With at most 9 nodes and 100 regions, peer ids are distinct and lie
+ * within 1,000 of `base`.
+ */
 function regionsOf(layout: Layout, nodes: number): InitialRegion[] {
   // A node that was given another layout has other peer ids, so its votes and entries count for nothing here.
   const base = (crc32(Buffer.from(JSON.stringify(layout))) % 2_000_000) * 1_000;

@@ -38,6 +38,7 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
   // A store's own timers do not keep the process alive, and without a port nothing else would.
   const keepAlive = setInterval(() => undefined, FOR_EVER_MS);
   let releasing: Promise<void> | undefined;
+  // Runs once. The folders are unlocked only after all I/O has ended, because another node may then take them.
   const release = async (): Promise<void> => {
     for (const { code, message } of await killSwitch.kill()) logger.log("warn", `while stopping: ${message}`, { code });
     await folders.release().catch((error: unknown) => logger.log("warn", `while stopping: ${String(error)}`));

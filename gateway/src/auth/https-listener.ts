@@ -1,5 +1,10 @@
 /**
- * Terminates TLS and identifies client certificates. The handshake accepts a bad one, so that its holder learns why.
+ * Terminates TLS and identifies client certificates. The handshake accepts an invalid certificate, so that its holder
+ * gets an HTTP error with the reason. A connection therefore proves nothing by itself: only `peerOf` authenticates.
+ *
+ * A certificate becomes outdated if it expires, or its CA is no longer trusted, while its connection is open. That
+ * connection gets one more request and is then closed, so a client with a renewed certificate sees no error. A watch
+ * logs in repeatedly, and so ends at its next heartbeat.
  */
 import { X509Certificate } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerOptions } from "node:http";
@@ -19,7 +24,7 @@ interface Peer {
   readonly user: string;
   readonly notBeforeMs: number;
   readonly expiresMs: number;
-  /** The CAs on which that depends. */
+  /** The trusted CAs that issued it, or all trusted CAs if an intermediate did. Each must remain trusted. */
   readonly issuers: readonly X509Certificate[];
 }
 

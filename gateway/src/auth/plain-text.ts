@@ -9,7 +9,7 @@ import { refuseForeignOrigin } from "./origin.js";
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
 
-/** A foreign Host is how DNS rebinding looks. */
+/** Prevents DNS rebinding, by which a web page reaches a loopback port under its own host name. */
 function refuseForeign({ headers }: IncomingMessage, allowsAnyHost: boolean): void {
   const { host = "" } = headers;
   if (!allowsAnyHost && !LOOPBACK.test(host))

@@ -13,7 +13,10 @@ export class UserRevocation {
   readonly #admin: Admin;
   readonly #ownCertFile: string;
   readonly #timer = setInterval(() => this.#poll(), POLL_MS).unref();
-  /** PD's last answer. Undefined before the first. */
+  /**
+   * Certificates whose validity began before this Unix time are revoked. Undefined until PD has answered. It never
+   * decreases, and stays in force while PD is unreachable.
+   */
   #beforeMs: number | undefined;
   /** PD has refused the gateway's own certificate since, so that answer is outdated. */
   #isRefused = false;

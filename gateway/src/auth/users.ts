@@ -1,5 +1,8 @@
 /**
  * The users in `usersDir`, each with a client that opens at its first request. Clients reload their own certificates.
+ *
+ * Each client connects with its own user's certificate, so the stores enforce that user's grants. A user who is removed
+ * from users.json cannot log in from the next reload on.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -147,7 +150,8 @@ export class Users {
     for (const { name: user, serviceAccounts = [] } of users)
       for (const account of serviceAccounts.map(({ namespace, name }) => `${namespace}/${name}`))
         this.#owners.set(account, (this.#owners.get(account) ?? new Set<string>()).add(user));
-    // Until then, the user's watches end with the reason at their next heartbeat.
+    // The delay lets a removed user's watches end with PERMISSION_DENIED at their next heartbeat, before their client
+    // closes.
     setTimeout(() => void this.#closeRemoved(), CLOSE_DELAY_MS).unref();
   }
 

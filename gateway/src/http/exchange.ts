@@ -1,4 +1,8 @@
-/** What requests in progress hold: buffered bytes, and calls that wait. Both end with the response. */
+/**
+ * Accounts for what each exchange (a request and its response) holds: buffered bytes, and a call that waits. When the
+ * response closes, its bytes are released and its call is aborted, so a handler need not do either. Later charges are
+ * not counted.
+ */
 import type { FastifyReply } from "fastify";
 import type { Authenticator, Login } from "../auth/authenticator.js";
 import type { GatewayConfig } from "../process/config.js";
@@ -18,6 +22,7 @@ export class Exchanges {
   readonly waiting = new Set<AbortController>();
   /** While it drains, the gateway still serves, but asks callers to connect anew. */
   phase: "serving" | "draining" | "stopping" = "serving";
+  /** Invariant: it is the sum of `#bytesByUser`, and of the bytes of all open exchanges. */
   bufferedBytes = 0;
   readonly #bytesByUser = new Map<string, number>();
 

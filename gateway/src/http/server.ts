@@ -24,6 +24,7 @@ function handlerOf(route: Route, exchanges: Exchanges): RouteHandlerMethod {
     const query = parseQuery(originalUrl);
     const key = keyInPath(originalUrl, query["keyEncoding"] === "base64url");
     const body = parseBody(hasBody(raw) ? await readBody(raw, route, exchange) : NO_BODY);
+    // Set only now: the error handler treats a request without `call` as one that cannot have changed anything.
     request.call = { kv: login.kv, key, query, headers, body };
     const result = await route.handle(request.call, exchange);
     if (result === undefined) return undefined;

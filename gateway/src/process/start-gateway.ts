@@ -1,4 +1,9 @@
-/** Starts and stops the parts of a gateway. */
+/**
+ * Starts and stops the parts of a gateway.
+ *
+ * The parts close in reverse order. Requests drain first, while the status port still reports that the gateway is not
+ * ready. The audit log is flushed after the HTTP server has closed, and the cluster's clients close last.
+ */
 import type { Server } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RheaError, withClosers, type Logger } from "@rhea/common";

@@ -71,6 +71,7 @@ export const LOCK_ROUTES = [
       const [startMs, lock] = [performance.now(), kv.lock(key, { leaseMs })];
       // Without a wait, a stopping gateway finishes the request like any other.
       await acquire(lock, waitMs, { context: queryBytes(context), signal: waitMs > 0 ? exchange.signal() : undefined });
+      // The caller counts `validMs` from when it sent the request, so the time spent here is added, rounded down.
       const waitedMs = Math.floor(performance.now() - startMs);
       const { handle, fencingToken, remainingMs } = lock.detach();
       return { handle, fencingToken, validMs: waitedMs + remainingMs };

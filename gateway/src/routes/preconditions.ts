@@ -68,7 +68,12 @@ async function serialized<T>({ kv, key }: Call, task: () => Promise<T>): Promise
   }
 }
 
-/** Makes a write atomically with the request's preconditions. Rejects with CONDITION_FAILED. */
+/**
+ * Makes a write atomically with the request's preconditions. Rejects with CONDITION_FAILED.
+ *
+ * The stores can check only for one version, or for absence. Any other precondition is evaluated here on a read, and
+ * the write then requires the version that was read. If the key has changed in between, both are repeated.
+ */
 export function writeConditionally<T>(call: Call, timeoutMs: number, write: Write<T>): Promise<T> {
   const { match, noneMatch } = preconditionsOf(call.headers);
   if (match === undefined && noneMatch === undefined) return write();

@@ -102,7 +102,8 @@ async function forward(watch: Watch | AtomicWatch, exchange: Exchange, signal: A
     stream.end(problemOf(error, signal));
     watch.close();
   };
-  // In a timer, the position is never ahead of what was sent. After an await it could be.
+  // A heartbeat must read the position before it awaits anything. When a timer fires, every change that was taken from
+  // the watch has been written. After an await that may not hold, and a caller who resumed there would miss changes.
   const beat = async (): Promise<unknown> =>
     Promise.all([stream.isBehind ? Promise.resolve() : send("progress", {}), exchange.reauthenticate()]);
   const heartbeat = setInterval(() => void beat().catch(end), exchange.config.heartbeatMs);

@@ -1,4 +1,10 @@
-/** What the region map remembers of splits and merges. It is in memory only, and forgets the oldest. */
+/**
+ * What the region map remembers of splits and merges. A region is evicted from the map when a newer one overlaps it.
+ * Remembering that lets PD reject its delayed reports, and end its operation after a merge. Manual splits are
+ * remembered so that PD does not merge them again soon.
+ *
+ * The history is in memory only, and drops its oldest entries, so a missing entry proves nothing.
+ */
 import { descriptorOf, rangeCovers, rangesOverlap, type RegionDescriptor } from "./region.js";
 
 /** The size limit of each map. */

@@ -309,6 +309,7 @@ export class RegionMap implements RegionsView {
     }
   }
 
+  /** Subtracts what `#index` added, so it must run before the region's peers, leader or size score change. */
   #unindex(region: RegionRecord): void {
     const score = regionScore(region);
     for (const { storeId } of region.peers) {

@@ -1,4 +1,9 @@
-/** Decides which stores are slow, by comparing their probes. Pure. docs/internals/slow-stores.md has the reasons. */
+/**
+ * Decides which stores are slow, by comparing their probes. Pure. docs/internals/slow-stores.md has the reasons.
+ *
+ * A store is marked once it has been an outlier for `CONFIRM_MS` longer than it has not, and is unmarked after `holdMs`
+ * without being one. The comparison is with the median store, so a delay that all stores share marks none.
+ */
 import { withoutLoopLag, type StoreLatency } from "@rhea/proto";
 import type { StoreView } from "./store.js";
 
@@ -59,7 +64,8 @@ export function nextSlowStates(
     const sample = samples[index];
     next.set(storeId, advance(state, sample === undefined ? "" : outlierCause(sample, median, state.cause), elapsedMs));
   }
-  // Stores that were slow in turn must not leave the leaders with the one that is slow now.
+  // If every connected store is marked, leaders have nowhere to go. While one store is confirmed as slow, those that
+  // have recovered are therefore unmarked before their hold time ends.
   const areAllMarked = stores.every(({ storeId, isConnected }) => !isConnected || next.get(storeId)?.cause !== "");
   if (areAllMarked && [...next.values()].some(({ scoreMs }) => scoreMs === CONFIRM_MS))
     for (const [storeId, state] of next) if (state.scoreMs === 0) next.set(storeId, { ...state, cause: "" });
@@ -87,7 +93,7 @@ function advance(state: SlowState, found: string, elapsedMs: number): SlowState 
 /** Empty if the store is no outlier. `marked` is its present cause, which is kept for as long as it holds. */
 function outlierCause(own: Sample, median: Omit<Sample, "snapshots">, marked: string): string {
   const syncMs = withoutLoopLag(own.syncMs, own.loopLagMs);
-  // Leaders would take their load with them, and make the next store slow.
+  // A delay that the store's own load explains does not count: moving its leaders would only make the next store slow.
   const isCpuBusy = own.cpuPercent > Math.max(BUSY.cpuPercent, median.cpuPercent);
   const isIoBusy = own.snapshots > 0 || own.bytesPerSecond > Math.max(BUSY.bytesPerSecond, 2 * median.bytesPerSecond);
   const checks = [

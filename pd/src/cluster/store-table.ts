@@ -1,4 +1,9 @@
-/** All stores by id. Pure structure; the service decides what may change. */
+/**
+ * PD's in-memory table of stores. It neither validates nor persists a change: its callers do both.
+ *
+ * Records change in place, so a `StoreView` shows later changes too, until another uuid takes its id. No id is ever
+ * deleted: a removed store stays as a tombstone, so that PD can refuse it. Updates to an unknown id are ignored.
+ */
 import type { StoreLatency, StoreStats } from "@rhea/proto";
 import {
   plainFields,

@@ -80,7 +80,7 @@ export function storeHealth(store: StoreView, nowMs: number, settings: ClusterSe
   return silentMs > settings.disconnectedAfterMs ? "disconnected" : "up";
 }
 
-/** Whether a peer on this store can be counted as alive when a removal is proven. */
+/** Whether the store is connected and has reported recently. Only then do its peers count in a quorum check. */
 export function isLiveStore(store: StoreView | undefined, nowMs: number, settings: ClusterSettings): boolean {
   return store?.isConnected === true && storeHealth(store, nowMs, settings) === "up";
 }

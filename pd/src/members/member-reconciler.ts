@@ -2,6 +2,9 @@
  * Reconciles PD's own raft membership on its leader: allocates ids to new members, and changes the raft configuration
  * one step at a time to match the member records. Level-triggered, so a new leader continues where the last one
  * stopped.
+ *
+ * A member's record is durable before the configuration changes for it. Records of removed members are kept, so that
+ * their processes are refused if they return.
  */
 import { RheaError, TaskQueue, sleep, type Environment } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
@@ -42,6 +45,7 @@ export class MemberReconciler {
   /** The last announcement of each member. */
   readonly #announced = new Map<number, MemberWithUuid>();
   readonly #beganMs: number;
+  /** Serializes all changes of records and of the configuration, so that each is decided on the result of the last. */
   readonly #changes = new TaskQueue();
   #isStepping = false;
   #isClosed = false;
@@ -136,7 +140,7 @@ export class MemberReconciler {
       );
     }
     requirePresent(known);
-    // a copy of this member: the leader knows best where it is
+    // Only a copy of the leader's data directory can announce the leader's id. It must not change the leader's address.
     if (announcement.memberId === this.#options.self().memberId) return;
     if (announcement.incarnation < (this.#announced.get(announcement.memberId) ?? known).incarnation) return;
     this.#announced.set(announcement.memberId, announcement);

@@ -39,8 +39,9 @@ export function pickSuccessor(leaderId: number, progress: readonly GroupProgress
 }
 
 /**
- * Plans the next step, or undefined when there is nothing to do or nothing that may be done now. `leaderId`: this
- * member.
+ * Plans the next step, or returns undefined if none is needed or safe now. `leaderId` is this member. Removals come
+ * before joins. A new member starts as a learner, and is promoted once it has caught up and a majority of the resulting
+ * voters is live. The leader never removes itself: it transfers leadership, and its successor does that.
  */
 export function planStep(
   records: Iterable<MemberRecord>,

@@ -14,6 +14,7 @@ export class GuestMetadata implements MetadataStore {
   readonly #parent: MetadataStore;
   readonly #prefix: string;
   #listener: ((isLeader: boolean) => void) | undefined;
+  /** Raft applies writes in the order of their proposal, so `close` waits only for the last. */
   #lastWrite: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 

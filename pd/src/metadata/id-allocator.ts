@@ -1,4 +1,9 @@
-/** The id allocator: serves ids from a durably reserved window, and extends the window in blocks before it runs out. */
+/**
+ * The id allocator: serves ids from a durably reserved window, and extends the window in blocks before it runs out.
+ *
+ * No id is issued twice. The window's new end is durable before any id of the new block is issued, and a new leader
+ * starts at the persisted end. The end moves by compare-and-put, so two leaders cannot reserve the same block.
+ */
 import { RheaError, type Logger } from "@rhea/common";
 import { IdWindow } from "../cluster/index.js";
 import type { Records } from "./records.js";

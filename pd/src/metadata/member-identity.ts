@@ -1,5 +1,8 @@
 /**
  * This PD member's identity, in a file of its data directory: created at the first start, checked at every later one.
+ *
+ * A joining member writes its uuid before it asks for an id, so after a crash it asks with the same uuid and gets the
+ * same id. Each write replaces the file atomically. The caller must hold the directory's lock.
  */
 import { randomClusterId, readWholeFile, replaceFile, RheaError, type Disk, type Rng } from "@rhea/common";
 

@@ -74,6 +74,7 @@ export interface PersistedState {
  */
 export class Records {
   readonly #metadata: MetadataStore;
+  /** Raft applies writes in the order of their proposal, so `close` waits only for the last. */
   #lastWrite: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 

@@ -1,7 +1,10 @@
 /**
- * Writes region changes, pins and requested operations some time after they happened, one batch at a time. The
- * heartbeats would bring a lost region change again, so nobody waits for it; what must be durable first (ids, stores,
- * bootstrap) does not pass here.
+ * Persists regions, pins (the key ranges of manually added learners) and requested operations in the background, one
+ * batch at a time. A crash loses what is queued. Heartbeats report regions again, and a caller that needs durability
+ * awaits `flush`. Ids, stores and the bootstrap record are written directly instead.
+ *
+ * Only the newest value of each record is queued. It leaves the queue once that very value is durable, so a failed
+ * write is retried, and a change during a write is not lost.
  */
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
 import { descriptorOf, type KeyRange, type RegionDescriptor } from "../cluster/index.js";
@@ -32,7 +35,7 @@ export class WriteBehind {
     this.#logger = logger;
   }
 
-  /** Region changes that are not durable yet. */
+  /** The number of records whose change is not durable yet. */
   get pending(): number {
     return this.#regions.size + this.#operations.size + this.#pins.size;
   }
@@ -114,6 +117,8 @@ export class WriteBehind {
       for (const [regionId, region] of batch)
         if (this.#regions.get(regionId) === region) this.#regions.delete(regionId);
     }
+    // Copied before the pins are written, so that an operation that ends meanwhile is not removed before its pins are
+    // saved.
     const operations = [...this.#operations];
     for (const [storeId, ranges] of [...this.#pins]) {
       await this.#records.savePins(storeId, ranges);

@@ -1,6 +1,9 @@
 /**
  * PD's running operations (at most one per region) and recently finished ones, like TiKV's operator controller. It
  * advances them from region heartbeats and returns the next step to send. It neither creates proposals nor does I/O.
+ *
+ * A step is sent repeatedly until a region report shows that it is done, so stores must tolerate duplicates. Ending an
+ * operation neither undoes its steps nor recalls one that was sent.
  */
 import { ERROR_CODES, isErrorCode } from "@rhea/common";
 import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
@@ -78,6 +81,7 @@ export class OperationTable {
   readonly #addFailures = new Map<string, { untilMs: number; failures: number }>();
   /** Store -> until when an add-learner step of an ended operation may still take effect there. */
   readonly #unconfirmedAdds = new Map<number, number>();
+  /** A cache, by store. It must be cleared whenever an operation begins, advances or ends. */
   #influence: Map<number, Mutable<Influence>> | undefined;
   readonly #view: ClusterView;
   readonly #takeIds: TakeIds;

@@ -20,6 +20,8 @@ export function progressOf(operation: OperationView, region: RegionView): Progre
   let current = operation.currentStep;
   for (let step = steps[current]; step !== undefined && isStepDone(step, region, version); step = steps[current])
     current++;
+  // Each membership change raises confVer by 1, so any rise beyond this operation's own changes is somebody else's. The
+  // current step counts too, because a learner is a member before it has caught up.
   const own = steps.slice(0, current + 1).filter((step) => changedMembership(step, region)).length;
   if (current === steps.length) return { kind: "succeeded" };
   // A split or merge tolerates membership changes, because it uses the members at the time it is sent.

@@ -1,6 +1,9 @@
 /**
  * The built-in handlers of a region heartbeat, in order: validate, persist, region-cache, statistics, held-peers,
  * operations, checkers, answer.
+ *
+ * They run synchronously, so what `validate` has found still holds when the map is updated. `operations` precedes
+ * `checkers` and `answer`, so that one report can end an operation, start the next and send its first step.
  */
 import type { OperationStepInit, RegionStats } from "@rhea/proto";
 import { peerById, regionFromProto, type Cluster, type RegionDescriptor, type RegionView } from "../cluster/index.js";
@@ -87,6 +90,7 @@ function regionCache({ cluster, sendDestroy }: HandlerDependencies): HeartbeatHa
       const regionId = report.stats.region?.regionId ?? 0;
       const { newer } = report;
       if (newer !== undefined) {
+        // `put` changes `known` in place, so its old peers and range must be read first.
         const known = cluster.regions.get(regionId);
         const before = known?.peers ?? [];
         for (const older of known === undefined ? report.evicts : [known])

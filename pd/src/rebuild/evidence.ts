@@ -1,4 +1,9 @@
-/** Detects that PD's metadata is lost or rolled back, by comparing it with what stores report. Pure. */
+/**
+ * Detects that PD's metadata is lost or rolled back, by comparing it with what stores report. Pure.
+ *
+ * PD persists its id window and a store's record before either is used. With intact metadata, it therefore never sees
+ * an id from `nextId` on, or data on a store of its cluster that it does not know.
+ */
 import type { StoreToPd } from "@rhea/proto";
 import type { StoreIdentity } from "../cluster/index.js";
 

@@ -1,6 +1,9 @@
 /**
  * Collects what stores report to a PD that has lost its metadata: their identity, peers, led regions and known stores.
  * A rebuild uses these reports.
+ *
+ * There is one report per store uuid, not per id, because a PD without its metadata may have issued an id twice. A
+ * report exists only in memory, and only while its stream is open.
  */
 import type { ErrorInit, HeldPeer, PdToStoreInit, StoreLearners, StoreToPd } from "@rhea/proto";
 import {
@@ -16,7 +19,7 @@ export interface StoreReport {
   readonly store: StoreIdentity;
   /** Every peer in its log, whatever its role or state. */
   readonly held: readonly HeldPeer[];
-  /** Regions that it leads. */
+  /** The regions that it has reported as their leader since its last full heartbeat. It may have lost some since. */
   readonly led: ReadonlyMap<number, RegionDescriptor>;
   /** Pairs of regions that it has reported as merging with each other. */
   readonly merges?: ReadonlyMap<number, number>;

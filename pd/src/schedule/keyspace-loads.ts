@@ -8,7 +8,8 @@ import type { ScheduleContext } from "./context.js";
 import { Distribution } from "./distribution.js";
 import { projectedPlacement } from "./projected-placement.js";
 
-// The ratios are shares of a store's limit for indexes.
+// Each replica of a keyspace keeps an index of its keys on the heap. These ratios are shares of the memory that a store
+// allows for all such indexes.
 /** Balancing fills a store up to here, where no keyspace refuses puts yet. */
 const BALANCE_RATIO = 0.8;
 /** A repair goes further, since refused puts are better than lost data. At 1.5 a store stops replicas. */

@@ -11,6 +11,11 @@ export interface PinChange {
   readonly ranges: readonly KeyRange[];
 }
 
+/**
+ * Only requested operations change pins. `add-learner` pins its store, and `add-peer` and `remove-peer` unpin theirs.
+ * `replace-peer` unpins the old store, and moves that pin to the new one if the new peer stays a learner. A store id of
+ * 0 means that the operation has no such step.
+ */
 export function pinChanges({ kind, steps, regionId }: Proposal, view: ClusterView): readonly PinChange[] {
   const storeOf = (wanted: Step["kind"]) =>
     steps.flatMap((step) => (step.kind === wanted && "storeId" in step ? [step.storeId] : []))[0] ?? 0;

@@ -1,6 +1,9 @@
 /**
- * The load of each store as it will be when the running operations are done, and the one rule that keeps schedulers
- * from undoing what hot-region moves did.
+ * The load of each store, in keys per second, as it will be when the running operations are done.
+ *
+ * Balancing must not undo the moves of hot regions. It may therefore move a region with significant load only if the
+ * target ends up no busier than the source was, or than the mean. While hot-region scheduling is off, that rule allows
+ * every move.
  */
 import type { RegionView } from "../cluster/index.js";
 import type { Step } from "../operations/index.js";

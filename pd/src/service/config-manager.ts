@@ -78,7 +78,11 @@ export class ConfigManager {
     };
   }
 
-  /** Serializes changes, so that each sees the result of the previous one. */
+  /**
+   * Serializes changes, so that each sees the result of the previous one. A change is validated before it is written,
+   * and takes effect only once it is durable. Only the overrides are persisted, so other settings keep following the
+   * process's configuration.
+   */
   #changeConfig(change: (earlier: ClusterConfig) => ClusterConfig): Promise<void> {
     return this.#changes.run(async () => {
       const merged = change(this.#overrides);

@@ -42,7 +42,10 @@ function createMemberReconciler(host: Coordinator, options: CoordinatorOptions):
   });
 }
 
-/** Created once leadership is confirmed and the metadata is loaded; closed when leadership ends. */
+/**
+ * Created once leadership is confirmed and the metadata is loaded. It is closed when leadership ends or the metadata is
+ * replaced, and never reused: whatever was not persisted is learned again from heartbeats.
+ */
 export class Coordinator {
   readonly cluster: Cluster;
   readonly operations: OperationTable;

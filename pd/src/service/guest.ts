@@ -1,6 +1,10 @@
 /**
  * Supervises the coordinator of a guest cluster: one that shares the PD of another, the host. An exception stops only
  * that coordinator, and a new one is loaded from the metadata.
+ *
+ * At most one coordinator can write the guest's records. `start` closes the previous metadata handle and waits for its
+ * writes before it loads, so the new coordinator sees all of them. An attempt whose handle is no longer `#metadata` has
+ * been superseded, and its result or error is ignored.
  */
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
@@ -26,7 +30,7 @@ export class Guest {
   coordinator: Coordinator | undefined;
   /** Why it is not served; empty if nothing has failed. */
   problem = "";
-  /** Its feature level, as last known. */
+  /** Its last known feature level, which PD's members must support also while it has no coordinator. */
   #level = 0;
   readonly #options: GuestOptions;
   readonly #logger: Logger;

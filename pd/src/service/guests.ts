@@ -1,6 +1,10 @@
 /**
  * Admits, lists and removes guests: the other clusters that share this PD with its own (host) cluster. Lives for one
  * term of leadership (docs/internals/pd.md).
+ *
+ * Changes run one at a time, and are durable before they take effect. A removal first marks the guest as removed, then
+ * stops its coordinator, and only then deletes its records, so that none is written afterwards. The next leader
+ * finishes an interrupted deletion. A removed cluster id is never admitted again.
  */
 import { RheaError, TaskQueue, type Caller } from "@rhea/common";
 import {

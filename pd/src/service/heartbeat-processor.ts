@@ -111,6 +111,8 @@ export class HeartbeatProcessor {
     );
     if (store.lifecycle === "tombstone") return;
     if (message.latency !== null) this.#pd.cluster.stores.recordLatency(storeId, message.latency, nowMs);
+    // The order matters. A failed step is delayed first, or its region's report would send it again at once. Its error
+    // is judged last, because the report may show that the step is done after all.
     for (const result of message.stepResults) this.#pd.operations.delayRetry(result, nowMs);
     for (const stats of message.regions) this.onRegionReport(storeId, stats, nowMs);
     for (const result of message.stepResults) this.#pd.operations.onStepResult(result, nowMs);
@@ -154,6 +156,7 @@ export class HeartbeatProcessor {
       check: (region) => this.#pd.planner.check(region, this.#pd.nowMs()),
       sendStep: (storeId, step) => this.#pd.sessions.sendStep(storeId, step),
       sendDestroy: (storeId, region, peerId) => {
+        // After a loss of its metadata, PD's regions may be outdated, and must not cost a store its data.
         if (this.#pd.loss.blocksScheduling) return;
         const { regionId, confVer, version, peers } = region;
         const proof = { confVer, version, members: peers.map((peer) => peer.peerId).join() };

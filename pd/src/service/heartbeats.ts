@@ -1,6 +1,12 @@
 /**
  * The server side of a store's heartbeat stream: admits the store by its first message, then hands every message to the
  * coordinator.
+ *
+ * Admission is asynchronous. Messages that arrive meanwhile are buffered, and delivered in order after the first. A
+ * stream belongs to the coordinator that admitted it, so after a change of leadership the store must reconnect.
+ *
+ * A store that was told that PD's metadata is lost adds a rebuild report to its first message. Only such a message has
+ * a `featureLevel` other than 0.
  */
 import { RheaError, requireOwnName, type RpcStream } from "@rhea/common";
 import type { PdToStoreInit, StoreToPd } from "@rhea/proto";
@@ -39,7 +45,8 @@ export function serveHeartbeats(
     if (!isOpen()) return;
     requireOwnName(stream.caller, identityOf(first));
     const coordinator = (serving = leading(clusterId));
-    // Before the store counts as connected, so a rebuild includes its floor. The metadata may also be stale undetected.
+    // The store remembers an upper bound of the issued timestamps. It is applied before the store counts as connected,
+    // since a new leader issues timestamps from then on, and its own bound may be lost or stale without PD knowing.
     if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
     if (coordinator.loss.isLost) {
       if (!mayBegin(coordinator)) return;

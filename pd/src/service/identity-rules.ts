@@ -40,6 +40,11 @@ export function requireLevel({ storeId, name, featureLevel, version }: StoreIden
   );
 }
 
+/**
+ * A store whose disk was copied or rolled back may have forgotten votes and acknowledged entries, so it must not rejoin
+ * raft. The boot nonce is unique to each start. The log is compared only for a new start, because a running process may
+ * have reported later frames since it measured its log's end.
+ */
 function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEnd: number): void {
   const { storeId } = identity;
   const stale = (why: string) => new RheaError("STALE_IDENTITY", `store ${storeId} (${known.name}): ${why}`);

@@ -1,6 +1,10 @@
 /**
  * One PD member: registers the RPC handlers, and runs the coordinators while it leads PD's raft group. It serves its
  * own (host) cluster, and guest clusters that share this PD.
+ *
+ * A new leader first confirms its leadership, so that it reads every committed write. It then loads the metadata, and
+ * serves from memory. Stepping down closes the coordinators and their `Records`, so that a handler that is still
+ * running cannot write into a later term.
  */
 import { RheaError, type Environment, type RpcServer, type TimerHandle, type Caller } from "@rhea/common";
 import {

@@ -1,4 +1,11 @@
-/** Asks checkers and schedulers at the right moments and turns what they propose into operations, within the limits. */
+/**
+ * Runs checkers (which repair one region) and schedulers (which balance the cluster), and turns their proposals into
+ * operations. Every proposal passes the limiter, and nothing starts while scheduling is paused.
+ *
+ * A refused proposal is dropped, not queued. The patrol, a continuous scan of all regions in key order, proposes it
+ * again if it is still needed, as does a scheduler's next run. Checkers run first, so a repair gets a region before
+ * balancing does.
+ */
 import type { Logger } from "@rhea/common";
 import type { HotRange } from "@rhea/proto";
 import { storeHealth, type Cluster, type RegionView } from "../cluster/index.js";

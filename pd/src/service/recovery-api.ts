@@ -16,7 +16,10 @@ import type { Coordinator } from "./coordinator.js";
 import { undoRetirement } from "./stale-store.js";
 import { RECONNECT_MS } from "./region-health.js";
 
-/** Notes the address of a store that cannot register, in memory only. */
+/**
+ * Notes the address of a store that cannot register, in memory only. The store must repeat this within `RECONNECT_MS`
+ * to stay listed. An announcement that contradicts a registered identity is ignored.
+ */
 export function announceStore(coordinator: Coordinator, request: AnnounceStoreRequest): RecoveryAckInit {
   if (request.store === null) throw new RheaError("INVALID_ARGUMENT", "AnnounceStore: store is missing");
   const store = identityFromProto(request.store);
@@ -49,7 +52,12 @@ export function locateStores(coordinator: Coordinator): LocateStoresResponseInit
   };
 }
 
-/** Makes the lost stores tombstones, accepts the survivors' disks as they are, and forgets all regions. Repeatable. */
+/**
+ * Makes the lost stores tombstones, accepts the survivors' disks as they are, and forgets all regions, because the
+ * survivors may have older ones than PD. Every survivor must be in recovery mode, so that none reports a region
+ * meanwhile. The steps are not atomic, but each can be repeated: after a failure, the caller sends the same request
+ * again.
+ */
 export async function commitRecovery(
   coordinator: Coordinator,
   request: CommitRecoveryRequest,
@@ -77,6 +85,7 @@ export async function commitRecovery(
       diskLostReason: "",
     }));
   }
+  // A queued write must not bring a region's record back after it is deleted below.
   await coordinator.writeBehind.flush();
   const plan: RebuildPlan = {
     stores: survivors.map((store) => ({

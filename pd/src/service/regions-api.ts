@@ -1,4 +1,9 @@
-/** Handlers of the GetRegion, ScanRegions and PlaceKeyspace RPCs. */
+/**
+ * Handlers of the GetRegion, ScanRegions and PlaceKeyspace RPCs.
+ *
+ * Routes come from the leader's memory, without confirming its leadership. They may be outdated, and may have gaps just
+ * after a split. That is safe, because a store checks each request against its own region.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import type {
   GetRegionRequest,

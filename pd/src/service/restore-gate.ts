@@ -53,6 +53,10 @@ export class RestoreGate {
   }
 }
 
+/**
+ * Only a request that names the same backup may resume or end an unfinished restore, unless it is forced. That keeps
+ * two backups from being mixed, and clients from seeing half of one. Repeating a request changes nothing.
+ */
 function nextState(state: RestoreState, request: SetRestoreRequest, level: number, wallMs: number): RestoreState {
   const { restore, restoredFrom } = state;
   const { backup, end, force } = request;

@@ -1,5 +1,8 @@
 /**
  * PD's open heartbeat streams, one per store. Outgoing messages are batched, and sent once per event-loop iteration.
+ *
+ * Delivery is best effort: a message for a store without a stream is dropped, and so is the queue of a stream that
+ * ends. Callers repeat steps until they are done, and send the stores, settings and members to each new session.
  */
 import type { Scheduler } from "@rhea/common";
 import type {
@@ -174,6 +177,9 @@ export class SessionTable {
     this.#dirty.clear();
   }
 
+  /**
+   * Also schedules a message to the store. Calling it without adding anything sends the fields that every message has.
+   */
   #outbox(storeId: number): Outbox | undefined {
     const session = this.#sessions.get(storeId);
     if (session === undefined) return undefined;

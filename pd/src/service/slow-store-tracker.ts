@@ -15,7 +15,7 @@ interface Dependencies {
 
 export class SlowStoreTracker {
   readonly #pd: Dependencies;
-  /** Eviction does not wait for the write, because PD may share the slow disk. */
+  /** Stores whose mark has yet to be written. Eviction does not wait for that, because PD may share the slow disk. */
   readonly #unsaved = new Set<number>();
   #states = new Map<number, SlowState>();
 
@@ -23,7 +23,10 @@ export class SlowStoreTracker {
     this.#pd = pd;
   }
 
-  /** `intervalMs` is the nominal time since the last tick, so that a pause of PD confirms nothing. */
+  /**
+   * `intervalMs` is the nominal time between ticks. With the measured time, one sample after a pause of PD could mark a
+   * store.
+   */
   tick(nowMs: number, intervalMs: number): void {
     const { cluster, sessions, storeManager, logger } = this.#pd;
     const stores = cluster.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone");

@@ -78,6 +78,8 @@ export class StoreManager {
         this.#unsaved.add(known.storeId);
       }
     }
+    // Unlike other changes, this one reaches memory first, with no await since the checks, so that a concurrent
+    // registration is checked against it. If the write fails, `#unsaved` makes a retry write it again.
     const hasChanged = stores.putIdentity(identity, nowMs);
     if (!hasChanged && !this.#unsaved.has(identity.storeId)) return;
     this.#unsaved.add(identity.storeId);

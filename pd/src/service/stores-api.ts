@@ -1,5 +1,9 @@
 /**
  * Handlers of the store RPCs: list, drain, cancel a drain, remove, report a lost disk, evict leaders and set labels.
+ *
+ * A store goes from up to draining and back, and finally to tombstone, which is permanent. Each change of its record is
+ * decided inside the store manager's callback, which runs after the store's earlier changes, and is durable before the
+ * response. Store records change in place, so the response shows the new state.
  */
 import { RheaError } from "@rhea/common";
 import {

@@ -31,9 +31,11 @@ export interface TimestampRange {
 
 /** Invariant: neither the clock's time nor the next timestamp ever decreases, and requests do not advance the time. */
 export class HybridClock {
+  /** The clock's time: the wall clock's, unless that has stepped back or `skipTo` has passed it. */
   #timeMs = 0;
   #wallMs = 0;
   #monotonicMs: number | undefined;
+  /** With `#logical`, the next timestamp. Invariant: 0 <= logical < PER_MS. */
   #physicalMs = 0;
   #logical = 0;
 
@@ -68,6 +70,10 @@ export class HybridClock {
     return Math.ceil(Math.max(this.#wallMs + WINDOW_MS, this.#physicalMs + MIN_WINDOW_MS));
   }
 
+  /**
+   * Checks nothing. The caller must ensure `hasCapacityFor(count)`, and that `lastMsOf(count)` is below the persisted
+   * window's end, where the next leader starts.
+   */
   take(count: number): TimestampRange {
     const first = { physicalMs: this.#physicalMs, logical: this.#logical };
     this.#physicalMs += Math.floor((this.#logical + count) / PER_MS);

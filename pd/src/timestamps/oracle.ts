@@ -70,7 +70,7 @@ export class TimestampOracle {
    * metadata may have lost.
    */
   async raiseTo(endMs: number): Promise<void> {
-    if (endMs > TIMESTAMP_LIMITS.physicalMs) return; // no window of ours
+    if (endMs > TIMESTAMP_LIMITS.physicalMs) return; // PD cannot have issued such a bound
     for (let recorded = await this.#read(); recorded < endMs; recorded = await this.#read())
       if (await this.#replace(recorded, endMs)) return;
   }
@@ -83,7 +83,8 @@ export class TimestampOracle {
   #runSoon(): void {
     this.#isRunning = true;
     this.#options.scheduler.nextTurn(() => {
-      // Later requests wait for the next round, because this round may read the persisted bound before they are sent.
+      // Later requests wait for the next round. A round must read the persisted bound after its requests have arrived,
+      // or it could miss timestamps that another leader issued before them.
       const requests = this.#waiting;
       this.#waiting = [];
       void this.#round(requests)

@@ -7,13 +7,14 @@ import type { TimestampRange } from "./hybrid-clock.js";
 const MAX_UNREAD_BYTES = 4096;
 
 /**
- * Answers requests in order, and one per round, so that a stream gains nothing on others by sending many. The first
- * error ends the stream.
+ * Answers requests in order, because responses carry no id. Only one request of a stream waits in the oracle at a time,
+ * so a stream cannot crowd out others by sending many. The first error ends the stream.
  */
 export function serveTimestamps(
   stream: RpcStream<TimestampsRequest, TimestampsResponseInit>,
   take: (request: TimestampsRequest, isWanted: () => boolean) => Promise<TimestampRange>,
 ): void {
+  // A request stays here until it is answered, so a second `respondToAll` never starts while one runs.
   const open: TimestampsRequest[] = [];
   let isOpen = true;
   const isWanted = (): boolean => isOpen;

@@ -20,6 +20,8 @@ export const brokenPeerChecker: Checker = (region, context) => {
     if (fault.code === "SERVER_BUSY" && isVoter(peer)) continue;
     const head = { kind: "rebuild-peer", priority: PRIORITY.urgent } as const;
     const broken = `${describeRegion(region)} has peer ${peer.peerId} broken on live store ${peer.storeId} (${fault.code}: ${fault.message})`;
+    // A store holds at most one peer of a region, so a rebuild in place must remove the broken peer first. That
+    // requires a live quorum of the other voters.
     const quorum = checkRemovalQuorum(region, peer.peerId, view, nowMs);
     const isAllowed = !isVoter(peer) || isolationRefusal(region, peer.storeId, [], view) === undefined;
     const canStay = quorum.isSafe && isAllowed && placementRefusal(store, context) === undefined;

@@ -1,4 +1,9 @@
-/** Removes surplus peers: learners and voters above the wanted number, a lost one first, never the leader's. */
+/**
+ * Removes surplus peers: learners and voters above the wanted number, a lost one first, never the leader's.
+ *
+ * Nothing is removed while a voter is missing, or if the remaining voters would lack a live quorum. While a voter needs
+ * replacing, a learner that could take its place is kept.
+ */
 import {
   describeRegion,
   learnersOf,
@@ -89,7 +94,7 @@ function chooseSurplus(
 
 /**
  * The peer with the lowest score is removed: lost store, then broken or lagging, then draining, then shared failure
- * domain, then the fullest store.
+ * domain, then the fullest store. The constants only encode that order: each is far larger than the terms after it.
  */
 function retentionScore(
   region: RegionView,

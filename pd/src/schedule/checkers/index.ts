@@ -10,6 +10,7 @@ import { missingLearnerChecker } from "./missing-learner.js";
 import { mergeChecker } from "./merge.js";
 import { splitSizeChecker } from "./split-size.js";
 
+/** A region has one operation at a time, so the repair of voters comes first, and optional changes come last. */
 export const CHECKERS: readonly Checker[] = [
   missingVoterChecker,
   downStoreChecker,

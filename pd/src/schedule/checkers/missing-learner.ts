@@ -42,7 +42,8 @@ function nextLearner(
       return { storeId, peerId: 0, why: `lacks its pinned learner on store ${storeId}` };
   }
   const learners = learnersOf(region);
-  // A learner is removed only after its second failure, and failures count only while an operation waits for it.
+  // A learner that has failed to catch up gets a second operation. It is removed only after two failures, and only an
+  // operation can record one, so it would otherwise stay behind forever.
   const stuck = learners.find(
     ({ peerId, storeId }) => context.addFailures(region.regionId, storeId) > 0 && !hasCaughtUp(region, peerId),
   );

@@ -1,4 +1,8 @@
-/** Splits regions that grew above the limits. The store finds the keys. */
+/**
+ * Splits regions that grew above the limits. The store finds the keys.
+ *
+ * The region of a keyspace (a virtual etcd cluster) is never split, because a keyspace must be exactly one region.
+ */
 import { SEVERAL_CHILDREN_LEVEL, childrenFor } from "@rhea/proto";
 import { describeRegion, isJoint, keyspaceOf } from "../../cluster/index.js";
 import { PRIORITY, splitStep } from "../../operations/index.js";

@@ -13,7 +13,10 @@ import { StoreLoads } from "../store-loads.js";
 /** The smallest difference at which a move cannot cause a move back. */
 export const MIN_DIFFERENCE = 2;
 
-/** What a scheduler counts, and what it moves to even that out. No region is moved by two. */
+/**
+ * What a scheduler counts, and which regions it moves to even that out. Two scopes must not share a movable region, or
+ * their schedulers could undo each other's transfers.
+ */
 interface BalanceScope {
   readonly kind: SchedulerKind;
   /** What is counted, in the plural. */
@@ -47,7 +50,7 @@ export const balanceLeadersScheduler: ClusterScheduler = {
   },
 };
 
-/** Yields the transfers that even out a pool's leaders. */
+/** Yields the transfers that even out the leaders that `scope` counts. */
 export function* balanceLeaders(scope: BalanceScope, context: ScheduleContext): Generator<Move> {
   const counts = new Map<number, number>();
   for (const store of context.view.stores.all()) {

@@ -1,4 +1,7 @@
-/** Moves leaders away from stores under an eviction lease. Draining stores are the draining-store checker's. */
+/**
+ * Moves leaders off the stores for which an EvictLeaders request has not expired, such as before a restart. A leader
+ * stays while no other voter can take over. The leaders of draining stores are moved by a checker instead.
+ */
 import { describeRegion } from "../../cluster/index.js";
 import { leaderCandidates, PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler } from "../context.js";

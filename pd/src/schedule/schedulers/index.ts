@@ -8,6 +8,9 @@ import { evictSlowStoresScheduler } from "./evict-slow-stores.js";
 import { hotReadScheduler, hotWriteScheduler } from "./hot-regions.js";
 import { scatterScheduler } from "./scatter.js";
 
+/**
+ * A region that one scheduler moves is busy for the later ones, so evictions come first, and general balancing last.
+ */
 export const SCHEDULERS: readonly ClusterScheduler[] = [
   evictLeadersScheduler,
   evictSlowStoresScheduler,

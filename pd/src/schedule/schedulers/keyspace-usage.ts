@@ -1,6 +1,9 @@
 /**
  * Moves that balance the index memory and load of keyspaces (virtual etcd clusters, one region each). Memory comes
  * first: a move for load must keep it balanced, but not the reverse.
+ *
+ * Each move is recorded in the loads before it is yielded, so the next is chosen as if it were done. A move must narrow
+ * the gap between two stores by a margin, so a run ends and noise cannot reverse it.
  */
 import { describeRegion, type RegionView } from "../../cluster/index.js";
 import { PRIORITY, type Step } from "../../operations/index.js";

@@ -1,6 +1,10 @@
 /**
  * Spreads the pieces of a range that was split over the stores, once: first their peers, then their leaders. Balancing
  * leaves them alone until it is done.
+ *
+ * The pieces (the regions that a split produced) start on the same stores. A range is marked as scattered in the first
+ * run that finds no move for it, and only another split reopens it. That mark is the only change that a scheduler makes
+ * to the cluster view.
  */
 import { describeRegion, regionScore, type SplitGroup, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";

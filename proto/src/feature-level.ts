@@ -1,4 +1,9 @@
-/** Feature levels gate new formats and commands during rolling upgrades, like etcd's cluster version. */
+/**
+ * Feature levels gate new formats and commands during rolling upgrades, like etcd's cluster version.
+ *
+ * The active level never falls, and a build below it is refused. A released feature's level must never change: log
+ * entries are applied at the level that they name, and every build must get the same result.
+ */
 
 /**
  * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all

@@ -1,9 +1,17 @@
-/** Decodes a command in a raft log entry the way the feature level that accepted it did. */
+/**
+ * Decodes a command in a raft log entry the way the feature level that accepted it did.
+ *
+ * Every replica must decode an entry alike, whatever its build. Fields that are newer than the entry's level are
+ * therefore skipped, as a build of that level would skip them.
+ */
 import { Command } from "../gen/rhea.js";
 import { LOCKS_LEVEL, PROCEDURES_LEVEL, RENEW_LEVEL, TRANSACTIONS_LEVEL, VERSIONS_LEVEL } from "./feature-level.js";
 import { Reader } from "./wire.js";
 
-/** The highest field numbers that are known below a feature level: of a command, and of any message in one. */
+/**
+ * The highest field numbers that are known below a feature level: of a command, and of any message in one. The first
+ * matching row applies, so they are in ascending order. Rows of released levels must not change.
+ */
 const KNOWN_FIELDS = [
   { below: LOCKS_LEVEL, command: 16, inner: 3 },
   { below: PROCEDURES_LEVEL, command: 17, inner: 5 },

@@ -3,6 +3,7 @@
 /** Watch positions hold twice the revision, which must stay a safe integer while writes continue. */
 export const MAX_RAISED_REVISION = 2 ** 51;
 
+/** The assumed highest rates of use. A counter that rose faster may issue a number a second time. */
 const PER_SECOND = { revision: 1_000_000, sequence: 10_000 } as const;
 /** Allows for clock error. A restore must also pass the margins of recoveries that its backup has missed. */
 const EXTRA_SECONDS = { restore: 3_600, recovery: 300 } as const;

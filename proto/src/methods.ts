@@ -11,7 +11,11 @@ export type Role = "store" | "pd" | "operator" | "admin" | "client" | "same role
 
 /** Administrators and the operator. */
 const ADMINS = ["operator", "admin"] as const;
-/** Administrators of PD's own cluster (the host), but not of other clusters that share it (guests). */
+/**
+ * Administrators of PD's own cluster (the host), but not of other clusters that share it (guests). It must be a copy:
+ * `method` compares these lists by identity to derive a method's port, size limit and access for guests, so pass the
+ * constant itself and not an equal list.
+ */
 const HOST_ADMINS = [...ADMINS] as const;
 /** The roles that access data and look up routes. */
 const USERS = ["client", ...ADMINS] as const;

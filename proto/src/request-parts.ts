@@ -85,6 +85,7 @@ export function decodeFewMessages<T>(
   bytes: Uint8Array,
   most: number,
 ): T | undefined {
+  // A submessage takes at least two bytes: its tag and its length.
   if (bytes.length <= 2 * most) return codec.decode(bytes);
   const reader = new ShallowReader(bytes);
   reader.left = most;

@@ -55,6 +55,7 @@ export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports
 export type { MemberPorts, PortsConfig } from "./member-ports.js";
 export { createOrderedMap, type OrderedMap } from "./ordered-map.js";
 export { RangeTree } from "./range-tree.js";
+export { setBounded } from "./set-bounded.js";
 export { TaskQueue } from "./task-queue.js";
 export { TokenBucket } from "./token-bucket.js";
 export { tlsFiles } from "./tls-files.js";

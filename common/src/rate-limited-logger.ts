@@ -1,6 +1,7 @@
 /** Rate-limits log lines that a remote peer can trigger, so that it cannot flood the log. */
 import type { Clock } from "./env.js";
 import type { LogLevel, Logger } from "./logger.js";
+import { setBounded } from "./set-bounded.js";
 
 const SUPPRESS_MS = 60_000;
 /** Beyond this many distinct lines, the oldest is evicted and may repeat early. */
@@ -23,10 +24,7 @@ export function rateLimitedLogger(logger: Logger, clock: Pick<Clock, "monotonicM
       last.heldBack++;
       return;
     }
-    written.delete(key); // reinsert, to keep the map ordered by time
-    written.set(key, { atMs: nowMs, heldBack: 0 });
-    const [oldest] = written.keys();
-    if (written.size > MAX_ENTRIES && oldest !== undefined) written.delete(oldest);
+    setBounded(written, key, { atMs: nowMs, heldBack: 0 }, MAX_ENTRIES);
     const heldBack = last?.heldBack ?? 0;
     logger.log(level, message, heldBack === 0 ? fields : { ...fields, heldBack });
   };

@@ -1,6 +1,6 @@
 /** Finds a token's ServiceAccount by TokenReview, and caches the result. */
 import { hash } from "node:crypto";
-import { RheaError, type Environment } from "@rhea/common";
+import { RheaError, setBounded, type Environment } from "@rhea/common";
 import { Problem } from "../http/problem.js";
 import { checkClaims, unauthenticated } from "./bearer-token.js";
 import { ReviewLimit } from "./review-limit.js";
@@ -48,7 +48,7 @@ export class TokenVerifier {
     if (known && clock.monotonicMs() < known.freshUntilMs && clock.wallMs() < known.expiresWallMs) return known.result;
     const expiresWallMs = checkClaims(token, this.audience, clock.wallMs());
     const entry: Entry = { result: this.#refresh(key, token, address), expiresWallMs, freshUntilMs: Infinity };
-    setBounded(this.#entries, key, entry);
+    setBounded(this.#entries, key, entry, MAX_ENTRIES);
     const lifetimeMs = await entry.result.then(
       () => ACCEPTED_MS,
       () => FAILED_MS,
@@ -62,7 +62,7 @@ export class TokenVerifier {
     const last = this.#accepted.get(key);
     try {
       const account = await (last ? this.#review(token) : this.#limit.run(address, () => this.#review(token)));
-      setBounded(this.#accepted, key, { account, atMs: clock.monotonicMs() });
+      setBounded(this.#accepted, key, { account, atMs: clock.monotonicMs() }, MAX_ENTRIES);
       return account;
     } catch (error) {
       const isOutage = error instanceof Problem && error.code === "UNAVAILABLE";
@@ -89,11 +89,4 @@ export class TokenVerifier {
     if (account === undefined) throw unauthenticated("the token does not belong to a ServiceAccount");
     return account.replace(":", "/");
   }
-}
-
-/** Evicts the entry that was set longest ago. */
-function setBounded<T>(map: Map<string, T>, key: string, value: T): void {
-  map.delete(key);
-  const [oldest = key] = map.set(key, value).keys();
-  if (map.size > MAX_ENTRIES) map.delete(oldest);
 }

@@ -5,6 +5,7 @@
  *
  * The history is in memory only, and drops its oldest entries, so a missing entry proves nothing.
  */
+import { setBounded } from "@rhea/common";
 import { descriptorOf, rangeCovers, rangesOverlap, type RegionDescriptor } from "./region.js";
 
 /** The size limit of each map. */
@@ -35,7 +36,8 @@ export class RegionHistory {
   readonly #manualSplits = new Map<string, number>();
 
   recordEviction(evicted: RegionDescriptor, by: RegionDescriptor): void {
-    setBounded(this.#successors, evicted.regionId, { by: descriptorOf(by), coversRange: rangeCovers(by, evicted) });
+    const successor = { by: descriptorOf(by), coversRange: rangeCovers(by, evicted) };
+    setBounded(this.#successors, evicted.regionId, successor, MAX_ENTRIES);
   }
 
   /** The region is in the map again: it had split, and its child was reported first. */
@@ -56,18 +58,11 @@ export class RegionHistory {
   }
 
   recordManualSplit(boundary: string, nowMs: number): void {
-    setBounded(this.#manualSplits, boundary, nowMs);
+    setBounded(this.#manualSplits, boundary, nowMs, MAX_ENTRIES);
   }
 
   /** When a manual split created this boundary; -Infinity if none is recorded. */
   manualSplitAtMs(boundary: string): number {
     return this.#manualSplits.get(boundary) ?? -Infinity;
   }
-}
-
-function setBounded<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
-  map.delete(key);
-  map.set(key, value);
-  const oldest = map.keys().next();
-  if (map.size > MAX_ENTRIES && oldest.done !== true) map.delete(oldest.value);
 }

@@ -5,7 +5,7 @@
  * A step is sent repeatedly until a region report shows that it is done, so stores must tolerate duplicates. Ending an
  * operation neither undoes its steps nor recalls one that was sent.
  */
-import { ERROR_CODES, isErrorCode } from "@rhea/common";
+import { ERROR_CODES, isErrorCode, setBounded } from "@rhea/common";
 import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
 import { nextProgress, NO_PROGRESS, type CatchUpProgress } from "./catch-up-progress.js";
@@ -410,7 +410,7 @@ export class OperationTable {
     if (!hasFailed || (origin !== "checker" && origin !== "scheduler")) return;
     const failures = (this.#retries.get(key)?.failures ?? 0) + 1;
     const atMs = nowMs + Math.min(RETRY_BASE_MS * 2 ** (failures - 1), RETRY_MAX_MS);
-    setBounded(this.#retries, key, { failures, atMs });
+    setBounded(this.#retries, key, { failures, atMs }, MAX_FAILURE_ENTRIES);
   }
 
   /** Records a failure to add a peer, for any origin: placement then avoids that store for the region. */
@@ -424,7 +424,8 @@ export class OperationTable {
     if (state !== "timed-out" && state !== "failed") return;
     if (step?.kind !== "addLearner" && step?.kind !== "promote") return;
     const failures = this.addFailures(regionId, step.storeId, nowMs) + 1;
-    setBounded(this.#addFailures, `${regionId}/${step.storeId}`, { failures, untilMs: nowMs + ADD_FAILURE_TTL_MS });
+    const untilMs = nowMs + ADD_FAILURE_TTL_MS;
+    setBounded(this.#addFailures, `${regionId}/${step.storeId}`, { failures, untilMs }, MAX_FAILURE_ENTRIES);
   }
 
   #countKind({ kind, origin }: OperationView, change: 1 | -1): void {
@@ -473,14 +474,6 @@ export class OperationTable {
     }
     return all;
   }
-}
-
-/** Sets the newest entry and forgets the oldest one if there are too many. */
-function setBounded<Value>(map: Map<string, Value>, key: string, value: Value): void {
-  map.delete(key);
-  map.set(key, value);
-  const oldest = map.keys().next();
-  if (map.size > MAX_FAILURE_ENTRIES && oldest.done !== true) map.delete(oldest.value);
 }
 
 function addInfluence(step: Step, region: RegionView, of: (storeId: number) => Mutable<Influence>): void {

@@ -2,7 +2,7 @@
  * Bounds the load that unknown tokens put on the API server. A review holds a slot while it runs, and for a second more
  * if it fails, so valid tokens are limited only in concurrency and invalid ones in rate.
  */
-import type { Scheduler } from "@rhea/common";
+import { sleep, type Scheduler } from "@rhea/common";
 import { Problem } from "../http/problem.js";
 
 const SLOTS = 50;
@@ -24,7 +24,7 @@ export class ReviewLimit {
   async run<T>(address: string, review: () => Promise<T>): Promise<T> {
     for (let waitedMs = 0; this.#isFull(address); waitedMs += POLL_MS) {
       if (waitedMs >= MAX_WAIT_MS) throw new Problem("SERVER_BUSY", "too many tokens are waiting for a review: retry");
-      await new Promise<void>((resolve) => this.#scheduler.setTimer(POLL_MS, resolve));
+      await sleep(this.#scheduler, POLL_MS);
     }
     this.#slots.push(address);
     const release = () => void this.#slots.splice(this.#slots.indexOf(address), 1);

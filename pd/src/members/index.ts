@@ -8,5 +8,5 @@ export type { MemberGroup } from "./member-group.js";
 export { MemberRegistry } from "./member-registry.js";
 export { isOutdated, MemberReconciler } from "./member-reconciler.js";
 export type { MemberWithUuid } from "./member-reconciler.js";
-export { memberFromRecord, memberToProto, memberToRecord } from "./member.js";
+export { memberFromRecord, memberToProto, memberToRecord, removedMemberError } from "./member.js";
 export type { MemberRecord } from "./member.js";

@@ -9,7 +9,7 @@
 import { RheaError, TaskQueue, sleep, type Environment } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
 import type { MemberGroup } from "./member-group.js";
-import { memberToProto, type MemberIdentity, type MemberRecord } from "./member.js";
+import { memberToProto, removedMemberError, type MemberIdentity, type MemberRecord } from "./member.js";
 import { isRecentlyActive, planStep, removalRefusal, type MemberStep } from "./plan-step.js";
 
 /** Five members, plus two replacements. */
@@ -273,11 +273,7 @@ export class MemberReconciler {
 }
 
 function requirePresent({ state, memberId, name }: MemberRecord): void {
-  if (state !== "removed") return;
-  throw new RheaError(
-    "STALE_IDENTITY",
-    `PD member ${memberId} (${name}) was removed from the cluster for good: delete its data directory`,
-  );
+  if (state === "removed") throw removedMemberError(memberId, name);
 }
 
 /** Whether a record is out of date. */

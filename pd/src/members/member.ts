@@ -1,4 +1,5 @@
 /** The record of a PD member (identity, address and desired state), and its protobuf conversions. */
+import { RheaError } from "@rhea/common";
 import type { PdMember, PdMemberInit, PdMemberRecord, PdMemberRecordInit } from "@rhea/proto";
 
 /**
@@ -55,4 +56,10 @@ export function memberFromRecord({ member, uuid }: PdMemberRecord): MemberRecord
 /** Writes a durable record. */
 export function memberToRecord(record: MemberRecord): PdMemberRecordInit {
   return { member: memberToProto(record), uuid: Buffer.from(record.uuid, "hex") };
+}
+
+/** The error that stops the process of a removed member. */
+export function removedMemberError(memberId: number, name?: string): RheaError {
+  const member = `PD member ${memberId}${name === undefined ? "" : ` (${name})`}`;
+  return new RheaError("STALE_IDENTITY", `${member} was removed from the cluster for good: delete its data directory`);
 }

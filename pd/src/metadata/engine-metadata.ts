@@ -2,7 +2,7 @@
  * PD's replicated metadata store: an embedded store engine with one region, raft group 1. It plays the role of TiKV
  * PD's embedded etcd.
  */
-import { asBuffer, fromLatin1, RheaError, toLatin1, type RpcServer } from "@rhea/common";
+import { asBuffer, fromLatin1, RheaError, toLatin1, prefixEnd, type RpcServer } from "@rhea/common";
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import {
   openStoreEngine,
@@ -13,7 +13,7 @@ import {
   type StoreEngineOptions,
   type StoreEnvironment,
 } from "@rhea/store";
-import type { MemberGroup } from "../members/index.js";
+import { removedMemberError, type MemberGroup } from "../members/index.js";
 import type { MetadataEntry, MetadataStore } from "./metadata-store.js";
 
 /** PD's own group; region ids begin above it. */
@@ -69,7 +69,7 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
   const checkRegion = (): void => {
     const exists = ref.engine?.region(PD_GROUP) !== undefined;
     const fault = ref.engine?.faults().find(({ regionId }) => regionId === PD_GROUP)?.error;
-    if (hadRegion && !isClosing && (fault !== undefined || !exists)) onFatal(fault ?? removed(memberId));
+    if (hadRegion && !isClosing && (fault !== undefined || !exists)) onFatal(fault ?? removedMemberError(memberId));
     hadRegion ||= exists;
     onChanged();
   };
@@ -96,7 +96,7 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
   if (fault !== undefined || wasRemoved || (expect === "known" && engine.region(PD_GROUP) === undefined)) {
     isClosing = true;
     await engine.close();
-    if (wasRemoved) throw removed(memberId);
+    if (wasRemoved) throw removedMemberError(memberId);
     throw fault ?? new RheaError("CORRUPTION", "the metadata region (group 1) is not in PD's data directory");
   }
   hadRegion = engine.region(PD_GROUP) !== undefined;
@@ -104,13 +104,6 @@ export async function openEngineMetadata(options: EngineMetadataOptions): Promis
   if (node?.listPeers().every(({ peerId, role }) => peerId === memberId || role === "learner") === true)
     node.campaign();
   return new EngineMetadata(engine, leadership, options.resolve, () => (isClosing = true));
-}
-
-function removed(memberId: number): RheaError {
-  return new RheaError(
-    "STALE_IDENTITY",
-    `PD member ${memberId} was removed from the cluster for good: delete its data directory`,
-  );
 }
 
 function wholeKeyspace(memberId: number): InitialRegion {
@@ -180,7 +173,7 @@ class EngineMetadata implements EngineMetadataStore {
     const entries: MetadataEntry[] = [];
     if (!this.group.isLoaded) return entries;
     const region = this.#region();
-    const end = fromLatin1(afterPrefix(prefix));
+    const end = fromLatin1(prefixEnd(prefix) ?? "");
     let start = fromLatin1(prefix);
     for (;;) {
       const rows = await region.scanLocal(start, end, PAGE_ROWS);
@@ -275,10 +268,4 @@ function engineGroup(engine: StoreEngine): MemberGroup {
     removePeer: async (memberId) => requireRegion(engine).removePeer(memberId),
     transferTo: async (memberId) => requireRegion(engine).transferLeadershipTo(memberId),
   };
-}
-
-/** The least key above all keys with the prefix. Prefixes here are text, so the last char has a successor. */
-function afterPrefix(prefix: string): string {
-  const last = prefix.length - 1;
-  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
 }

@@ -16,7 +16,7 @@ import { ROLES_LEVEL } from "@rhea/proto";
 import { watchIdentity } from "@rhea/raft";
 import type { KvEngine, StoreEnvironment } from "@rhea/store";
 import type { ClusterSettings } from "../cluster/index.js";
-import { Announcer, joinMembers, MemberRegistry } from "../members/index.js";
+import { Announcer, joinMembers, MemberRegistry, removedMemberError } from "../members/index.js";
 import {
   FIRST_MEMBER,
   Records,
@@ -159,7 +159,7 @@ async function lockDirectory(
   await registry.load();
   closers.add(() => registry.flush());
   const identity = await idOf(found, config, registry, dependencies.env);
-  requireNotRemoved(registry, identity.memberId);
+  if (registry.get(identity.memberId)?.state === "removed") throw removedMemberError(identity.memberId);
   return { kv, identity, registry, statusAddress: status.address };
 }
 
@@ -299,14 +299,6 @@ async function idOf(
   registry.learn(members);
   await registry.flush();
   return setMemberId(env.disk, dataDir, identity, { clusterId, memberId });
-}
-
-function requireNotRemoved(registry: MemberRegistry, memberId: number): void {
-  if (registry.get(memberId)?.state !== "removed") return;
-  throw new RheaError(
-    "STALE_IDENTITY",
-    `PD member ${memberId} was removed from the cluster for good: delete its data directory`,
-  );
 }
 
 async function prepareDirectory(disk: Disk, directory: string): Promise<void> {

@@ -7,6 +7,7 @@ import { LIMITS, loadOf, type HotRange } from "@rhea/proto";
 import { describeRegion, isInKeyspaceRange, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";
 import type { ClusterView, RegionView, StoreView } from "../cluster/index.js";
 import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
+import { isSchedulable } from "./balance-filters.js";
 import type { ScheduleContext } from "./context.js";
 
 /** A region below this share of both split thresholds counts as small. A split by size never produces one. */
@@ -23,13 +24,7 @@ export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleC
   if (region?.version !== hot.version || !divides(key, region) || peerOnStore(region, storeId) === undefined)
     return "it has changed since";
   if (isInKeyspaceRange(key)) return "its key is in the range of the keyspaces";
-  if (
-    region.leaderPeerId === 0 ||
-    isJoint(region) ||
-    context.isBusy(regionId) ||
-    context.isInBackoff(regionId, "split")
-  )
-    return "it is busy";
+  if (isJoint(region) || !isSchedulable(region, "split", context)) return "it is busy";
 
   // An extra region has a cost, so split only if another store could take half the load and still be less busy than
   // this store is now.

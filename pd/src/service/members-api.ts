@@ -9,7 +9,7 @@ import type {
   MemberRequest,
   MemberResponseInit,
 } from "@rhea/proto";
-import { memberToProto, type MemberRegistry, type MemberWithUuid } from "../members/index.js";
+import { memberToProto, removedMemberError, type MemberRegistry, type MemberWithUuid } from "../members/index.js";
 import type { Coordinator } from "./coordinator.js";
 
 const toHex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
@@ -45,12 +45,7 @@ export function announceMember(
 ): AnnounceMemberResponseInit {
   const { memberId, name, address, raftAddress, incarnation, version, featureLevel } = request;
   const known = registry.get(memberId);
-  if (known?.state === "removed") {
-    throw new RheaError(
-      "STALE_IDENTITY",
-      `PD member ${memberId} (${name}) was removed from the cluster for good: delete its data directory`,
-    );
-  }
+  if (known?.state === "removed") throw removedMemberError(memberId, name);
   const announcement = { memberId, name, address, raftAddress, incarnation, version, featureLevel };
   if (leading !== undefined) {
     const withUuid = { ...announcement, uuid: toHex(request.uuid) };

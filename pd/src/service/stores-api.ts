@@ -22,6 +22,7 @@ import {
   currentLatency,
   reportedSlowCause,
   storeToPublicProto,
+  peerOnStore,
   type StoreView,
 } from "../cluster/index.js";
 import { drainStatus, heapShortage } from "../schedule/index.js";
@@ -68,7 +69,7 @@ function countPending(storeId: number, { cluster }: Coordinator): number {
   for (const regionId of cluster.regions.usage(storeId).regionIds) {
     const region = cluster.regions.get(regionId);
     if (region === undefined || region.pendingPeerIds.length === 0) continue;
-    const peer = region.peers.find((candidate) => candidate.storeId === storeId);
+    const peer = peerOnStore(region, storeId);
     if (peer !== undefined && region.pendingPeerIds.includes(peer.peerId)) count++;
   }
   return count;

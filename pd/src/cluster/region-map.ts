@@ -161,13 +161,11 @@ export class RegionMap implements RegionsView {
 
   findHole(): { startKey: string; endKey: string } | undefined {
     let covered = "";
-    let isFirst = true;
     for (const [start, region] of this.#byStart.entries()) {
-      if (start !== covered || (!isFirst && covered === "")) return { startKey: covered, endKey: start };
+      if (start !== covered) return { startKey: covered, endKey: start };
       covered = region.endKey;
-      isFirst = false;
     }
-    return isFirst || covered !== "" ? { startKey: covered, endKey: "" } : undefined;
+    return this.#byStart.size === 0 || covered !== "" ? { startKey: covered, endKey: "" } : undefined;
   }
 
   /**

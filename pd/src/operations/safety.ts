@@ -68,9 +68,7 @@ function checkQuorum(
   const live = voters.filter((peer) => isLivePeer(region, peer, view, nowMs)).length;
   const needed = Math.floor(voters.length / 2) + 1;
   const counted = `${change} ${live} of ${voters.length} voters are live, ${needed} needed`;
-  return voters.length > 0 && live >= needed
-    ? { isSafe: true, rationale: counted }
-    : { isSafe: false, reason: counted };
+  return live >= needed ? { isSafe: true, rationale: counted } : { isSafe: false, reason: counted };
 }
 
 /** Why `peer` cannot take the region's leadership, or undefined if it can. */

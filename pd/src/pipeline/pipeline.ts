@@ -28,15 +28,12 @@ export interface HeartbeatHandler {
 
 export interface HandlerCounters {
   readonly name: string;
-  /** Reports that it ended. */
-  readonly stopped: number;
   /** Times it threw. */
   readonly failed: number;
 }
 
 interface Stage {
   readonly handler: HeartbeatHandler;
-  stopped: number;
   failed: number;
 }
 
@@ -61,7 +58,7 @@ export class HeartbeatPipeline {
     const at =
       before === undefined ? this.#stages.length : this.#stages.findIndex((stage) => stage.handler.name === before);
     if (at < 0) throw new RangeError(`no heartbeat handler is named ${String(before)}`);
-    this.#stages.splice(at, 0, { handler, stopped: 0, failed: 0 });
+    this.#stages.splice(at, 0, { handler, failed: 0 });
   }
 
   /** Passes one report through. Returns why it was stopped, or undefined if it went all the way. */
@@ -69,9 +66,7 @@ export class HeartbeatPipeline {
     for (const stage of this.#stages) {
       try {
         const stop = stage.handler.handle(report);
-        if (stop === undefined) continue;
-        stage.stopped++;
-        return stop;
+        if (stop !== undefined) return stop;
       } catch (error) {
         stage.failed++;
         this.#onFailure(stage.handler.name, error);
@@ -83,6 +78,6 @@ export class HeartbeatPipeline {
 
   /** Counters in order of the handlers. */
   counters(): readonly HandlerCounters[] {
-    return this.#stages.map(({ handler, stopped, failed }) => ({ name: handler.name, stopped, failed }));
+    return this.#stages.map(({ handler, failed }) => ({ name: handler.name, failed }));
   }
 }

@@ -25,20 +25,16 @@ export class OperationLimiter {
   /** By store. */
   readonly #buckets = new Map<number, TokenBucket>();
 
-  /** Takes the tokens for a proposal, or says what it has to wait for. */
-  tryAcquire(proposal: Proposal, running: number, settings: ClusterSettings, nowMs: number): string | undefined {
-    const limit = limitOf(proposal.kind, settings);
-    if (running >= limit) return `${running} ${proposal.kind} operations are running, ${limit} allowed`;
+  /** Whether the proposal may start. If so, it takes a token from each store that gains or loses a peer. */
+  tryAcquire(proposal: Proposal, running: number, settings: ClusterSettings, nowMs: number): boolean {
+    if (running >= limitOf(proposal.kind, settings)) return false;
     const stores = new Set<number>();
     for (const step of proposal.steps) {
       if (step.kind === "addLearner" || step.kind === "removePeer") stores.add(step.storeId);
     }
-    for (const storeId of stores) {
-      if (this.#bucket(storeId).balance(nowMs) < 1)
-        return `store ${storeId} changes ${STORE_RATE_PER_S} peers a second at most`;
-    }
+    for (const storeId of stores) if (this.#bucket(storeId).balance(nowMs) < 1) return false;
     for (const storeId of stores) this.#bucket(storeId).take(1, nowMs);
-    return undefined;
+    return true;
   }
 
   #bucket(storeId: number): TokenBucket {

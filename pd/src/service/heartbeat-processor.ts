@@ -63,13 +63,13 @@ export class HeartbeatProcessor {
 
   /** Opens the session of a store that {@link StoreManager.putStore} has accepted. */
   openSession(identity: StoreIdentity, stream: SessionStream): void {
-    const { storeId, incarnation, bootNonce } = identity;
+    const { storeId, bootNonce } = identity;
     const older = this.#pd.sessions.get(storeId);
     const isTakenOver = older !== undefined && older.bootNonce !== bootNonce;
     const closeError = isTakenOver
       ? { code: "STALE_IDENTITY", message: `store ${storeId}: a newer process of this store has started` }
       : undefined;
-    this.#pd.sessions.open({ storeId, incarnation, bootNonce, stream }, closeError);
+    this.#pd.sessions.open({ storeId, bootNonce, stream }, closeError);
     this.#pd.cluster.stores.setConnected(storeId, true);
     this.#pd.cluster.stores.recordHeartbeat(storeId, null, this.#pd.nowMs());
     this.#pd.sessions.sendStores(storeId, this.#pd.storeManager.storeList());

@@ -140,7 +140,7 @@ export class Planner {
   /** Checks the next regions in key order, wrapping around at the end. */
   #patrol(count: number, nowMs: number): void {
     const regions = this.#options.cluster.regions.scan(this.#patrolKey, "", count);
-    for (const region of regions) this.#checkAndDispatch(region, nowMs);
+    for (const region of regions) if (this.check(region, nowMs) !== undefined) this.#options.dispatch(region.regionId);
     this.#patrolKey = regions.length < count ? "" : (regions.at(-1)?.endKey ?? "");
   }
 
@@ -177,17 +177,10 @@ export class Planner {
     for (const { regionId } of started) dispatch(regionId);
   }
 
-  #checkAndDispatch(region: RegionView | undefined, nowMs: number): void {
-    if (region === undefined) return;
-    const operation = this.check(region, nowMs);
-    if (operation !== undefined) this.#options.dispatch(operation.regionId);
-  }
-
   #start(proposal: Proposal, nowMs: number): OperationView | undefined {
     const { cluster, operations, logger } = this.#options;
     const running = operations.countOf(proposal.kind);
-    const refusal = this.#limiter.tryAcquire(proposal, running, cluster.settings, nowMs);
-    if (refusal !== undefined) return undefined;
+    if (!this.#limiter.tryAcquire(proposal, running, cluster.settings, nowMs)) return undefined;
     const outcome = operations.add(proposal, nowMs);
     if (outcome.kind === "added") return outcome.operation;
     if (logger.isEnabled("debug"))

@@ -41,7 +41,6 @@ interface Outbox {
 /** One store process's stream. */
 export interface Session {
   readonly storeId: number;
-  readonly incarnation: number;
   readonly bootNonce: string;
   readonly stream: SessionStream;
 }

@@ -45,8 +45,7 @@ export function serveHeartbeats(
     if (!isOpen()) return;
     requireOwnName(stream.caller, identityOf(first));
     const coordinator = (serving = leading(clusterId));
-    // The store remembers an upper bound of the issued timestamps. It is applied before the store counts as connected,
-    // since a new leader issues timestamps from then on, and its own bound may be lost or stale without PD knowing.
+    // PD's timestamp bound may be stale, so the store's is applied first: once a store is connected, PD issues more.
     if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
     if (coordinator.loss.isLost) {
       if (!mayBegin(coordinator)) return;

@@ -147,7 +147,7 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
   forgetStores(storeIds: readonly number[]): void {
     const { options, handshaker, groups } = this.#deps;
     // With the stale-disk check, incarnations are recorded permanently and store ids are never reused.
-    if (options.admission !== undefined) return;
+    if (options.staleDiskCheck !== undefined) return;
     for (const storeId of storeIds) {
       const isMember = [...groups.values()].some(({ members }) => members.onStore(storeId) !== undefined);
       if (!isMember) handshaker.forget(storeId);

@@ -36,7 +36,8 @@ import { StoreConditions } from "./store-conditions.js";
 
 /** Creates a raft host, which runs all raft groups of a process. Nothing happens before {@link RaftHost.start}. */
 export function createRaftHost(options: RaftHostOptions): RaftHost {
-  return new Host(options);
+  // The former name is resolved only here. All other code must read `staleDiskCheck`.
+  return new Host({ ...options, staleDiskCheck: options.staleDiskCheck ?? options.admission });
 }
 
 class Host implements RaftHost, GroupHost<Group> {
@@ -73,7 +74,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.saveSemaphore = new SaveSemaphore(this.limits.maxSnapshotSaves);
     this.snapshotSchedule = new SnapshotSchedule({ clock, scheduler, rng });
     const logger = rateLimitedLogger(options.logger, clock); // for what other stores can cause
-    const { address = "", staleDiskCheck = options.admission } = options;
+    const { address = "", staleDiskCheck } = options;
     const durableFrame = (): number | undefined =>
       staleDiskCheck && (staleDiskCheck.durableFrame?.() ?? log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
@@ -310,7 +311,7 @@ class Host implements RaftHost, GroupHost<Group> {
   }
 
   #createStaleDiskCheck(logger: Logger): StaleDiskCheck {
-    const { staleDiskCheck = this.options.admission, net, scheduler } = this.options;
+    const { staleDiskCheck, net, scheduler } = this.options;
     return new StaleDiskCheck({
       settings: staleDiskCheck,
       handshaker: this.#handshaker,

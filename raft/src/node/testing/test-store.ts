@@ -259,8 +259,7 @@ export class TestStore {
             ...noting,
           };
     const host = createRaftHost({
-      // Stores use the current name, so these tests cover the former one.
-      admission: staleDiskCheck,
+      [this.cluster.staleDiskOption]: staleDiskCheck,
       clusterId: 1,
       storeId: this.storeId,
       incarnation: this.incarnation,
@@ -374,6 +373,8 @@ export class TestCluster {
   readonly addresses = new Map<number, string>();
   /** Set: restarted stores opened from now on have to prove that their disk is not stale. */
   staleDiskCheck: StaleDiskCheckSettings["authority"] | undefined;
+  /** The name under which the hosts get that check. */
+  staleDiskOption: "staleDiskCheck" | "admission" = "staleDiskCheck";
   isPdAway = false;
   /** What all hosts opened from now on are given beside the usual. */
   hostOptions: Partial<RaftHostOptions> = {};

@@ -377,7 +377,7 @@ describe("kubectl rhea", () => {
   it("does not let --yes declare a store lost that may only be starting", async () => {
     silent = [0, 1].map((storeId) => ({ storeId, name: `demo-store-${storeId}`, state: "lost", isDiskLost: false }));
     objects["persistentvolumeclaims"] = [{ metadata: { name: "data-demo-store-0" } }];
-    const { err } = await plugin(["-n", "ns", "recover", "demo", "--yes"]);
+    const { err } = await plugin(["recover", "demo", "--namespace=ns", "--yes"]);
     assert.match(err, /may still have their data: demo-store-0; /);
     assert.match(err, /run: kubectl rhea recover demo --namespace=ns --yes --lost=demo-store-0,demo-store-1\n/);
   });

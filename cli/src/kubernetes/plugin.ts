@@ -7,6 +7,7 @@ import { buildProgram } from "../program.js";
 import { drainStore, restartAll, undoDrain } from "./change.js";
 import { connectCluster } from "./connection.js";
 import type { KubeChoice, PluginContext, PluginEnvironment } from "./context.js";
+import { kubeFlagsFirst } from "./kube-flags.js";
 import { recoverCluster } from "./recover.js";
 import { writeReport } from "./report.js";
 import { runShell } from "./shell.js";
@@ -49,7 +50,7 @@ interface GlobalOptions extends KubeChoice {
 export async function runPlugin(args: readonly string[], environment: PluginEnvironment): Promise<number> {
   let code = 0;
   const program = buildPlugin(environment, (result) => (code = result));
-  return (await runProgram(program, args, environment.cli)) || code;
+  return (await runProgram(program, kubeFlagsFirst(args), environment.cli)) || code;
 }
 
 export function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => void): Command {

@@ -41,9 +41,11 @@ export async function expandPaths(command: Command, cwd: string): Promise<void> 
     return (await import("@rhea/common/env-node")).expandHome(value, cwd);
   };
   for (const option of command.options) {
-    const value: unknown = command.getOptionValue(option.attributeName());
+    const key = option.attributeName();
+    const value: unknown = command.getOptionValue(key);
+    // The source must stay, or a command that is printed as advice would lose the flag.
     if (value !== undefined && PATH_PLACEHOLDERS.some((name) => option.flags.endsWith(`<${name}>`)))
-      command.setOptionValue(option.attributeName(), await expand(value));
+      command.setOptionValueWithSource(key, await expand(value), command.getOptionValueSource(key));
   }
   for (const [at, argument] of command.registeredArguments.entries())
     if (PATH_PLACEHOLDERS.includes(argument.name()))

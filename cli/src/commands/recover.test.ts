@@ -35,6 +35,11 @@ describe("rheactl recover", () => {
     assert.deepEqual((await run(line)).banned, [2, 3]);
   });
 
+  it("keeps the paths that were given in the command that it prints", async () => {
+    const { err } = await run("--pd 127.0.0.1:1 --data-dir other recover --yes --wait 0s", ["b"]);
+    assert.match(err, /run: rheactl .*--data-dir=other recover /);
+  });
+
   it("accepts --yes for disks that PD knows to be lost", async () => {
     assert.deepEqual((await run("recover --yes --wait 0s", ["b", "c"])).banned, [2, 3]);
   });

@@ -219,7 +219,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
    * all of the region on every store, in the background: `timeoutMs` default 900,000. Rejects with NOT_FOUND,
    * OPERATION_REFUSED (a store is too old), LEADER_NOT_AVAILABLE.
    */
-  compareRegion(regionId: number, options?: Pick<CallOptions, "timeoutMs">): Promise<RegionComparison>;
+  compareRegion(regionId: number, options?: CallOptions): Promise<RegionComparison>;
   close(): void;
 }
 
@@ -319,7 +319,7 @@ export function createAdminCalls(
     },
     keptOn: (address) => withChecks(createRetainedDataCalls(net, address, timeoutMs, header), RETAINED_DATA_CALLS),
     compareRegion: (regionId, options) =>
-      compareRegion(pd, scheduler, regionId, options?.timeoutMs ?? COMPARE_TIMEOUT_MS),
+      compareRegion(pd, scheduler, regionId, { ...options, timeoutMs: options?.timeoutMs ?? COMPARE_TIMEOUT_MS }),
     close: () => pd.close(),
   };
   return withChecks(admin, ADMIN_CALLS);

@@ -8,7 +8,7 @@ import { createAdmin } from "../client.js";
  * Compares region 5. PD names `leaders` in turn, then the last again; 0: none. Store 1 refuses with `refusal`, store 2
  * answers.
  */
-async function compare(leaders: number[], refusal: RheaError) {
+async function compare(leaders: number[], refusal: RheaError, options = {}) {
   const time = new VirtualTime();
   const net = new TestNet(time, 0);
   const stores = [1, 2].map((storeId) => ({ storeId, address: `store-${storeId}:1` }));
@@ -29,7 +29,7 @@ async function compare(leaders: number[], refusal: RheaError) {
   });
   await pd.listen("pd:1");
   const env = { net: net.of("client"), clock: time.clock, scheduler: time.scheduler, rng: createRandom(1) };
-  const end = await time.finish(createAdmin({ pd: ["pd:1"], clusterId: 9 }, env).compareRegion(5)).then(
+  const end = await time.finish(createAdmin({ pd: ["pd:1"], clusterId: 9 }, env).compareRegion(5, options)).then(
     ({ verdict }) => verdict,
     (error: unknown) => RheaError.from(error).code,
   );
@@ -41,6 +41,11 @@ describe("a comparison of a region's replicas", () => {
 
   it("asks PD again after a pause while there is no leader or the named one refuses", async () => {
     assert.deepEqual(await compare([0, 1, 2], notLeader), { end: "equal", asked: [1, 2], tookMs: 500 });
+  });
+
+  it("is cancelled by its signal", async () => {
+    const { end, asked } = await compare([2], notLeader, { signal: AbortSignal.abort() });
+    assert.deepEqual([end, asked], ["CANCELLED", []]);
   });
 
   it("is repeated after any refusal that names a time to wait, and after no other", async () => {

@@ -4,7 +4,7 @@
  */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { PdMethods, VerifyMethods } from "@rhea/proto";
-import type { PdClient } from "./pd-client.js";
+import type { PdClient, WithTimeout } from "./pd-client.js";
 
 export interface ComparedReplica {
   readonly peerId: number;
@@ -43,17 +43,17 @@ export async function compareRegion(
   pd: PdClient,
   scheduler: Scheduler,
   regionId: number,
-  timeoutMs: number,
+  options: ReturnType<WithTimeout>,
 ): Promise<RegionComparison> {
   for (let attempt = 1; ; attempt++) {
-    const address = await leaderAddress(pd, regionId);
+    const address = await leaderAddress(pd, regionId, { ...options, timeoutMs: ROUTE_TIMEOUT_MS });
     try {
       if (address === undefined) {
         throw new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId}: PD knows no leader for it`);
       }
       const request = { clusterId: pd.header.clusterId, regionId };
       // proto/rhea/verify.proto defines the values of the string fields.
-      return (await pd.callAt(address, VerifyMethods.Compare, request, { timeoutMs })) as RegionComparison;
+      return (await pd.callAt(address, VerifyMethods.Compare, request, options)) as RegionComparison;
     } catch (thrown) {
       const error = RheaError.from(thrown);
       const isRetryable = error.retryable || error.details.retryAfterMs !== undefined;
@@ -63,9 +63,13 @@ export async function compareRegion(
   }
 }
 
-async function leaderAddress(pd: PdClient, regionId: number): Promise<string | undefined> {
+async function leaderAddress(
+  pd: PdClient,
+  regionId: number,
+  options: ReturnType<WithTimeout>,
+): Promise<string | undefined> {
   const request = { header: pd.header, regionId };
-  const { routes, stores } = await pd.call(PdMethods.GetRegion, request, { timeoutMs: ROUTE_TIMEOUT_MS });
+  const { routes, stores } = await pd.call(PdMethods.GetRegion, request, options);
   const leader = routes.find(({ region }) => region?.regionId === regionId)?.leader;
   return stores.find(({ storeId }) => storeId === leader?.storeId)?.address;
 }

@@ -25,13 +25,13 @@ export function describeFailure(operation: Operation, code: ErrorCode, why: stri
   const parts = [`${operation.name} ${quoteKey(fromLatin1(key))}: ${why}, ${attempts} attempts`];
   if (operation.history !== undefined) {
     const tried = [...operation.history].map(([line, count]) => (count === 1 ? line : `${line} x${count}`));
-    parts.push(`(${tried.join(", ")})`);
+    parts.push(` (${tried.join(", ")})`);
   }
   if (lastError !== undefined) parts.push(`; last error: ${lastError.code}: ${lastError.message}`);
   if (operation.isWrite) {
     parts.push(maybeApplied ? "; the write may have been applied: read it back" : "; the write was not applied");
   }
-  return new RheaError(code, parts.join("").replace("(", " ("), {
+  return new RheaError(code, parts.join(""), {
     details: {
       ...(operation.route === undefined ? {} : { regionId: operation.route.regionId }),
       ...(operation.isWrite ? { maybeApplied } : {}),

@@ -33,7 +33,7 @@ export interface Change<T extends KubeObject> {
   readonly previous?: T;
 }
 
-/** Counts since the start, for metrics. */
+/** Counts since the start, for metrics. The informer keeps updating the same object. */
 export interface InformerCounters {
   readonly lists: number;
   readonly watches: number;
@@ -113,7 +113,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   }
 
   get counters(): InformerCounters {
-    return { ...this.#counters };
+    return this.#counters;
   }
 
   /** Stops. The store stays readable. */

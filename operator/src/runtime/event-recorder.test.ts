@@ -117,10 +117,10 @@ describe("event recorder", () => {
     );
   });
 
-  it("cuts long notes and writes nothing when nothing happens", async () => {
-    recorder.record(event("x".repeat(3_000)));
+  it("cuts notes to 1,024 bytes and writes nothing when nothing happens", async () => {
+    recorder.record(event("é".repeat(600)));
     await recorder.flush();
-    assert.equal(created[0]?.note?.length, 1_024);
+    assert.equal(created[0]?.note, `${"é".repeat(510)}…`);
     await time.advance(3_600_000);
     assert.equal(created.length + patched.length, 1);
     assert.deepEqual(time.delays, []);

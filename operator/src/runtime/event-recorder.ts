@@ -10,7 +10,7 @@ const BURST = 25;
 const REFILL_MS = 300_000;
 const MAX_SERIES = 1_000;
 const MAX_PENDING = 1_000;
-const MAX_NOTE = 1_024;
+const MAX_NOTE_BYTES = 1_024;
 
 /** An event to record. */
 export interface EventInput {
@@ -220,11 +220,18 @@ export class EventRecorder {
       type: input.type,
       reason: input.reason,
       action: input.action,
-      note: input.note.length <= MAX_NOTE ? input.note : `${input.note.slice(0, MAX_NOTE - 1)}…`,
+      note: truncated(input.note),
       regarding: referenceTo(input.regarding),
       ...(count === 1 ? {} : { series: { count, lastObservedTime: microTime(series.lastWallMs) } }),
     };
   }
+}
+
+/** The API server counts bytes, and rejects the whole event if there are too many. */
+function truncated(note: string): string {
+  if (Buffer.byteLength(note) <= MAX_NOTE_BYTES) return note;
+  const { read } = new TextEncoder().encodeInto(note, new Uint8Array(MAX_NOTE_BYTES - Buffer.byteLength("…")));
+  return `${note.slice(0, read)}…`;
 }
 
 function objectId({ kind, metadata }: KubeObject): string {

@@ -91,14 +91,16 @@ function informerMetrics(registry: Registry): RuntimeMetrics["informer"] {
     labelNames: ["resource", "operation"],
     registers: [registry],
     collect() {
+      this.reset();
       for (const { resource, counters } of informers) {
         for (const operation of ["lists", "watches", "events", "failures"] as const) {
-          this.set({ resource: resource.plural, operation }, counters[operation]);
+          this.inc({ resource: resource.plural, operation }, counters[operation]);
         }
       }
     },
   });
-  return (informer) => void informers.push(informer);
+  // Keeping the informer itself would keep its cache after it has closed.
+  return ({ resource, counters }) => void informers.push({ resource, counters });
 }
 
 function instruments(registry: Registry) {

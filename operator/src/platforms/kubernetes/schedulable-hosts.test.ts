@@ -44,6 +44,7 @@ describe("nodes that may get a store", () => {
       found({ affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } } });
     const pool = (operator: string, ...values: string[]) => ({ matchExpressions: [{ key: "pool", operator, values }] });
     assert.equal(found({ nodeSelector: { pool: "kv" }, tolerations: [{ key: "db" }] }), "kv,tainted");
+    assert.equal(found({ tolerations: [{ key: "db", effect: "" }] }), "kv,web,tainted");
     assert.equal(found({ nodeSelector: { pool: null } }), "kv,web");
     assert.equal(required(pool("NotIn", "kv")), "web");
     assert.equal(required(pool("DoesNotExist"), pool("In", "kv")), "kv");

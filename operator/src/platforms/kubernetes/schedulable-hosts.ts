@@ -43,10 +43,10 @@ export function admits({ nodeSelector = {}, tolerations = [], affinity }: PodSpe
     (taint) =>
       taint.effect === "PreferNoSchedule" ||
       tolerations.some(
-        ({ key = "", operator, value = "", effect }) =>
+        ({ key = "", operator, value = "", effect = "" }) =>
           (key === "" || key === taint.key) &&
           (operator === "Exists" || value === (taint.value ?? "")) &&
-          (effect ?? taint.effect) === taint.effect,
+          (effect === "" || effect === taint.effect),
       ),
   );
   return isSelected && isTolerated;

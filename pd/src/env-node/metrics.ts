@@ -72,7 +72,7 @@ export const CLUSTER_METRICS: readonly Metric<Coordinator>[] = [
     ({ timestamps }) => timestamps.counters.rounds,
   ),
   gauge("rhea_pd_sessions", "Open heartbeat streams.", ({ sessions }) => sessions.size),
-  counter("rhea_pd_region_reports_total", "Region reports accepted.", ({ heartbeats }) => heartbeats.counters.reports),
+  counter("rhea_pd_region_reports_total", "Region reports received.", ({ heartbeats }) => heartbeats.counters.reports),
   counter(
     "rhea_pd_region_reports_refused_total",
     "Region reports refused as stale or malformed.",

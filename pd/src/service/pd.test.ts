@@ -12,6 +12,16 @@ const SELF = { memberId: 1, name: "a", address: "a:1", incarnation: 1, uuid: "01
 const COMMIT_MS = 10;
 const LIMIT = { timeoutMs: 1_000 };
 
+const memberOptions = ({ clock, scheduler }: VirtualTime) => ({
+  clusterId: 1,
+  self: () => SELF,
+  registry: new MemberRegistry(silentLogger),
+  settings: DEFAULT_SETTINGS,
+  clock,
+  scheduler,
+  logger: silentLogger,
+});
+
 /** A lone member whose writes take time. */
 async function startLeader() {
   const time = new VirtualTime();
@@ -21,16 +31,7 @@ async function startLeader() {
       await super.put(entries);
     }
   })();
-  const pd = createPd({
-    clusterId: 1,
-    self: () => SELF,
-    registry: new MemberRegistry(silentLogger),
-    settings: DEFAULT_SETTINGS,
-    metadata,
-    clock: time.clock,
-    scheduler: time.scheduler,
-    logger: silentLogger,
-  });
+  const pd = createPd({ ...memberOptions(time), metadata });
   const leading = async (): Promise<Coordinator> => {
     await time.advance(1_000);
     return pd.leading ?? assert.fail("PD does not lead");
@@ -40,6 +41,23 @@ async function startLeader() {
   const join = () => first.members.add({ ...SELF, name: "b", address: "b:1", uuid: "02" });
   return { pd, time, metadata, leading, first, join };
 }
+
+describe("a PD member on a copy of another cluster's data", () => {
+  it("does not serve if it loses the leadership while it records its own cluster ID", async () => {
+    const [time, disk] = [new VirtualTime(), new Map<string, Uint8Array>()];
+    await new Records(new MemoryMetadata(disk)).saveBootstrap({ clusterId: 2 });
+    const metadata = new (class extends MemoryMetadata {
+      override async put(entries: readonly MetadataEntry[]): Promise<void> {
+        await super.put(entries);
+        this.setLeader(false);
+      }
+    })(disk);
+    const pd = createPd({ ...memberOptions(time), copyOf: [2], metadata });
+    await time.advance(1_000);
+    assert.equal((await new Records(metadata).readBootstrap())?.clusterId, 1);
+    assert.ok(pd.leading === undefined);
+  });
+});
 
 describe("a PD leader", () => {
   const header = { clusterId: 1 };

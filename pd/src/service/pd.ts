@@ -442,6 +442,7 @@ class PdMember implements Pd {
       if (persisted.bootstrap !== undefined && copyOf.includes(recorded)) {
         await records.saveBootstrap({ ...persisted.bootstrap, clusterId });
         logger.log("info", "this copy of a cluster is now a separate cluster", { clusterId, copyOf: recorded });
+        if (leaderEpoch !== this.#leaderEpoch) return;
       } else if (recorded !== clusterId) {
         logger.log("error", "the metadata belongs to another cluster: check clusterId and dataDir", {
           clusterId,

@@ -39,7 +39,7 @@ export function killableDisk(killSwitch: KillSwitch, disk: Disk): Disk {
     list: (path) => killSwitch.guard(() => disk.list(path)),
     mkdir: (path) => killSwitch.guard(() => disk.mkdir(path)),
     rename: (from, to) => killSwitch.guard(() => disk.rename(from, to)),
-    remove: (path) => killSwitch.guard(() => disk.remove(path)),
+    remove: (path, options) => killSwitch.guard(() => disk.remove(path, options)),
     removeTree: (path) => killSwitch.guard(() => disk.removeTree(path)),
     syncDir: (path) => killSwitch.guard(() => disk.syncDir(path)),
     space: (path) => killSwitch.guard(() => disk.space(path)),

@@ -83,6 +83,7 @@ export async function deleteStaleDataLater(options: {
     found.push(...names.map((name) => `${directory}/${name}`));
   }
   let waitedMs = 0;
+  let isClosed = false;
   let timer = scheduler.setTimer(0, () => undefined);
   const isShort = async (): Promise<boolean> => {
     const spaces = await Promise.all([dataDirectory, logDirectory].map((directory) => disk.space(directory)));
@@ -94,6 +95,7 @@ export async function deleteStaleDataLater(options: {
       logger.log("info", "deleted the data of a stale disk", { directories: found.join(", ") });
       return;
     }
+    if (isClosed) return;
     const pauseMs = Math.min(POLL_MS, keepMs - waitedMs);
     timer = scheduler.setTimer(pauseMs, () => {
       waitedMs += pauseMs;
@@ -103,7 +105,12 @@ export async function deleteStaleDataLater(options: {
     });
   };
   if (found.length > 0) await poll();
-  return { close: () => timer.cancel() };
+  return {
+    close() {
+      isClosed = true;
+      timer.cancel();
+    },
+  };
 }
 
 function parse(path: string, text: string): Progress {

@@ -16,7 +16,7 @@ export function urgentKindOf(bytes: Uint8Array): "hello" | "renewals" | undefine
   let kind: "hello" | "renewals" | undefined;
   try {
     for (const part of requestParts(bytes)) {
-      if (part.kind === "hello") kind = "hello";
+      if (part.kind === "hello") kind ??= "hello";
       else if (part.kind !== "operation" || part.operation.read !== null) return undefined;
       else if (isRenewal(decodeCommand(part.operation.command))) kind = "renewals";
       else return undefined;

@@ -69,7 +69,7 @@ describe("replicas that differ", function () {
     // A new replica is a copy of the leader's, so the steps are repeated if an election came in between.
     const copiesChosenReplica = async () => {
       for (const step of [`transfer-leader ${regionId} odd-store-0`, `remove-peer ${regionId} odd-store-1`]) {
-        await untilReplicated(kv); // a new leader reports its peers as pending at first, and PD would refuse
+        await untilReplicated(kv);
         await rheactl(step);
       }
       await rheactl(`add-peer ${regionId} odd-store-1`);

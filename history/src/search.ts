@@ -103,6 +103,9 @@ class SearchState<Op, Result, State> {
   readonly #isUsed: boolean[];
   steps = 0;
 
+  /**
+   * `operations` must be in order of invocation, because the search for candidates stops at the first that is too late.
+   */
   constructor(operations: readonly Operation<Op, Result>[], model: Model<Op, Result, State>) {
     this.#model = model;
     this.#completed = operations.filter(({ outcome }) => outcome.kind === "ok");

@@ -32,6 +32,8 @@ export function createVisited(completedCount: number, openCount: number): Visite
   const completed = new Int32Array((completedCount >>> 5) + 1);
   const open = new Int32Array(Math.ceil(openCount / 32));
   const seen = new Map<number, SearchState[]>();
+  // The XOR of the hashes of the completed operations taken. It omits the open ones, so that a search state shares its
+  // bucket with all that could subsume it.
   let hash = 0;
 
   return {

@@ -2,7 +2,7 @@
 import type { TimerHandle } from "@rhea/common";
 import { drainMicrotasks } from "./env-node/drain.js";
 
-/** Its own timer handle, which avoids closures: tens of thousands are created per virtual second. */
+/** An event is its own timer handle, which saves a closure: tens of thousands are created per virtual second. */
 class Event implements TimerHandle {
   readonly atMs: number;
   readonly delayMs: number;
@@ -25,6 +25,7 @@ const isBefore = (a: Event, b: Event): boolean => a.atMs < b.atMs || (a.atMs ===
 
 /** The queue of all events. Time begins at 0. */
 export class EventQueue {
+  /** A binary min-heap by `isBefore`. A cancelled event stays in it, and is skipped when it reaches the top. */
   readonly #heap: Event[] = [];
   #nowMs = 0;
   #order = 0;

@@ -17,9 +17,13 @@ export interface Partitions {
   readonly isClear: boolean;
 }
 
-/** Starts with no link blocked. */
+/**
+ * Starts with no link blocked. Block links only through the result, because it does not count direct calls of
+ * `net.block`.
+ */
 export function createPartitions(net: SimNet): Partitions {
   const holders = new Map<string, { readonly link: Link; count: number }>();
+  // `healAll` increments this, so that the late end of an earlier fault cannot release the links of a later one.
   let generation = 0;
 
   const block = (links: readonly Link[]): (() => void) => {

@@ -82,6 +82,7 @@ class Loop {
   #iterationEndsMs = 0;
   /** The tasks of the iteration that is ending. */
   #ending: (() => void)[] = [];
+  /** The one step that is scheduled, if any. Each step is an event of its own, so promises settle between callbacks. */
   #next: { readonly atMs: number; readonly planned: TimerHandle } | undefined;
 
   constructor(queue: EventQueue, random: SimRandom, load: ProcessLoad) {
@@ -130,6 +131,7 @@ class Loop {
     this.#continue();
   }
 
+  /** Whether a new arrival can run at once, without overtaking a queued one or cutting a stall short. */
   #isWaiting(): boolean {
     return this.#phase === "arrivals" && this.#arrived.length === 0 && this.#queue.nowMs >= this.#stalledUntilMs;
   }

@@ -1,4 +1,7 @@
-/** A simulation's only source of randomness: the sfc32 generator with an integer seed. */
+/**
+ * A simulation's only source of randomness: the sfc32 generator with an integer seed. All parts of a simulation draw
+ * from one sequence, so adding, removing or reordering a draw changes the rest of the run for every seed.
+ */
 import type { Rng } from "@rhea/common";
 
 /** A replayable random source. */

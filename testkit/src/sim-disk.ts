@@ -9,6 +9,10 @@ import type { EventQueue } from "./event-queue.js";
 import type { ProcessTime } from "./process-time.js";
 import type { SimRandom } from "./random.js";
 
+/**
+ * A file. Reads see `data` up to `size`. A power loss leaves `durable` up to `durableSize`, plus a random part of
+ * `pending`. Both buffers are zero beyond their size, so a gap that a write leaves reads as zeros.
+ */
 interface Inode {
   readonly id: number;
   data: Buffer;
@@ -99,6 +103,7 @@ class Drive {
   #generation = 0;
   #directories: Directories = new Map([["/", new Map<string, Inode>()]]);
   #durableDirectories = copyOf(this.#directories);
+  /** The unsynced changes that turn `#durableDirectories` into `#directories`, oldest first. */
   #changes: DirectoryChange[] = [];
 
   constructor(queue: EventQueue, random: SimRandom, sectorBytes: number) {

@@ -1,4 +1,9 @@
-/** The streams of the simulated network: a connection, its two ends, and messages in flight. */
+/**
+ * The streams of the simulated network: a connection, its two ends, and messages in flight.
+ *
+ * Each direction delivers in order and at most once. The exception is the client's direction of a method in
+ * `unreliable`, where every message but the first may be lost, duplicated or reordered.
+ */
 import { RheaError, type RpcStream } from "@rhea/common";
 import type { EventQueue } from "./event-queue.js";
 import type { ProcessTime } from "./process-time.js";
@@ -100,6 +105,7 @@ class End {
   readonly link: string;
   /** What has not arrived here yet, in order. */
   readonly inFlight: Uint8Array[] = [];
+  /** When the last in-order message is due here. Later ones, and a close, are never scheduled before it. */
   lastArrivalMs: number;
   isOpen = true;
   #listener: { onBytes(bytes: Uint8Array): void; onEnd(error: Error | undefined): void } | undefined;
@@ -147,7 +153,7 @@ export class Connection {
   readonly isUnreliable: boolean;
   /** When the first message to the server arrives: none may overtake it. */
   openMs: number;
-  /** Whether it has arrived. */
+  /** Whether the first message has reached the server. Reordered messages that come before it are dropped. */
   isBegun = false;
   sent = 0;
   isOpen = true;

@@ -20,7 +20,10 @@ export class Cached<T> {
   #settledAtMs = -Infinity;
   #loading: Promise<void> | undefined;
 
-  /** The default clock is the wall clock, because the monotonic one stops while a laptop sleeps. */
+  /**
+   * The default clock is the wall clock, because the monotonic one stops while a laptop sleeps. It can step backwards,
+   * so ages are absolute differences.
+   */
   constructor(load: () => Promise<T>, now = Date.now) {
     this.#load = load;
     this.#now = now;

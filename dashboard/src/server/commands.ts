@@ -1,4 +1,7 @@
-/** Builds the commands that the page offers for copying. */
+/**
+ * Builds the commands that the page offers for copying. The dashboard never runs them. Arguments can be keys that any
+ * client has written, so every word with a special character is quoted for a POSIX shell.
+ */
 import type { Command } from "../api.js";
 import type { DashboardOptions } from "./options.js";
 

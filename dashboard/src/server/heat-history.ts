@@ -15,7 +15,10 @@ type RangeTraffic = Pick<RegionSummary, "start" | "end" | "perSecond">;
 export class HeatHistory {
   #columns: { readonly atMs: number | null; readonly ranges: readonly RangeTraffic[] }[] = [];
 
-  /** Adds a column, after a gap marker if the previous column is older than `maxGapMs`. */
+  /**
+   * Adds a column, unless the last one is younger than `COLUMN_MS`. If that one is older than `maxGapMs`, a gap marker
+   * with a null time comes first.
+   */
   record(regions: readonly RegionSummary[], atMs: number, maxGapMs: number): void {
     const lastMs = this.#columns.at(-1)?.atMs ?? undefined;
     if (lastMs !== undefined && Math.abs(atMs - lastMs) < COLUMN_MS) return;
@@ -27,8 +30,8 @@ export class HeatHistory {
   }
 
   /**
-   * Groups adjacent current regions into rows. The traffic of a range that has since split is divided evenly among its
-   * rows.
+   * Groups adjacent current regions, which must be in key order, into rows. The traffic of a range that has since split
+   * is divided evenly among its rows.
    */
   render(regions: readonly RegionSummary[], measure: (rates: Rates) => number): HeatMap {
     const perRow = Math.max(1, Math.ceil(regions.length / MAX_ROWS));

@@ -1,3 +1,7 @@
+/**
+ * The dashboard's HTTP server. It acts with the user's credentials, so it listens only on loopback and accepts only
+ * GET. Every request, even for a static file, must first pass `authorize` with the random token of this run.
+ */
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { RheaError, type ErrorCode } from "@rhea/common";

@@ -38,7 +38,10 @@ export class Scraper {
     this.#dial = dial;
   }
 
-  /** Scrapes older than `maxAgeMs` are not used for rates. */
+  /**
+   * Runs one round. Rounds must not overlap, because each replaces the previous scrapes. Those older than `maxAgeMs`
+   * are not used for rates. A store that fails is left out, and sets `error`.
+   */
   async scrape(stores: readonly Store[], maxAgeMs: number): Promise<StoreMetrics> {
     const previous = new Map([...this.#previous].filter(([, { atMs }]) => Date.now() - atMs <= maxAgeMs));
     const current = new Map<string, Scrape>();
@@ -49,7 +52,7 @@ export class Scraper {
         const signal = AbortSignal.timeout(TIMEOUT_MS);
         try {
           const series = parseMetrics(await download(this.#dial(address), signal));
-          // A restart resets the counters.
+          // A restart resets the counters, so only scrapes of the same incarnation are compared.
           current.set(`${store.storeId}/${store.incarnation}`, { atMs: Date.now(), series });
         } catch (thrown) {
           const cause = signal.aborted ? "timed out" : RheaError.from(thrown).message;

@@ -1,6 +1,6 @@
 /**
  * Derives latency and per-keyspace usage, which heartbeats do not carry, from two scrapes of the stores' Prometheus
- * metrics.
+ * metrics. The patterns here depend on the order in which a store prints its labels.
  */
 import type { TenantUsage } from "../api.js";
 

@@ -10,7 +10,10 @@ import type { Entry, MixClient, Range } from "./client.js";
 export interface RandomArgs {
   /** The first of `keys`. */
   readonly key: string;
-  /** One to three neighbours in rising order. No other key lies between them. */
+  /**
+   * One to three adjacent keys in ascending order. No other key lies between them, so a call on their range can be
+   * recorded as one operation for each.
+   */
   readonly keys: readonly string[];
   readonly reading: ReadOptions;
   readonly ttlMs: number | undefined;
@@ -121,6 +124,7 @@ export const VALUE_COMMANDS = {
       ops,
       async run(client) {
         const isApplied = await client.compareAndPutAll(entries, { ttlMs: args.ttlMs });
+        // A failed comparison of several keys does not reveal which of them differed.
         return isApplied || ops.length === 1 ? ops.map(() => isApplied) : [];
       },
     };

@@ -107,8 +107,11 @@ export class Mix {
   #locks: History<LockOp, LockResult>;
   /** The last observed values. Exact after {@link Mix.readBack}, unless a call has an unknown outcome. */
   readonly #lastSeen = new Map<string, string | null>();
+  /** Whether each key had a TTL when that was last read. */
   readonly #expiring = new Map<string, boolean>();
+  /** The last result of each sequence. After {@link Mix.readBack}, this is its next free number. */
   readonly #next = new Map<string, number>();
+  /** Each lock's grant with the highest token, so that tokens must also rise from one round to the next. */
   readonly #grants = new Map<string, Grant>();
   #serial = 0;
 
@@ -218,6 +221,10 @@ export class Mix {
     };
   }
 
+  /**
+   * Records the expiry of a short TTL as an operation that never completes. The checker may then place it at any later
+   * point, or nowhere, so the model needs no clock.
+   */
   #letExpire(op: RegisterOp): void {
     if (!("ttlMs" in op) || op.value === null || (op.ttlMs ?? LONG_TTL_MS) === LONG_TTL_MS) return;
     this.#values.history.invoke("its TTL", { kind: "expire", key: op.key, value: op.value });

@@ -40,7 +40,10 @@ export type RegisterOp =
  */
 export type RegisterResult = string | boolean | null;
 
-/** `ttlFrom`: the value of the write whose TTL it has. */
+/**
+ * `ttlFrom` identifies the write that set the TTL, by its value. Writes with a TTL must therefore use unique values, or
+ * one write's `expire` could delete another's value.
+ */
 type State = { readonly value: string; readonly ttlFrom: string | undefined } | null;
 
 /** Models the reads and writes of single keys, with and without a TTL. */

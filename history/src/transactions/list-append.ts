@@ -37,7 +37,7 @@ const isAborted = (txn: Transaction): boolean => txn.outcome.kind === "failed" |
 
 /**
  * Describes the first anomaly, or returns undefined. End the history with a read of every key, or lost writes may go
- * unnoticed.
+ * unnoticed. Pass the whole history, because a transaction's `id` is used as its index.
  */
 export function checkListAppend(history: readonly Transaction[]): string | undefined {
   const keys = new Map<string, KeyHistory>();

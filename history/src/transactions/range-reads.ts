@@ -1,4 +1,7 @@
-/** Reads of a range, in the ways that must each see one instant. */
+/**
+ * Turns scans and snapshot reads into observations for the transaction workload, which checks that each shows the state
+ * of one instant. An observation must therefore claim only the range that the read covered.
+ */
 import type { KeyRange } from "@rhea/common";
 import type { Entry } from "../mix/client.js";
 import type { ScanRange, Scanner, TransactionClient } from "./client.js";
@@ -25,7 +28,10 @@ export async function observeScan<Range extends ScanRange>(
   return isReverse ? { ...seen, start: last } : { ...seen, end: `${last}\0` };
 }
 
-/** Scans a snapshot in pages of `bufSize`, but takes `keys` from a later `multiGet`. Closes the snapshot. */
+/**
+ * Scans a snapshot in pages of `bufSize`, but takes `keys` from a later `multiGet`, so that both calls must show the
+ * same instant. `keys` must hold lists: an absent one is recorded as "", the empty list. Closes the snapshot.
+ */
 export async function observeSnapshot(
   snapshot: Awaited<ReturnType<TransactionClient["snapshot"]>>,
   keys: readonly string[],

@@ -1,6 +1,10 @@
 /**
  * A random workload of list appends and bank transfers, through transactions and single-key calls. Callers supply
  * clients, concurrency and faults.
+ *
+ * Each call on lists appends a number that no other call uses, which lets `checkListAppend` infer the order of the
+ * writes and check strict serializability. Transfers are not recorded. Instead, every consistent read of all accounts
+ * must show the opening total.
  */
 import { RheaError, isInRange, type Clock, type KeyRange } from "@rhea/common";
 import { createHistory, type History } from "../record.js";
@@ -85,7 +89,7 @@ interface CallReport {
   readonly outcome: string;
 }
 
-/** Without their padding. */
+/** Parses a stored list. `parseInt` drops the padding after each element. */
 const elementsOf = (list: string | undefined): number[] =>
   list ? list.split(",").map((element) => Number.parseInt(element)) : [];
 
@@ -104,7 +108,10 @@ export class TransactionWorkload {
   readonly #history: History<ListTransaction, ListResult>;
   readonly #listKeys = new Set<string>();
   readonly #range: KeyRange;
-  /** By id, the reads that took effect while another operation ran, or at least not before it began. */
+  /**
+   * Reads of a snapshot or cache show an earlier instant than that of their own call. `check` gives each such read, by
+   * id, the interval from the invocation of operation `from` to the return of operation `to`.
+   */
   readonly #intervals = new Map<number, { readonly from: number; readonly to: number }>();
   readonly #caches: Cache[] = [];
   #lastElement = 0;
@@ -399,6 +406,7 @@ export class TransactionWorkload {
         tx.put(key, appended(list, element));
         return [seen, list] as const;
       });
+      // `#record` reads `gets` only after this callback, so it also records the lists that the scan has covered.
       gets.push(...[...this.#listKeys].slice(-SCANNED_LISTS).filter((other) => isInRange(other, start, end)));
       return gets.map((one) => (one === key ? before : rows.get(one)));
     });

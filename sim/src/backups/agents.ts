@@ -1,4 +1,8 @@
-/** The real backup agent, in processes that get killed, on an object store that is slow and fails. */
+/**
+ * The real backup agent, in processes that get killed, on an object store that is slow and fails. All agents share one
+ * repository, which outlives them, and several may run at once. An agent must survive every failure of the storage or
+ * the cluster, so a rejection of its `run` is a violation.
+ */
 import { setMaxListeners } from "node:events";
 import { BackupAgent, cutSource, memoryObjectStore, objectCodec } from "@rhea/backup";
 import type { CutSource, ObjectStore, Repository } from "@rhea/backup";
@@ -12,7 +16,7 @@ import { processEnvironment, type ProcessEnvironment } from "./process-environme
 const INTERVAL_MS = 200;
 
 export class Agents {
-  /** Without faults. */
+  /** Direct access for the final checks. Only the agents' calls are delayed or fail. */
   readonly repository: Repository = { store: memoryObjectStore(), codec: objectCodec() };
   /** The share of storage calls that fail. Half of those take effect all the same. */
   failureRatio = 0;

@@ -1,6 +1,7 @@
 /**
- * Each region's rows after every log entry, with the time at which a replica first applied it. A write is acknowledged
- * or read only after that, and is sent before.
+ * The reference against which restore points are checked: each region's rows after every log entry, with the time at
+ * which a replica first applied it. That time lies between the sending of a write and its first acknowledgement or
+ * read, so a restore point must equal the last state recorded before its own time.
  */
 import type { RangeState } from "@rhea/backup";
 import { isInRange, type KeyRange } from "@rhea/common";
@@ -9,8 +10,9 @@ import type { SimStore } from "../world/sim-store.js";
 
 type Region = NonNullable<ReturnType<RunningStore["engine"]["internal"]>>;
 
+/** The engine's key prefixes for values, keyspace rows and sequences. */
 export const NAMESPACES = ["d", "e", "s"];
-/** Wall clocks show whole milliseconds. */
+/** A restore point's time is rounded to whole milliseconds, so any state within this distance may match it. */
 export const ROUNDING_MS = 0.5;
 
 export interface RestoredRow {
@@ -113,7 +115,10 @@ export class AppliedStates {
   }
 }
 
-/** The layout is that of docs/internals/formats.md. */
+/**
+ * Decodes a stored row: `version:u8 crc:u32 flags:u8 revision:u64 [expiry:u64] value`, where flag 1 marks an expiry. It
+ * does not support the expiry group that an atomic write may add (docs/internals/formats.md).
+ */
 function openEnvelope(envelope: Buffer): { value: Buffer; expiresAt?: number } {
   if ((envelope.readUInt8(5) & 1) === 0) return { value: envelope.subarray(14) };
   return { value: envelope.subarray(22), expiresAt: Number(envelope.readBigUInt64LE(14)) };

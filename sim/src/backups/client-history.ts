@@ -1,6 +1,7 @@
 /**
  * What clients sent and saw of counters, which are keys whose values only rise. It checks a restore point without
- * looking into the stores.
+ * looking into the stores. A restored counter must be at least every value that a client had seen before the point's
+ * time, and must have been sent by then. `now` must agree with the backup agent's wall clock.
  */
 import { isInRange, type KeyRange } from "@rhea/common";
 import { ROUNDING_MS, type RestoredRow } from "./applied-states.js";
@@ -34,7 +35,10 @@ export class ClientHistory {
     return String(Math.floor(this.#now() + ttlMs));
   }
 
-  /** Says why the rows of a range cannot be those of `timeMs`. */
+  /**
+   * Says why the rows of a range cannot be those of `timeMs`. `rows` is by engine key, in which a value's key has the
+   * prefix `d`.
+   */
   check(timeMs: number, { start, end }: KeyRange, rows: ReadonlyMap<string, RestoredRow>): string | undefined {
     for (const [key, events] of this.#events) {
       if (!isInRange(key, start, end)) continue;

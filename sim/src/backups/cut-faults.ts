@@ -11,10 +11,12 @@ import type { ProcessEnvironment } from "./process-environment.js";
 
 /**
  * `lateHold`: the hold arrives after the agent has given up on it, just before the release. `lateRelease`: the hold
- * expires first. `deposed`: the store answers the hold and stalls, and the others elect new leaders before T.
- * `slowApply`: the store's leaders commit entries that only their followers apply.
+ * expires first. `deposed`: the store answers the hold and stalls, and the others elect new leaders before the release
+ * is sent. `slowApply`: the store's leaders commit entries that only their followers apply. In each case the store's
+ * state may not be that of the cut's instant, and the agent must not archive it as such.
  */
 export const CUT_FAULTS = ["lateHold", "lateRelease", "deposed", "slowApply"] as const;
+/** Longer than an election, and than a hold that the agent has not had to lengthen. */
 const DELAY_MS = 800;
 
 export class CutFaults {
@@ -70,7 +72,7 @@ export class CutFaults {
     queue.plan(DELAY_MS + 50, partitions.isolate(store.node, [...stores().map(({ node }) => node), "writers"]));
   }
 
-  /** As when the engine is behind. */
+  /** Stops a store from applying entries for a while, as backpressure from its storage engine would. */
   #delayApply({ engine }: SimStore): void {
     const [region] = engine?.internals() ?? [];
     if (region === undefined) return;

@@ -1,4 +1,9 @@
-/** The clients of a backup simulation. Between them, they cause every kind of change to a row. */
+/**
+ * The clients of a backup simulation. Between them, they cause every kind of change to a row.
+ *
+ * The check of restore points requires that the counter keys only rise. Each therefore has one writer, whose timeout
+ * outlasts the faults, and range deletes end before the next counter. Calls on other keys may fail.
+ */
 import { createClient, type RheaClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
@@ -54,7 +59,7 @@ export class Writers {
     this.#cluster.later(600, 900, () => this.#transact("bulkDelete", [{ kind: "delete", key: "m", end: "n" }]));
   }
 
-  /** As a restore of a prefix or a keyspace does. */
+  /** Raises the stores' revisions and sequences, as a restore does. This is unrelated to the counter keys. */
   raiseCounters(): void {
     const step = this.operations;
     const margins = this.#cluster.random.chance(0.7) && {

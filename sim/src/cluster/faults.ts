@@ -1,6 +1,7 @@
 /**
- * What goes wrong with processes, nodes, volumes and the network. Nothing here destroys the data of a majority;
- * anything else may happen.
+ * Faults of processes, nodes, volumes and the network. A fault may cost a raft group its quorum for a while, but never
+ * the data of a majority: it must ask `sim.mayDestroy` before it destroys a volume. Temporary faults register their end
+ * with `sim.healAfter`, so that healing the simulation ends them early. Exit code 8 is DISK_FAILED.
  */
 import { RESOURCES } from "@rhea/operator/kube";
 import { refuseEviction } from "../kubernetes/api-server/eviction.js";

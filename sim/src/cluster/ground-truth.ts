@@ -1,6 +1,7 @@
 /**
  * The ground truth of a simulation, read from the memory of its processes: which ones serve, PD's metadata, and each
- * group's voters.
+ * group's voters. The invariants are checked against this, and not against the operator's view. `leader`, `members` and
+ * `regions` are only as current as the last `refresh`, and keep their values while processes are down.
  */
 import type { Pd } from "@rhea/pd";
 import { PeerRole } from "@rhea/proto";
@@ -116,6 +117,7 @@ export class GroundTruth {
     return [this.pdGroup, ...[...this.regions.values()].map((region) => this.groupOf(region))];
   }
 
+  /** Only a leader that was not seen before replaces `leader`, because a deposed one may still claim to lead. */
   #observeLeader(leading: Leader): void {
     if (!this.#leaders.has(leading)) this.leader = leading;
     this.#leaders.add(leading);
@@ -129,10 +131,14 @@ export class GroundTruth {
   }
 }
 
+/**
+ * Splits and merges raise the version, so of two overlapping descriptors the one with the lower version is outdated.
+ */
 function supersedes(a: RegionDescriptor, b: RegionDescriptor): boolean {
   return a.epoch.version > b.epoch.version && (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 }
 
+/** Orders the descriptors of one region: both counters only rise. */
 function epochSum({ epoch }: RegionDescriptor): number {
   return epoch.confVer + epoch.version;
 }

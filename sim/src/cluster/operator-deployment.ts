@@ -1,11 +1,15 @@
-/** The operators that a Deployment would keep: killed ones are replaced by fresh ones a little later. */
+/**
+ * The operators that a Deployment would keep: killed ones are replaced by fresh ones a little later. At every write to
+ * the API server, at most one running operator may consider itself the leader.
+ */
 import type { Invariants } from "./invariants.js";
 import { OperatorProcess } from "./operator-process.js";
 import type { ClusterSimulation } from "./simulation.js";
 
 export class OperatorDeployment {
-  /** How many are wanted. */
+  /** The desired number of operators. Lowering it stops none. */
   size = 1;
+  /** Includes the killed ones, so that names stay unique and `calls` never falls. */
   readonly #operators: OperatorProcess[] = [];
 
   /** Maintains the replica count from now on. */

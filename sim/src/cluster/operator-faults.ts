@@ -1,4 +1,7 @@
-/** What goes wrong with an operator and its connections. */
+/**
+ * What goes wrong with an operator and its connections. A fault that changes a setting reverts it with `sim.healAfter`.
+ * Healing does not end a pause or a silent watch, which the operator must detect by itself.
+ */
 import type { OperatorProcess } from "./operator-process.js";
 import type { ClusterSimulation } from "./simulation.js";
 

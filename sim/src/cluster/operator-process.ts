@@ -12,7 +12,10 @@ import type { Invariants } from "./invariants.js";
 import { MANAGER, SYSTEM } from "./names.js";
 import type { ClusterSimulation } from "./simulation.js";
 
-/** The calls that change something in PD. */
+/**
+ * The calls that change something in PD. Each is checked against the invariants before it is sent. A call that is in
+ * neither list bypasses both the checks and the faults.
+ */
 const PD_CHANGES = [
   ...["setClusterConfig", "drainStore", "cancelDrain", "removeStore", "reportDiskLost", "addOperation"],
   ...["removeMember", "transferPdLeader", "evictLeaders", "releaseLeaders", "setStoreLabels"],
@@ -114,7 +117,7 @@ export class OperatorProcess {
     const { failureRate, delayMs } = this.pdFaults;
     const isChange = PD_CHANGES.some((change) => change === method);
     const what = isChange ? `PD ${method} ${JSON.stringify(subject)}` : "";
-    // The timers of a killed process never fire.
+    // The timers of a killed process never fire, so `wait(0)` suspends its call forever.
     const wait = (ms: number) => sleep(this.scheduler, ms);
     const step = async (stage: "before" | "after"): Promise<void> => {
       if (isChange && this.isAlive) this.#onWrite("change of PD", what, stage);

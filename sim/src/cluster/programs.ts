@@ -38,7 +38,11 @@ interface Boot {
 
 type Started = Pick<ServingProcess, "store" | "pd"> & { close(): Promise<void> };
 
-/** Runs the command of a container. */
+/**
+ * Runs the command of a container. A process is in `groundTruth.serving` from the end of its startup until it exits,
+ * provided that its volume holds its data. On a wiped volume, only a process that the existing PD has accepted counts,
+ * because a PD member that starts there without `--join` would found a second cluster.
+ */
 export function launchProgram(sim: ProgramContext, launch: Launch): Program {
   const { pod, machine, exit } = launch;
   const name = pod.metadata?.name ?? "";

@@ -332,7 +332,10 @@ async function settle({ sim, until }: ClusterRun, when: string, limitMs: number,
   sim.trace(`-- settled: ${when}`);
 }
 
-/** A settled cluster costs nothing: no writes, no lists, no changes of PD. */
+/**
+ * Checks that the operator of a settled cluster makes no writes, lists or changes to PD. It may only renew its watches
+ * and, as a standby, poll the lease. The check starts again after each of up to `allowedMoves` moves of a store.
+ */
 async function checkIdle(run: ClusterRun, durationMs: number, allowedMoves: number): Promise<void> {
   const { deployment } = run;
   const countSilent = (): number => deployment.running.reduce((sum, { client }) => sum + client.silentWatches(), 0);

@@ -67,6 +67,7 @@ export function split({ groundTruth, random, admin }: ClusterSimulation): string
   return splitKey;
 }
 
+/** Each replica of a region needs its own store, so no edit may ask for fewer stores than this. */
 export const leastStores = ({ regions }: RheaClusterSpec): number =>
   (regions?.replicas ?? 3) + (regions?.learners ?? 0);
 
@@ -76,7 +77,8 @@ export function userActions(first: RheaClusterSpec): Readonly<Record<string, Fau
     scale: edit((spec, { random }) =>
       spec.stores.autoscale ? undefined : { stores: { ...spec.stores, replicas: leastStores(spec) + random.int(4) } },
     ),
-    // Not while a member's data are lost: the operator cannot know at once that the rest is needed.
+    // PD is not scaled while a member's data is lost. The operator learns of the loss late, and could meanwhile remove
+    // a member that the quorum needs.
     scalePd: edit((spec, { random, destroyed, groundTruth }) =>
       groundTruth.members.some(({ name }) => destroyed.has(name))
         ? undefined

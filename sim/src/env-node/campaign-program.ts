@@ -1,16 +1,17 @@
 /** What the campaign programs share: `FROM COUNT STEP [KIND]` in, a line of JSON per simulation out. */
 import { RheaError } from "@rhea/common";
 
-/**
- * The one of this name; undefined for no name. @throws RheaError INVALID_ARGUMENT for a name that is not among them.
- */
+/** Checks that `given` is in `known`, and throws INVALID_ARGUMENT if not. Returns undefined for an empty name. */
 export function oneOf<Name extends string>(known: readonly Name[], given = ""): Name | undefined {
   const found = known.find((name) => name === given);
   if (found !== undefined || given === "") return found;
   throw new RheaError("INVALID_ARGUMENT", `${given} is unknown: expected one of ${known.join(", ")}`);
 }
 
-/** Runs the simulations that the command line names, in this process. */
+/**
+ * Runs COUNT seeds in this process, one at a time: FROM, FROM + STEP, and so on. A violation in a report does not
+ * change the exit code. The parent process parses every line of standard output, so nothing else may write there.
+ */
 export async function runCampaign<Kind extends string>(
   kinds: readonly Kind[],
   runSimulation: (seed: number, kind: Kind | undefined) => Promise<object>,

@@ -13,7 +13,7 @@ import {
 } from "./history.js";
 import { covers, deletionOf, evaluate, inOrder, stepsOf, withChanges, type Change, type State } from "./model.js";
 
-/** Both by revision. */
+/** `states` and `changes` are indexed by revision. A new keyspace is empty at revision 1, so writes begin at 2. */
 interface Replay {
   readonly recorded: IncarnationHistory;
   readonly states: readonly State[];

@@ -1,5 +1,7 @@
 /**
- * etcd's clients with their unary calls. Each goes to any store. No value is written twice, and no call is repeated.
+ * Simulated etcd clients, which send unary calls to random stores and record them for `checkKeyspace`. No value is
+ * written twice and no call is retried, so each request can explain at most one revision. A request that times out or
+ * ends as unavailable is recorded as indeterminate, because it may still be applied.
  */
 import { InvariantError, sleep } from "@rhea/common";
 import type { Status } from "@rhea/etcd";
@@ -160,7 +162,10 @@ export class EtcdClients {
     if (outcome.recorded !== undefined) lease.revokedAt = outcome.revision;
   }
 
-  /** Never beyond the event log. Not in a keyspace that will be deleted: the call could arrive in the next one. */
+  /**
+   * Compacts only up to the recorded event log, so that the watcher that records it misses nothing. A keyspace that
+   * will be recreated is not compacted, because a delayed call could reach its successor.
+   */
   async #compact(port: SimEtcdPort): Promise<void> {
     const { incarnation, loggedRevision, compacted } = this.#history.latest;
     const revision = loggedRevision - this.#cluster.random.pick([0, 0, 5, 40]);
@@ -196,6 +201,9 @@ export class EtcdClients {
     });
   }
 
+  /**
+   * Reports a violation unless the error is expected. In the phase `gentle`, no write may time out or be unavailable.
+   */
   #checkFailure(method: string, { code, message }: Status, sentMs: number): void {
     const { queue, phase, count } = this.#cluster;
     const { fromMs, toMs } = this.#history.absence;

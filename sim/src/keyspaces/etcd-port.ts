@@ -6,18 +6,19 @@ import { deferred, type Deferred } from "@rhea/common";
 import type { Call, CallListener, Authenticator, Session, Status } from "@rhea/etcd";
 import type { Incarnation } from "../world/sim-process.js";
 
-/** gRPC's, as far as clients here tell them apart. */
+/** The gRPC status codes that the simulated clients distinguish. */
 export const CODE = { ok: 0, deadline: 4, notFound: 5, outOfRange: 11, unavailable: 14 } as const;
 
 const LOST: Status = { code: CODE.unavailable, message: "the connection is lost" };
 const LATENCY_MS = 0.2;
+/** gRPC precedes each message with a flag byte and a 32-bit length. */
 const PREFIX_BYTES = 5;
 
 /** The client's end of a call. */
 interface ResponseHandler {
   readonly requiresLeader?: boolean;
   onMessage(response: Uint8Array): void;
-  /** Once, and last. */
+  /** Called at most once. No message follows it. */
   onEnd(status: Status): void;
   /** Called after each chunk: how long the client stops reading, to simulate backpressure. */
   stallMs?(): number;
@@ -105,7 +106,7 @@ export class SimEtcdPort {
     return this.#closing.promise;
   }
 
-  /** Clients notice that its process is gone. */
+  /** Fails the open calls if the store has died. Poll it, because a dead store runs nothing that could end them. */
   closeIfDead(): void {
     if (this.#incarnation.isOver()) this.#breakAll();
   }

@@ -1,4 +1,7 @@
-/** Faults that aim at a keyspace's region. */
+/**
+ * Faults that aim at a keyspace's region. A keyspace must always occupy exactly one region. The `stray` faults
+ * therefore bypass PD to ask for splits and merges that the stores themselves must refuse.
+ */
 import { InvariantError, fromLatin1 } from "@rhea/common";
 import { keyspaceRange } from "@rhea/proto";
 import type { RegionHandle } from "@rhea/store";
@@ -97,7 +100,9 @@ export const KEYSPACE_FAULTS = {
     cluster.count("powerFailure");
   },
   strayMerge: (cluster) => mergeWithNeighbour(cluster, cluster.random.pick(cluster.histories).name),
-  /** Inside a keyspace that stays, which must be refused, or in the gap behind one. */
+  /**
+   * Splits inside a keyspace that is never deleted, which must be refused, or after a keyspace's end, which may work.
+   */
   straySplit(cluster) {
     const { random, histories, stores, count } = cluster;
     const { name, isRecreated } = random.pick(histories);

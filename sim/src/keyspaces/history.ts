@@ -12,7 +12,10 @@ export interface HistoryPosition {
 
 export interface SentRequest {
   readonly request: Request;
-  /** The latest revision that any client had observed when it was sent. */
+  /**
+   * The latest revision that any client had observed when it was sent. A linearizable request must not see an earlier
+   * state.
+   */
   readonly floor: HistoryPosition;
 }
 
@@ -102,7 +105,7 @@ export class KeyspaceHistory {
 export const isBefore = (a: HistoryPosition, b: HistoryPosition): boolean =>
   a.incarnation === b.incarnation ? a.revision < b.revision : a.incarnation < b.incarnation;
 
-/** Stores' clocks drift, and are ahead while they work. */
+/** A lease must last this share of its TTL. The rest allows for stores' clocks, which drift and can run ahead. */
 const LEASE_RATIO = 0.95;
 
 export const mayHaveEnded = ({ mayBeRevoked, renewedMs, ttlMs }: LeaseRecord, atMs: number): boolean =>

@@ -1,6 +1,7 @@
 /**
- * A store is cut off, perhaps one way, until every watch at the others has received a new write. None may end, though
- * its last event is compacted.
+ * Checks that idle watches survive a partition. The keyspace is compacted beyond their start, and then one store is cut
+ * off, perhaps in one direction. Watches at the other stores must receive a new write during the partition, and the
+ * watch at that store after it. None may end or be cancelled as compacted.
  */
 import { InvariantError, fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
@@ -10,7 +11,7 @@ import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
 import { CODE, type SimEtcdPort } from "./etcd-port.js";
 
 const KEY = fromLatin1("quiet");
-/** For a bookmark to arrive. */
+/** Stores advance the resume point of an idle watch every second. This lets it pass the compacted revision. */
 const SETTLE_MS = 1_500;
 
 /** Begins in a healed cluster, and leaves one. */
@@ -50,7 +51,9 @@ export async function runLongPartition(cluster: KeyspaceCluster): Promise<void> 
   for (const { close } of all) close();
 }
 
-/** Empty if it was done, also by an earlier try. */
+/**
+ * Returns a call's error message, or "" on success. OUT_OF_RANGE means that an earlier attempt has compacted already.
+ */
 function failureOf(port: SimEtcdPort, keyspace: string, method: string, request: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
     const rpc = port.call(keyspace, method, {

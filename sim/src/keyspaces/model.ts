@@ -1,4 +1,7 @@
-/** What etcd's KV service does, as far as these simulations ask for it. */
+/**
+ * A pure reference model of etcd's KV service, as far as the simulations use it. All changes of one request share the
+ * next revision, and a read or delete sees the earlier steps of its request. A request must not write a key twice.
+ */
 
 /** A key at one revision. A deletion has only `key` and `modRevision`; the rest is 0 or empty. */
 export interface Kv {
@@ -24,7 +27,7 @@ export interface Keys {
 export type Step =
   | { readonly kind: "put"; readonly key: string; readonly value: string; readonly lease: number }
   | (Keys & { readonly kind: "delete" })
-  /** 0 is the present, and no limit. */
+  /** A `revision` of 0 reads the current state, and a `limit` of 0 means no limit. */
   | (Keys & { readonly kind: "range"; readonly revision: number; readonly limit: number });
 
 /** A transaction. One step without a guard is sent as a call of its own kind. */
@@ -43,6 +46,7 @@ export interface Response {
 
 export type State = ReadonlyMap<string, Kv>;
 
+/** Every key of the workload must lie in this range. */
 export const ALL_KEYS: Keys = { key: "a", end: "z" };
 
 export const covers = ({ key, end }: Keys, one: string): boolean =>

@@ -7,6 +7,7 @@ import { randomFollower, isolate, mergeWithNeighbour } from "./faults.js";
 import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
 import type { KeyspaceHistory } from "./history.js";
 
+/** Marks the new keyspace, so that a retry can tell that an attempt without a response has created it. */
 const OWNER = "the second";
 
 /** Repeats a call until it has succeeded. */
@@ -22,7 +23,10 @@ async function retry<T>({ scheduler }: KeyspaceCluster, call: () => Promise<T>):
   }
 }
 
-/** Deletes the keyspace's latest incarnation. */
+/**
+ * Deletes the keyspace's latest incarnation. Clients may get NOT_FOUND as soon as the call is sent, so `absence` begins
+ * before it. They may see the old keyspace until the call returns, so `isDeleted` is set after it.
+ */
 export async function deleteKeyspace(cluster: KeyspaceCluster, history: KeyspaceHistory): Promise<void> {
   const { name, latest, absence, incarnations } = history;
   const id = [...incarnations.keys()].at(-1) ?? 0;
@@ -37,7 +41,7 @@ export async function runRecreation(cluster: KeyspaceCluster, history: KeyspaceH
   const before = regionOf(cluster, name);
   const lagging = randomFollower(cluster, before);
   const partition = (): (() => void) => (lagging === undefined ? () => undefined : isolate(cluster, lagging));
-  // A merge needs all replicas.
+  // A merge needs all replicas, so in that case the follower is cut off only afterwards.
   const isMerged = random.chance(0.4);
   let heal = isMerged ? undefined : partition();
   await deleteKeyspace(cluster, history);

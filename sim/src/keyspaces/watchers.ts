@@ -1,6 +1,7 @@
 /**
  * Simulated etcd watch clients. Each connects to a random store, requests progress notifications, and resumes from its
- * last revision after a disconnect.
+ * last revision after a disconnect. Every batch of events or progress notification is recorded as the claim that it has
+ * all changes since the previous one, which `checkKeyspace` verifies.
  */
 import { InvariantError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
@@ -20,7 +21,10 @@ const EXPECTED_ERRORS = /the connection is lost|compaction has overtaken/;
 export class Watcher {
   readonly #cluster: KeyspaceCluster;
   readonly #history: KeyspaceHistory;
-  /** It watches all keys, and no compaction passes it. */
+  /**
+   * Whether this watcher writes the event log, against which all else is checked. Each history needs exactly one. It
+   * watches all keys, and clients never compact beyond what it has received.
+   */
   readonly #isRecorder: boolean;
   readonly #keys: Keys;
   /**

@@ -1,4 +1,7 @@
-/** The model's requests and responses as etcd's messages. */
+/**
+ * Converts the model's requests to etcd's messages, and etcd's responses back. The checker compares results as JSON
+ * text, so fields must be created in the same order as in `model.ts`. Writes always ask for the previous values.
+ */
 import { toBytes } from "@rhea/proto";
 import {
   CompareTarget,
@@ -18,7 +21,10 @@ import type { Keys, Kv, Request, Response, Step } from "./model.js";
 
 export const keysOf = ({ key, end }: Keys) => ({ key: Buffer.from(key), rangeEnd: Buffer.from(end) });
 
-/** A value that ends in `+N` is sent as N bytes. */
+/**
+ * Pads a value that ends in `+N` with spaces to N bytes. `kvOf` cuts it at the first space, so the history stays small.
+ * The model's values must therefore contain no space.
+ */
 const padded = (value: string): Buffer => Buffer.from(value.padEnd(Number(value.split("+")[1] ?? 0)));
 
 export function kvOf({ key, value, createRevision, modRevision, version, lease }: KeyValue): Kv {

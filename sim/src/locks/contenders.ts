@@ -1,6 +1,7 @@
 /**
  * The clients of a lock simulation, each with its own clock, and the check that no two consider themselves the holder
- * at once.
+ * at once. Each grant must also have a higher fencing token than the last, and the last holder's abort signal must have
+ * fired by then, unless that client is paused.
  */
 import { createClient, type Lock, type RheaClient } from "@rhea/client";
 import { InvariantError, RheaError, sleep } from "@rhea/common";

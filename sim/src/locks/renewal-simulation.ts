@@ -1,4 +1,7 @@
-/** A short simulation of keys that are renewed through a split, a merge or transfer, and two faults. */
+/**
+ * A short simulation of keys that are renewed through a split, a merge or transfer, and two faults. `Renewers` checks
+ * that no key expires while a renewal covers it, and that all expire once the renewals stop.
+ */
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import { createSimContext } from "../world/context.js";
 import { restartAll } from "../world/sim-cluster.js";
@@ -10,7 +13,10 @@ import { Renewers } from "./renewers.js";
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, restartAll };
 const OUTAGES = ["crash", "kill", "partition", "pause", "clockJump", "restartAll"] as const;
 const RAFT = { tickMs: 100, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
-/** Longer than the first TTL and the grace period of an expiry group. */
+/**
+ * Must exceed a key's first TTL (up to 1.2 s) plus the 2 s for which stores retain the expired keys of an atomic write.
+ * A renewed key then has to survive the deletion of the key that was written with it.
+ */
 const RENEWING_MS = 4_000;
 
 /** Runs one seed. A violation is returned in the report, not thrown. */

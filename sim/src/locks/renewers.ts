@@ -148,7 +148,10 @@ export class Renewers {
     this.#check(tracked, sentMs, entry !== undefined);
   }
 
-  /** Only the last removal counts: a key may go with its group, and return with its first renewal. */
+  /**
+   * Records when the cache drops a key. Only the last removal counts: a cache drops the keys of one atomic write
+   * together when their shared TTL ends, and restores a key when it learns of its first renewal.
+   */
   #onCacheChange(keys: readonly Buffer[]): void {
     for (const key of keys.map(String)) {
       const tracked = this.#keys.get(key);

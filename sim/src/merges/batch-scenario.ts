@@ -31,7 +31,11 @@ async function outcome<T>(cluster: SmallCluster, call: Promise<T>): Promise<{ va
   return ended === "failed" ? undefined : ended;
 }
 
-/** `round` makes its keys differ from those of all other scenarios. */
+/**
+ * With `isApplied` the batch's responses are blocked, and another client overwrites its keys, so that a second
+ * application would show. Otherwise its requests are blocked. `round` makes the keys unique. If a call fails, the
+ * scenario ends without a verdict. It replaces `net.tap` and heals all partitions, so run nothing else beside it.
+ */
 export async function runBatchScenario(cluster: SmallCluster, round: number, isApplied: boolean): Promise<void> {
   const { partitions, stores, net, random, admin } = cluster;
   const name = `lister${round}`;

@@ -13,7 +13,7 @@ import { regionsOf } from "./merge-context.js";
 
 const RAFT = { tickMs: 500, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 const SETTINGS = { regionMaxKeys: 4, mergeAfterMs: 5_000 };
-/** What the default of `mergeAfterMs` leaves of an hour. */
+/** A cluster must shrink within an hour, of which the default `mergeAfterMs` would take the first half. */
 const LIMIT_MS = 30 * 60_000;
 
 /** Never throws for a violation. The report counts the `regions` that there were, and the `secondsToOne`. */

@@ -1,6 +1,10 @@
 /**
  * Building blocks of merge scenarios: current region descriptors, the phases of a merge, and operation steps sent to a
  * leader without PD.
+ *
+ * A target region absorbs an adjacent source. The target logs a reservation, the source logs a prepare and freezes, and
+ * the target logs the commit. A merge that is refused or rolled back instead is `takenBack`. The async functions here
+ * advance virtual time, so only a simulation's main flow may call them, one at a time.
  */
 import type { Pd } from "@rhea/pd";
 import { Command, CommandKind, EntryPayload, StepKind, type OperationStepInit } from "@rhea/proto";

@@ -83,6 +83,7 @@ async function runScenarios(cluster: MergeContext): Promise<void> {
     const [scenario] = scenarios.splice(random.int(scenarios.length), 1);
     if (source && target && scenario) await runScenario(cluster, { source, target }, scenario);
     const name = scenario && nameOf(scenario);
+    // This scenario counts only if the follower has learned of the merge from a snapshot, and not from its log.
     const required = name === "followerAway when committed" ? "snapshot over both" : name;
     if (scenario && cluster.counts[required ?? ""] === undefined) scenarios.push(scenario);
   }

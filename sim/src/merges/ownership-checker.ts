@@ -1,6 +1,7 @@
 /**
  * No key has two serving owners: once a region has answered a linearizable read of a key, no other region of an earlier
- * version answers a later one.
+ * version answers a later one. Versions of different regions are comparable here, because a split or merge gives a
+ * key's new owner a higher version than its old one.
  */
 import { InvariantError, isInRange } from "@rhea/common";
 import { ReadKind } from "@rhea/proto";
@@ -21,10 +22,11 @@ export class OwnershipChecker {
   }
 
   /**
-   * Asks every replica that takes the key for its own. Clients would soon learn the new route, and ask the old owner no
-   * more.
+   * Reads the key directly from every replica whose range contains it. Clients would miss a stale owner, because they
+   * soon learn the new route. A refused read is no violation.
    */
   probe(key: string): void {
+    // Only reads that ended before this one began constrain it.
     const before = this.#latest.get(key);
     for (const { node, engine } of this.#cluster.stores()) {
       for (const region of engine?.regions() ?? []) {

@@ -1,4 +1,8 @@
-/** Scenarios for the known bugs of region merges: each injects one fault in one phase of a merge. */
+/**
+ * Scenarios for the known bugs of region merges: each injects one fault in one phase of a merge. A scenario is counted
+ * only if its fault was injected, so that the caller can repeat the others. The merge may commit or roll back, and the
+ * caller checks the data in both cases.
+ */
 import { InvariantError } from "@rhea/common";
 import { CommandKind, StepKind } from "@rhea/proto";
 import type { RegionDescriptor } from "@rhea/store";
@@ -22,7 +26,7 @@ import type { MergeContext, MergePhase, Pair } from "./merge-context.js";
 /** A short log: a replica that is unreachable for a second needs a snapshot. */
 export const LOG_ENTRIES = 8;
 
-/** Says whether it was done. */
+/** Returns false if the fault found no suitable store or region. */
 type InjectFault = (cluster: MergeContext, pair: Pair) => boolean;
 
 /** One of the two that has a leader: a source that was merged away has none. */
@@ -148,7 +152,8 @@ export async function runScenario(cluster: MergeContext, pair: Pair, scenario: S
     const now =
       phase === "takenBack" ? ({ fault: random.pick(["restart", "powerLoss"] as const), phase } as const) : scenario;
     if (phase !== now.phase) return;
-    // Not from within the store. Without a delay, nothing of the command is on disk or in flight.
+    // The listener runs inside a store's apply loop, so the fault needs an event of its own. With a delay of 0, no
+    // effect of the command is on disk or in flight yet.
     queue.plan(now.fault === "followerAway" || random.chance(0.4) ? 0 : random.fraction() ** 2 * 20, () => {
       if (INJECTORS[now.fault](cluster, pair)) count(nameOf(now));
     });

@@ -1,4 +1,8 @@
-/** The clients of the procedure simulation: they transfer money with `execute`, and record each outcome. */
+/**
+ * The clients of the procedure simulation: they transfer money with `execute`, and record each outcome. In the end an
+ * acknowledged transfer must be in both accounts exactly once, a refused one in neither, and one with an unknown
+ * outcome in both or neither.
+ */
 import { InvariantError, RheaError, sleep } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
@@ -15,8 +19,9 @@ export function run(keys, args) {
   if (accounts[0].balance < amount) throw new Error("too little");
   return String(accounts[0].moves.length);
 }`;
+/** Must equal the default balance in `LEDGER`. */
 const OPENING = 20;
-/** Splits fall between banks. */
+/** Regions split only at keys such as `k03`, so the accounts of one bank always share a region. */
 const BANKS = ["k03", "k09", "k15", "k21"];
 const ACCOUNTS = ["/a", "/b", "/c"];
 
@@ -75,7 +80,7 @@ export class BankClients {
     }
   }
 
-  /** Reads all accounts, and reports what is wrong with them as a violation. */
+  /** Reads all accounts, and reports what is wrong with them as a violation. Call it once `running` is 0. */
   async audit(): Promise<void> {
     const rows = (await this.#bankClients[0]?.client.scan()) ?? [];
     const problem = this.#check(

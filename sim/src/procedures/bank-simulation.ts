@@ -21,7 +21,7 @@ const CHAOS_MS = 10_000;
 const LIMIT_MS = 60_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
-/** Its commands are applied, and the responses arrive late or never. */
+/** Blocks the responses to one client, which then retries commands that were already applied. */
 function deafenClient({ random, stores, partitions, later, count }: SimCluster, { nodes }: BankClients): void {
   const node = random.pick(nodes);
   later(100, 1_500, partitions.block(stores().map((store) => [store.node, node])));
@@ -43,7 +43,10 @@ export async function runBankSimulation(seed: number): Promise<SimulationReport>
   const pd = [member.address];
   const bankClients = new BankClients(sim, pd);
   let isOneWrong = false;
-  /** One store of a simulation, once it restarts, has no procedure, or one that makes money. */
+  /**
+   * At most one restart loads no procedure, or a version that creates money. The audit fails if that version ever takes
+   * effect.
+   */
   const procedures = () => {
     if (isOneWrong || bankClients.running === 0 || random.chance(0.5))
       return compileProcedures([{ file: "a", text: LEDGER }]);

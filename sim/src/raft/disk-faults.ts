@@ -1,4 +1,8 @@
-/** Disk faults that a store must detect: a flipped bit, a lost disk, and a rollback to an older image. */
+/**
+ * Disk faults that a store must detect: a flipped bit, a lost disk, and a rollback to an older image. Each sets
+ * `isDamaged` before the restart, since a store that reports corruption without that flag is a violation. The caller
+ * must ensure that the cluster is otherwise healthy, so that the other replicas have every committed entry.
+ */
 import type { RaftProcess } from "./raft-process.js";
 import type { RaftContext } from "./raft-context.js";
 
@@ -62,6 +66,7 @@ export function rollBackDisk(context: DiskFaultContext, store: RaftProcess): voi
       const others = context.stores().filter((other) => other !== store);
       const isKnown = others.every((other) => other.isUp && context.hasHandshake(other, store));
       store.isDamaged = true;
+      // With this flag the store skips PD's check. That is safe only if all others know its newer incarnation.
       store.hasStaleDisk = isKnown && random.chance(0.7);
       count(store.hasStaleDisk ? "outlaw" : "oldImage");
       store.crash();

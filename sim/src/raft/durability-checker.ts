@@ -30,7 +30,9 @@ export class DurabilityChecker {
   readonly #checker: ConsensusChecker;
   readonly #onViolation: (error: Error) => void;
   #durable: LogModel = new Map();
+  /** Appends that are not yet in `#durable`, oldest first. The log must complete them in this order. */
   #pending: (readonly LogRecord[])[] = [];
+  /** Counts calls of `open`, so that a completion from before a restart is ignored. */
   #incarnation = 0;
   readonly #durableByPeer = new Map<string, Durable>();
   /** Indexes of membership changes in each group's log. */
@@ -69,8 +71,8 @@ export class DurabilityChecker {
   }
 
   /**
-   * Wraps an opened log. `nodeOf` gives what the checks need of the running host; `onInstall` is called for installs
-   * that are durable.
+   * Wraps a log, after `open` has checked it. `nodeOf` returns a group's running peer. `onInstall` is called when the
+   * record of a snapshot install has become durable.
    */
   watch(log: RaftLog, nodeOf: (groupId: number) => WatchedNode | undefined, onInstall: () => void): RaftLog {
     const own = this.#incarnation;

@@ -6,7 +6,11 @@ import type { AppendListOp, AppendListResult, Operation } from "@rhea/history";
 
 type ListOperation = Operation<AppendListOp, AppendListResult>;
 
-/** Says what contradicts the final lists; undefined if nothing does. `finalOf` gives the list of a key. */
+/**
+ * Says what contradicts the final lists; undefined if nothing does. `finalOf` gives the list of a key. Items must be
+ * unique. Every read must be a prefix of the final list, and every acknowledged append must be in it, in an order that
+ * respects real time.
+ */
 export function checkListOrder(
   operations: readonly ListOperation[],
   finalOf: (key: string) => readonly string[],

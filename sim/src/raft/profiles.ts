@@ -87,6 +87,7 @@ const WEIGHTS: Record<Profile, FaultWeights> = {
 
 /** Picks random parameters for a simulation. */
 export function randomParams(random: SimRandom, wanted: Profile | undefined): SimulationParams {
+  // Drawn even if unused, so that naming a seed's own profile replays the same run.
   const drawn = random.pick(PROFILES);
   const profile = wanted ?? drawn;
   const hosts = random.pick(HOSTS[profile] ?? [3, 3, 4, 4, 5, 5, 6, 7]);

@@ -1,4 +1,8 @@
-/** Clients of a raft simulation: append to lists and read them, wherever they find somebody who takes the call. */
+/**
+ * The clients of a raft simulation, which append unique items to lists and read them, one call at a time. They call the
+ * nodes directly, so they also reach a deposed leader behind a partition. An append is recorded as failed only if it
+ * cannot have been applied, and otherwise stays open. A call's first outcome is final.
+ */
 import { RheaError } from "@rhea/common";
 import { createHistory, type AppendListOp, type AppendListResult, type History } from "@rhea/history";
 import { createProcessTime } from "@rhea/testkit";
@@ -109,6 +113,7 @@ export class RaftClients {
     }
     node.readIndex().then(
       () => {
+        // If the replica was destroyed or restarted meanwhile, the call is left to time out.
         if (at?.machines.get(groupId) === machine) this.#finish(call, { result: [...machine.read(key)] });
       },
       () => {

@@ -1,6 +1,7 @@
 /**
  * One store of a raft simulation: the real host, log and transport on a virtual disk, network and clock; can crash,
- * come back, be lost.
+ * come back, be lost. An exit is a violation, unless an injected disk error caused it, or `isDamaged` or `hasStaleDisk`
+ * allows it.
  */
 import { EMPTY_BYTES, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import { createRaftHost, openLog } from "@rhea/raft";
@@ -58,11 +59,17 @@ export class RaftProcess extends SimProcess<Running> {
   readonly durability: DurabilityChecker;
   /** Groups that are marked corrupt (`condemned` in the log's API), and may not start here. */
   corruptGroups = new Set<number>();
-  /** Frames synced by the running process, and the size of its newest segment then; oldest first. */
+  /**
+   * Samples of the log's sync count and its newest segment's size, oldest first. `flipBit` uses them to damage only
+   * bytes that recovery cannot take for a torn tail.
+   */
   syncedSizes: { readonly syncs: number; readonly path: string; readonly bytes: number }[] = [];
   /** Its disk was damaged, replaced or rolled back on purpose: it may fail to start, but must not serve wrong data. */
   isDamaged = false;
-  /** Runs from an older image: nobody may listen to it, so that nothing it does counts. */
+  /**
+   * The store runs from an older disk image without registering with PD, so the other stores must refuse it. It has
+   * forgotten votes and entries by design, so it is hidden from the safety checks.
+   */
   hasStaleDisk = false;
   readonly #context: RaftProcessOptions;
   #hasIdentity = false;
@@ -273,7 +280,7 @@ export class RaftProcess extends SimProcess<Running> {
     const { applied, appliedTerm, confState, peers, peerId } = state;
     host.createGroup({ groupId, peerId, stateMachine: machine, applied, appliedTerm, confState, peers });
     machines.set(groupId, machine);
-    // What a group's first peers begin after is applied by definition.
+    // The log of a group's initial peers begins after index 1 of term 1, which counts as applied.
     machine.state.applied = Math.max(machine.state.applied, host.group(groupId)?.applied ?? 0);
     if (machine.state.applied === 1) machine.state.appliedTerm = 1;
   }

@@ -119,7 +119,10 @@ export class Repairer {
       });
   }
 
-  /** Brings a group one step nearer to what it should be. */
+  /**
+   * Requests at most one membership change, and none in a joint configuration. Lost peers are removed first. A
+   * replacement joins as a learner and is promoted once it has caught up, so that no quorum has to wait for it.
+   */
   #repair(groupId: number, isFinalRepair: boolean): void {
     const leader = this.#leaderOf(groupId);
     if (leader === undefined || this.#context.queue.nowMs < (this.#busy.get(groupId) ?? 0)) return;

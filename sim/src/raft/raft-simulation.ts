@@ -62,6 +62,7 @@ class RaftSimulation {
   readonly #ports = new Map<number, number>();
   /** Links on which a connection for a snapshot has begun, and is not answered yet. */
   readonly #pendingSnapshots = new Set<string>();
+  /** Which incarnation of a store has accepted which incarnation of another, by `handshakeKey`. */
   readonly #handshakes = new Set<string>();
   #stores: RaftProcess[] = [];
   #lastStoreId = 0;
@@ -291,6 +292,8 @@ class RaftSimulation {
   }
 
   #afterEach(): void {
+    // Stores here remember each other's incarnations only in memory. Once one of them is down, it could accept the
+    // stale store after its restart, so the stale store is stopped.
     const staleStore = this.#stores.find((store) => store.hasStaleDisk);
     if (staleStore !== undefined && this.#stores.some((store) => !store.isUp && store !== staleStore))
       retireStale(staleStore);

@@ -82,9 +82,11 @@ export function fingerprint({ applied, hash, confState, lists }: RegisterState):
 export class RegisterMachine implements StateMachine {
   state: RegisterState;
   readonly #context: StateMachineOptions;
+  /** The applied index of the state on disk. Raft may compact its log up to here, so it rises only after a write. */
   #durable: number;
   #isDirty = false;
   #isPersisting = false;
+  /** Set while a snapshot is written. The old state must not be saved meanwhile, or it would overwrite the snapshot. */
   #isLoading = false;
   #isClosed = false;
 

@@ -18,7 +18,10 @@ import { isConverged } from "../world/invariants.js";
 export const KEYSPACE = "k";
 const LIMIT_MS = 200_000;
 
-/** A simulated server leaves its streams open, since it usually ends with its process. */
+/**
+ * Makes a server close its streams when it closes. The simulated network does that only when a process dies, but the
+ * supervisor restarts a store within its process.
+ */
 function closingStreams(net: Net): Net {
   return {
     ...net,

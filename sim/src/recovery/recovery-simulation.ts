@@ -1,6 +1,8 @@
 /**
  * The recovery simulation: a cluster under load loses its quorum or its disks, and forced recovery is interrupted at
- * random points.
+ * random points. A recovery may lose recent writes, so linearizability is not checked. Instead, earlier writes must
+ * survive, every region must serve, and no counter may go back, both after the recovery and once the replicas are
+ * restored.
  */
 import { createAdmin, type RecoveryOptions } from "@rhea/client";
 import { InvariantError, RheaError, type Logger } from "@rhea/common";

@@ -1,4 +1,8 @@
-/** Writes keys and draws numbers while regions split, merge and move, and checks them after a recovery. */
+/**
+ * Writes keys and draws numbers while regions split, merge and move, and checks them after a recovery. Sequences,
+ * fencing tokens and etcd revisions must rise strictly, even if the recovery loses writes. Each is drawn by one call at
+ * a time, so call `stop` and let the calls end before `check`.
+ */
 import { createClient, type RheaClient } from "@rhea/client";
 import { InvariantError, sleep, type Scheduler } from "@rhea/common";
 import { toBytes } from "@rhea/proto";

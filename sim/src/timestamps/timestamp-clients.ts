@@ -1,4 +1,7 @@
-/** Clients that request timestamps, and the check that these are unique and increasing. */
+/**
+ * Clients that request timestamps. Each timestamp must be unique, and greater than every one that any client had
+ * received before the call began.
+ */
 import { createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { createProcessTime } from "@rhea/testkit";
@@ -28,7 +31,7 @@ export class TimestampClients {
     this.#pd = pd;
   }
 
-  /** Starts new clients, which remember nothing. */
+  /** Starts new clients. An old client would wait instead of going below its last timestamp, and so hide PD's error. */
   start(): void {
     const { queue, random, net } = this.#sim;
     this.#isStopped = false;

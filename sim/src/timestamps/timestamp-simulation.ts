@@ -92,7 +92,7 @@ async function startSimulation(context: SimContext): Promise<Simulation> {
   return sim;
 }
 
-/** Where none says that it leads, any member. */
+/** Returns PD's leader, or a random member if none is reported within 100 ms. */
 async function leaderOf({ admin, members, queue, random }: Simulation): Promise<SimPd> {
   let leader: SimPd | undefined;
   admin.members({ timeoutMs: 100 }).then(
@@ -118,8 +118,9 @@ function untilServed({ until, timestampClients }: Simulation, when: string): Pro
 }
 
 /**
- * The whole cluster stops, after the store has had time to write down the last window. Without `restores` PD's disks
- * are empty afterwards.
+ * Stops the whole cluster, and restarts PD from the images in `restores`, or else with empty disks. The restart also
+ * undoes the clock jump, so only the store's copy of PD's upper bound on timestamps can keep them rising. The store
+ * therefore gets time to persist that bound before the stop.
  */
 async function loseMetadata(sim: Simulation, restores: readonly (() => void)[] | undefined): Promise<void> {
   const { queue, members, stores, timestampClients, admin, until } = sim;

@@ -24,6 +24,10 @@ export function interceptSteps(net: Net, deliver: Deliver): Net {
   return { ...net, connect };
 }
 
+/**
+ * Splits each batch into single steps. Every transmission gets a new id, so that the responses to duplicates can be
+ * told apart. The sender gets at most one response for each step, under its original id.
+ */
 function interceptStream(stream: Steps, deliver: Deliver): Steps {
   const unanswered = new Map<number, (result: KvResultInit) => void>();
   let lastId = 0;

@@ -1,4 +1,9 @@
-/** Faults on the calls by which a store locks and stamps a cut for a consistent read. */
+/**
+ * Faults for consistent reads across regions. The coordinating store locks each region at its leader, and then asks for
+ * the regions' revisions (stamps), which together must describe one instant (a cut). A leader change between the two
+ * steps loses the lock and lets writes in, which the read must detect. The workload's history check shows if it does
+ * not.
+ */
 import { sleep, type Environment, type RpcChannel } from "@rhea/common";
 import { ReadLockStep, TransactionMethods, type ReadLockRequest } from "@rhea/proto";
 import { regionsOf } from "../merges/merge-context.js";

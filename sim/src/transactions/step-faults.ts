@@ -1,6 +1,7 @@
 /**
  * Faults on the calls that carry the steps of two-phase commit between stores. Random faults seldom hit those few
- * milliseconds.
+ * milliseconds. At most one fault is planned at a time. It waits for a suitable step at a moment when all stores are
+ * up.
  */
 import { RheaError, sleep, toLatin1, type Environment } from "@rhea/common";
 import { TxnOp, TxnStepKind, type Command } from "@rhea/proto";
@@ -24,7 +25,7 @@ export const STEP_FAULTS = {
 } as const;
 type StepFault = keyof typeof STEP_FAULTS;
 
-/** Longer than the two ticks after which a leader takes up an unresolved intent. */
+/** Longer than a participant's leader waits before it asks for the outcome of a prepared write (an intent). */
 const STALL_MS = 2_300;
 /** Time for a coordinator that wrongly goes on without its resolve to commit the next step. */
 const CRASH_DELAY_MS = 60;
@@ -66,7 +67,8 @@ export class StepFaults {
     const cluster = this.#cluster;
     if (cluster === undefined || txn === null) return send();
     const { random, count } = cluster;
-    // After a long stall, checks would fail. A procedure has none, and still commits.
+    // `slowPrepare` needs a transaction that can still commit after the stall. One with conditions would find them
+    // outdated, so the fault waits for a procedure call, which has none.
     const isOfProcedure = !txn.sharesReads && entries.every(({ ops }) => ops === TxnOp.TXN_GET);
     const isSuitable = this.#planned !== "slowPrepare" || isOfProcedure;
     const fault =

@@ -1,5 +1,9 @@
 /**
  * Checks watch events against the history of writes. Pure. Times are virtual, and no value is written to a key twice.
+ *
+ * A put event is therefore matched to its write by its value, or for a merge by the part after the last comma. For each
+ * key, a watcher must see every change once, in an order that respects real time. Replaying its events must give the
+ * final value, and all watchers must agree on order and revisions.
  */
 
 /** What one call did, or may have done, to one key. */

@@ -1,6 +1,8 @@
 /**
  * The watchers of a watch simulation: slow and fast ones, and some that leave at any event and come back as another
- * client.
+ * client. They record events for `checkWatches`. A watch that resumes from its position continues the same segment, in
+ * which no event may be missing or repeated. Only a COMPACTED error starts a new segment, and it is a violation without
+ * `mayBeCompacted`.
  */
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { CompactedError, createClient, type RheaClient, type Watch, type WatchOptions } from "@rhea/client";

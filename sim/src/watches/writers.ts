@@ -1,5 +1,8 @@
 /**
  * The writers of a watch simulation: they use every call that changes values, and record the responses for each key.
+ * The checker identifies a write by its value, so no value is written to a key twice, and none contains a comma, which
+ * `merge` uses as its separator. A write is recorded before it is sent, and its outcome stays unknown until a response
+ * proves otherwise.
  */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
@@ -27,7 +30,7 @@ interface Change extends Pick<Write, "kind" | "value" | "found" | "atomicGroup">
   readonly key: string;
 }
 
-/** Resolves to false if it has declined; `writes` are those of its changes. */
+/** Sends a call whose records are `writes`. Resolves to false if it changed nothing, as after a failed comparison. */
 type Call = (writes: readonly Write[]) => Promise<unknown>;
 
 const removal = (key: string): Change => ({ key, kind: "delete", value: "" });
@@ -45,7 +48,10 @@ export class Writers {
   readonly #scheduler: Scheduler;
   readonly #clients: readonly RheaClient[];
   readonly #padding: string;
-  /** Ranges that were deleted, or may yet be, for keys that nobody has written so far. */
+  /**
+   * All range deletes so far. A delayed one can remove a key that is first written later, so a new key's history begins
+   * with those that cover it.
+   */
   readonly #ranges: { start: string; end: string; write: Write }[] = [];
   #values = 0;
   #isStopping = false;
@@ -188,7 +194,7 @@ export class Writers {
     });
   }
 
-  /** A guess will do where there is no answer. */
+  /** Reads the expected value for a comparison. A failed read counts as absent, which at worst fails the comparison. */
   async #read(client: RheaClient, key: string): Promise<string | undefined> {
     try {
       return (await client.get(key))?.toString();

@@ -1,7 +1,10 @@
-/** Extracts granted votes and append acknowledgements from raft messages on the simulated network. */
+/**
+ * Extracts granted votes and append acknowledgements from raft messages on the simulated network. These are the two
+ * promises that a peer must not forget, so simulations check them against its disk.
+ */
 import type { RaftBatchInit } from "@rhea/proto";
 
-/** On the wire: see the host's message codec. */
+/** Message types on the wire. They must match the message codec of the raft host. */
 const APPEND_RESPONSE = 4;
 const VOTE_RESPONSE = 6;
 

@@ -1,4 +1,7 @@
-/** Admin operations injected as faults: splits, merges, replica moves, leader transfers and drains. */
+/**
+ * Admin operations injected as faults: splits, merges, replica moves, leader transfers and drains. None waits for its
+ * result, and each does nothing if it finds no suitable region or store.
+ */
 import { RheaError } from "@rhea/common";
 import { randomKey } from "./clients.js";
 import { pinStoreOf } from "./learners.js";
@@ -45,7 +48,11 @@ export const ADMIN_FAULTS = {
     if (fromStoreId === pinStoreOf(cluster)) return; // the pin would move too
     attempt(cluster, "move", admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId }, CALL));
   },
-  /** Ended before the store is empty, most of the time; else it is decommissioned and replaced. */
+  /**
+   * Drains a store, and soon cancels the drain. If the store is empty by then, it is decommissioned and must be
+   * replaced. `mayBeLost` permits that exit until the cancellation succeeds. No drain begins while any store has that
+   * flag, so that at most one store is at risk.
+   */
   drain(cluster) {
     const { queue, random, stores, admin, later, count } = cluster;
     const store = random.pick(stores());
@@ -94,7 +101,7 @@ function split(cluster: SimCluster, isBusy: boolean): SimStore | undefined {
   if (at === undefined || descriptor === undefined) return undefined;
   const { start, end } = descriptor;
   const splitKey = randomKey(cluster.random);
-  // Each region costs time.
+  // The number of regions is limited, because each slows the simulation down.
   const hasEnough = (at.store.engine?.regions().length ?? 0) >= (cluster.focus === "splits" ? 24 : 8);
   if (splitKey <= start || (end !== "" && splitKey >= end) || hasEnough) return undefined;
   if (isBusy) cluster.clients.burst(splitKey, end);

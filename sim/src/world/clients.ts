@@ -1,4 +1,8 @@
-/** The clients of a store simulation: real ones, each with one call at a time, and the history of their responses. */
+/**
+ * The clients of a store simulation: real ones, each with one call at a time, and the history of their responses. Every
+ * written value is unique. A write that fails stays open in the history, unless the client knows that it was not
+ * applied.
+ */
 import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import { createAdmin, createClient, type Admin, type RheaClient } from "@rhea/client";
 import {
@@ -54,7 +58,7 @@ interface Caller {
   readonly client: RheaClient;
   readonly scheduler: Scheduler;
   calls: number;
-  /** Undefined while it calls. */
+  /** Undefined while a call is in progress. */
   pauseTimer?: TimerHandle | undefined;
 }
 
@@ -73,7 +77,7 @@ export function createSimAdmin({ queue, random, net }: SimContext, pd: readonly 
   return createAdmin({ pd, timeoutMs: 2_000 }, { ...time, net: net.processNet("admin", time).net, rng: random });
 }
 
-/** They wait for `start`. */
+/** Call `start`, then `stop` after the faults, then `readAll` so that lost writes show, and finally `check`. */
 export class Clients {
   readonly history: History<RegisterOp, RegisterResult>;
   completed = 0;
@@ -132,7 +136,8 @@ export class Clients {
   }
 
   /**
-   * Reads every key once more, until that has succeeded: what was acknowledged must be there. Returns what is missing.
+   * Adds a final read of every key and sequence to the history. Resolves to "", as `until` expects, and can be repeated
+   * if it rejects.
    */
   async readAll(): Promise<string> {
     const [reader] = this.#callers;
@@ -223,7 +228,8 @@ export class Clients {
 }
 
 /**
- * `held`: what the key held as far as anybody knows, so that most comparisons fit, and one that runs twice is noticed.
+ * `held` has the last known value of each key. Most comparisons therefore succeed, and one that is applied twice is
+ * noticed.
  */
 function drawOperation(
   random: SimRandom,

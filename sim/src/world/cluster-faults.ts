@@ -1,6 +1,10 @@
 /**
  * What happens to machines and whole clusters: restarts of everything, disks that come back older, PD that is
  * unreachable.
+ *
+ * A fault that destroys data begins only in a healthy cluster, so the other replicas still hold every acknowledged
+ * write. It sets `mayBeLost` on the store that it damages, which allows that store to exit permanently and keeps
+ * further such faults away until it is replaced.
  */
 import type { SimRandom } from "@rhea/testkit";
 import type { SimProcess } from "./sim-process.js";

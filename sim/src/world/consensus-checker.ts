@@ -43,13 +43,15 @@ export class ConsensusChecker {
   }
 
   /**
-   * Called once for each election won: election safety and leader completeness. `termAt` gives the new leader's log:
-   * the term at an index, -1 where it is compacted or ends.
+   * Checks election safety and leader completeness. Call it once for each election won. `termAt` returns the term at an
+   * index of the new leader's log: 0 beyond its end, or -1 if the term is unknown, as after compaction. Indexes with -1
+   * are not checked.
    */
   onLeader(groupId: number, peerId: number, term: number, termAt: (index: number) => number): void {
     const { leaders, committed } = this.#groupOf(groupId);
     const other = leaders.get(term);
-    // The same peer, after a restart that made it forget, would write other entries under the same indexes and term.
+    // Even the same peer must not win a term twice: after a restart, it could write other entries under the same
+    // indexes and term.
     if (other !== undefined)
       throw new InvariantError(
         `election safety: group ${groupId} term ${term} is led by peer ${other} and again by ${peerId}`,
@@ -85,7 +87,7 @@ export class ConsensusChecker {
     }
   }
 
-  /** Committed prefix: one entry per index. `byTerm`: that of the peer that says so. */
+  /** Checks that all peers commit the same entry at each index. `byTerm` is the reporting peer's current term. */
   onCommitted(groupId: number, peerId: number, byTerm: number, entries: readonly Entry[]): void {
     const group = this.#groupOf(groupId);
     for (const { index, term, data } of entries) {

@@ -1,5 +1,6 @@
 /**
  * What all parts of one simulation share: virtual time, the seeded random source, the network, counters and violations.
+ * A seed replays exactly only if every part takes its time from `queue` and its randomness from `random`.
  */
 import { silentLogger, type Logger } from "@rhea/common";
 import { createRandom, createSimNet, createPartitions, EventQueue } from "@rhea/testkit";

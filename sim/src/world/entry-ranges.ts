@@ -17,7 +17,9 @@ export function checkEntryRanges(
 ): void {
   for (const { type, index, data } of entries) {
     if (type !== "normal" || data.length === 0) continue;
+    // The first byte is the format version.
     const { version, commands } = EntryPayload.decode(data.subarray(1));
+    // Only the range of the region's current version is known here.
     if (version !== epoch.version) continue;
     const keyed = commands
       .map((bytes) => Command.decode(bytes))

@@ -1,6 +1,9 @@
 /**
- * The clients of an expiry simulation. They write in bursts: between two, only reads and the stores themselves can
- * bring region time into a log.
+ * The clients of an expiry simulation. They check that no key expires before its TTL or reappears afterwards, and that
+ * keys without a TTL (the registers) stay linearizable.
+ *
+ * TTLs are measured in region time, a replicated clock that advances with log entries. The clients write in bursts, so
+ * that between two bursts keys must expire without a client's write to advance that clock.
  */
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
@@ -27,7 +30,7 @@ const WRITES: readonly Write[] = [
   (client, key, ttlMs) => client.merge(key, "v", { ttlMs }),
 ];
 
-/** Each says whether the key is there. */
+/** Each returns whether the key exists. The only write must stay last, because `#isThere` usually omits it. */
 const EXISTENCE_CHECKS: readonly ((client: RheaClient, key: string) => Promise<boolean>)[] = [
   async (client, key) => (await client.get(key)) !== undefined,
   (client, key) => client.containsKey(key),
@@ -124,7 +127,7 @@ export class ExpiryClients {
     for (let i = 0; i < READS_AFTER_EXPIRY; i++)
       if (await this.#isThere(key)) throw new InvariantError(`${key} is back after it had expired`);
     if (random.chance(0.7)) return;
-    // About when the sweep comes for it.
+    // Race with the store's deletion of the expired row, which must not remove the new value.
     await sleep(this.#scheduler, random.int(1_000));
     this.rewritten.set(
       key,
@@ -134,7 +137,7 @@ export class ExpiryClients {
     );
   }
 
-  /** Asks until there is an answer. Seldom by a write, which would bring the time into the log. */
+  /** Retries until there is a response. It seldom asks by a write, which would advance region time. */
   async #isThere(key: string): Promise<boolean> {
     const { random } = this.#sim;
     for (;;) {
@@ -161,7 +164,7 @@ export class ExpiryClients {
     }
   }
 
-  /** Comparisons go as lists. Returns whether the call was acknowledged. */
+  /** Records one call, and returns whether it was acknowledged. A comparison is sent as `compareAndPutAll`. */
   async #call(client: RheaClient, name: string, op: RegisterOp): Promise<boolean> {
     const compareAndPut: RheaClient["compareAndPut"] = (key, expect, update) =>
       client.compareAndPutAll([{ key, expect, update }]);

@@ -1,6 +1,6 @@
 /**
- * A store simulation about TTLs, merges and lists that delete. No key may go before its time or come back after it;
- * once all has healed, every expired row must be swept from every replica, and nothing else.
+ * A store simulation of TTLs, beside `merge` calls and conditional deletes. No key may expire early or reappear. Each
+ * fault ends by itself, and then every replica must have deleted all expired rows and no others.
  */
 import { InvariantError } from "@rhea/common";
 import { ADMIN_FAULTS } from "./admin-faults.js";
@@ -53,8 +53,8 @@ export async function runExpirySimulation(seed: number): Promise<SimulationRepor
 }
 
 /**
- * Looks at the rows themselves, which reads would hide. Empty if all replicas hold the same bytes, and of keys with a
- * TTL just those written again.
+ * Reads the engine's rows (prefix `d`), because a client's read hides expired ones. Returns "" if all replicas hold the
+ * same bytes, and if the only keys left of those that had a TTL were written again without one.
  */
 async function findExpiredRows(stores: readonly SimStore[], rewritten: ReadonlyMap<string, boolean>): Promise<string> {
   const regions = stores.flatMap(({ engine }) => [...(engine?.internals() ?? [])]);

@@ -2,6 +2,10 @@
  * Reproduces figure 8 of the raft paper on one group. A leader is isolated before it replicates its term's first entry,
  * and so is the next. The first returns, wins, replicates its old entry, and is isolated as it applies that entry. Then
  * the second returns. One store is isolated at a time, and the timing varies.
+ *
+ * The second leader may then overwrite the old entry, so a leader that commits an earlier term's entry by counting
+ * replicas loses committed data. This file only injects the faults. The caller must report every election and commit to
+ * it, and `ConsensusChecker` detects the loss.
  */
 import type { RangeMs, SimContext } from "./context.js";
 
@@ -15,7 +19,7 @@ export interface Timing {
 
 type ScenarioContext = SimContext & { readonly stores: () => readonly { readonly node: string }[] };
 
-/** When the winner of each step goes: at once, or when it commits what an earlier term wrote. */
+/** When the winner of each election is isolated: at once, when it commits an earlier term's entry, or never. */
 const STEPS = ["atOnce", "atOnce", "atOldCommit", "stays"] as const;
 
 /** Runs scenarios, one at a time. */
@@ -23,6 +27,7 @@ export class FigureEight {
   readonly #context: ScenarioContext;
   readonly #timing: Timing;
   #scenario: { readonly groupId: number; step: number } | undefined;
+  /** Reconnects the store that is isolated now. */
   #free: (() => void) | undefined;
   /** The winner whose commit of an old entry is awaited. */
   #awaited: { readonly node: string; readonly term: number } | undefined;
@@ -75,6 +80,7 @@ export class FigureEight {
     this.#scenario = undefined;
   }
 
+  /** Runs `act` after the delay, unless there has been another election or the scenario has ended. */
   #onStepTimeout(delayMs: number, act: () => void): void {
     const [scenario, step] = [this.#scenario, this.#scenario?.step];
     this.#context.queue.plan(delayMs, () => {

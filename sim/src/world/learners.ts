@@ -6,7 +6,10 @@ import { KvMethods, PeerRole, type KvRequestsInit, type KvResponsesInit } from "
 import type { SimNet } from "@rhea/testkit";
 import { randomLeader, type SimCluster } from "./sim-cluster.js";
 
-/** The only store with pinned learners, so that no region is to have more learners than the setting says. */
+/**
+ * Returns the id of the one store on which learners are added by hand (pinned), or 0 if there is none. A store holds at
+ * most one peer of a region, so pins never exceed the one learner that the convergence check expects.
+ */
 export function pinStoreOf({ focus, stores }: SimCluster): number {
   return focus === "learners" ? (stores().find(({ node }) => node === "s5")?.storeId ?? 0) : 0;
 }

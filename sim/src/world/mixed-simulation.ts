@@ -1,6 +1,7 @@
 /**
  * A small store simulation whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions
- * split and merge, stores crash and clocks step.
+ * split and merge, stores crash and clocks step. After healing, all calls must end, the replicas must be identical, and
+ * the history with its final reads must be linearizable.
  */
 import { createClient } from "@rhea/client";
 import { InvariantError, sleep } from "@rhea/common";

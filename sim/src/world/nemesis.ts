@@ -20,7 +20,7 @@ const WEIGHTED_FAULTS = [
   ...["stormyLeader", "stormyLeader", "storm", "storm", "figureEight", "figureEight", "diskError"],
   ...["siteRestart", "oldDisk", "copiedDisk", "emptyPd", "pdDown", "pdPause", "pdCut"],
 ] as const;
-/** An old disk needs a cluster that is otherwise healthy. */
+/** For runs that focus on lost or rolled-back disks, because those faults begin only in a healthy cluster. */
 const MILD_FAULTS = ["crash", "move", "transfer", "pdDown", "split"] as const;
 
 export class Nemesis {
@@ -28,7 +28,7 @@ export class Nemesis {
   readonly #hasLeaderChurn: boolean;
   readonly #isSplitting: boolean;
   readonly #figureEight: FigureEight;
-  /** By `node/group`. */
+  /** The last term in which each store led each group, by `node/group`. */
   readonly #ledTerms = new Map<string, number>();
   #isActive = false;
   #stormUntilMs = 0;

@@ -4,12 +4,16 @@ import type { EventQueue } from "@rhea/testkit";
 
 const STEP_MS = 250;
 
-/** Polls `missing` until it returns "". */
+/**
+ * Polls `missing`, which describes the unmet condition, until it returns "". A promise is not awaited, because it can
+ * settle only while virtual time advances. At most one is pending, and a rejection counts as unmet, so `missing` must
+ * be safe to repeat. A timeout does not throw, and once there is a violation every wait returns at once.
+ */
 export interface Until {
   (limitMs: number, what: string, missing: () => string | Promise<string>): Promise<void>;
 }
 
-/** Makes it for a simulation, which ends with its first violation. `afterEach` runs after each event. */
+/** Creates the wait function of a simulation. `afterEach` runs after each event. */
 export function createUntil(queue: EventQueue, violations: Error[], afterEach: () => void = () => undefined): Until {
   return async (limitMs, what, missing) => {
     const endMs = queue.nowMs + limitMs;

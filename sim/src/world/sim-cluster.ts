@@ -34,7 +34,10 @@ export function mayTakeDown({ stores }: SimCluster): boolean {
   return stores().every((store) => store.isUp);
 }
 
-/** All stores forget the region time that they have measured since their last entries. */
+/**
+ * Kills and restarts all stores at once. Region time, the clock of TTLs and leases, then loses what has elapsed since
+ * each region's last log entry.
+ */
 export function restartAll(cluster: SimCluster): void {
   if (!mayTakeDown(cluster)) return;
   for (const store of cluster.stores()) {

@@ -1,4 +1,7 @@
-/** One PD member of a simulation: the real process logic on a virtual disk, network and clock. */
+/**
+ * One PD member of a simulation: the real process logic on a virtual disk, network and clock. A member may exit only
+ * for an injected disk error. Any other exit is a violation.
+ */
 import { RheaError } from "@rhea/common";
 import { DEFAULT_SETTINGS, startMember, type ClusterSettings, type Pd, type RunningPd } from "@rhea/pd";
 import { FEATURE_LEVEL } from "@rhea/proto";
@@ -18,6 +21,7 @@ export interface SimPdOptions extends SimContext {
 export class SimPd extends SimProcess<RunningPd> {
   readonly address = `${this.node}:7400`;
   readonly #context: SimPdOptions;
+  /** Reaches the internals of the latest incarnation, which `startMember` passes to its status server. */
   #member: (() => Pd | undefined) | undefined;
 
   /** Members count from 1; the others join the first. */

@@ -45,7 +45,10 @@ export abstract class SimProcess<Running> {
     this.disk = createSimDisk(sim.queue, sim.random, sectorBytes);
   }
 
-  /** Runs at each start, and sets `running`. */
+  /**
+   * Runs at each start, and sets `running`. The process can be killed during any await, so an implementation must not
+   * set it once `isOver` returns true.
+   */
   protected abstract open(incarnation: Incarnation): Promise<void>;
 
   /** Checks why the process is about to stop. */

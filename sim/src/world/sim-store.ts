@@ -1,6 +1,7 @@
 /**
  * One store of a simulation: the real store process, registration and PD client included, on a virtual disk, network
- * and clock.
+ * and clock. It reports elections, commits and votes to the consensus checker. An exit is a violation, unless an
+ * injected disk error caused it, or a fault has allowed it with `mayBeLost` or `hasPendingDrain`.
  */
 import { loadConfig, RheaError } from "@rhea/common";
 import type { HostLimits, RaftObserver } from "@rhea/raft";
@@ -75,7 +76,8 @@ export class SimStore extends SimProcess<RunningStore> {
 
   protected async open(incarnation: Incarnation): Promise<void> {
     const { env, isOver, onFatal } = incarnation;
-    // Simulated ranges are small. Two stores in three use tombstones even so, and must agree with the third.
+    // A range delete uses a range tombstone only above `rangeRows` rows, and simulated ranges are small. Two stores in
+    // three therefore get a low limit, and must agree with the third.
     const limits = { rangeRows: [512, 0, 1][this.node.charCodeAt(this.node.length - 1) % 3] ?? 0 };
     const running = await startStore(configOf(this.#context, this.node), {
       env,
@@ -105,6 +107,7 @@ export class SimStore extends SimProcess<RunningStore> {
     const { safety } = this.#context;
     return {
       onLeader: (groupId, peerId, term, lastIndex) => {
+        // Only the length of the log is checked here: 0 means no entry, and -1 an unknown term.
         safety.onLeader(groupId, peerId, term, (index) => (index > lastIndex ? 0 : -1));
         this.#context.onLeader?.(this, groupId, term);
       },
@@ -115,7 +118,7 @@ export class SimStore extends SimProcess<RunningStore> {
         this.#context.onCommitted?.(this, groupId, entries[0]?.term ?? 0);
         this.#context.onEntries?.(this, groupId, entries);
       },
-      // What an older disk remembers regresses; it must not vote or acknowledge from it.
+      // A rolled-back disk has an older term and vote by design, so this check does not apply to it.
       onHardState: (groupId, peerId, { term, vote }) => {
         if (this.rollback === undefined) safety.onDurable(groupId, peerId, term, vote);
       },

@@ -1,4 +1,8 @@
-/** Faults of single stores, their disks and the links between them. */
+/**
+ * Faults of single stores, their disks and the links between them. Each schedules its own end, if it needs one. A fault
+ * stops a store only while all are up (`mayTakeDown`), but pauses and partitions may overlap and cost a quorum for a
+ * while. None destroys synced data.
+ */
 import { randomLeader, mayTakeDown, type Fault } from "./sim-cluster.js";
 
 export const STORE_FAULTS = {
@@ -70,7 +74,7 @@ export const STORE_FAULTS = {
     count("loss");
     later(500, 3_000, () => Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 }));
   },
-  /** A leader that reaches one follower only dies. */
+  /** Lets a leader send to only one other store and then kills it, so that its followers' logs differ. */
   stormyLeader(cluster) {
     const { random, stores, partitions, later, count } = cluster;
     const leader = randomLeader(cluster)?.store;

@@ -207,8 +207,8 @@ function drawLimits(random: SimRandom): SimStoreOptions["raft"] {
 }
 
 /**
- * PD's: some replace a silent store within seconds, some split what has more than a few keys, some merge what was quiet
- * for a second.
+ * Draws PD's settings. In some runs PD replaces a silent store within seconds, splits regions of a few keys, or merges
+ * regions after a second.
  */
 function drawSettings(random: SimRandom) {
   return {

@@ -8,7 +8,7 @@ import { choiceParam, numberParam, paginate } from "../query.js";
 
 const PAGE_SIZE = 25;
 
-/** Regions are sorted by descending score, then by key. */
+/** Regions are sorted by descending score. The sort is stable, so ties keep the snapshot's key order. */
 const SCORES: Record<string, (region: RegionSummary) => number> = {
   key: () => 0,
   load: ({ perSecond }) => perSecond.keysRead + perSecond.keysWritten,

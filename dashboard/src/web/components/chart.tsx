@@ -50,7 +50,11 @@ function plotOptions(format: Props["format"], onHover: (index: number) => void):
   };
 }
 
-/** Plots reads and writes over time. The legend shows the sample under the pointer, or else the latest. */
+/**
+ * Plots reads and writes over time. The legend shows the sample under the pointer, or else the latest. `samples` must
+ * be in time order, and be a new array whenever it changes. The plot is created once, so its axis keeps the first
+ * `format`.
+ */
 export function Chart({ title, hint, samples, format }: Props) {
   const container = useRef<HTMLDivElement | null>(null);
   const plot = useRef<uPlot | null>(null);

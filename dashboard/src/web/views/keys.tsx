@@ -106,6 +106,7 @@ export function KeysView({ params }: ViewProps) {
   const { prefix = "", key, format, watch } = params;
   const [reloads, setReloads] = useState(0);
   const update = useWatch(watch === undefined ? undefined : prefix);
+  // Keys and values are not polled. They reload when this changes: on Reload, or when the watch reports a change.
   const version = `${reloads}/${update?.total ?? "off"}`;
   return (
     <>

@@ -5,7 +5,10 @@ import { Card, Empty, Pending } from "../components/display.js";
 import { bytes } from "../format.js";
 import { useApi } from "../use-api.js";
 
-/** Shows one key's value as text, JSON or hex. */
+/**
+ * Shows one key's value as text, JSON or hex. `name` is the escaped key, and a change of `version` reloads the value.
+ * Render it with `key={name}`, or the previous key's value stays on display while the next loads.
+ */
 export function ValuePanel({ name, format, version }: { name: string; format: string | undefined; version: string }) {
   const { data, error } = useApi("value", { key: name }, { version });
   const { base64 = "", bytes: size = 0 } = data?.value ?? {};

@@ -2,6 +2,9 @@
  * The API server: objects with versions, owners of fields, status subresources, deletion with preconditions, finalizers
  * and grace. It answers at once and in order; delays and faults are the business of each client
  * (`simulated-client.ts`), what acts on objects that of `nodes/`.
+ *
+ * All kinds share one version counter. Each change increments it and produces one watch event, while a write that
+ * changes nothing does neither. Stored objects are frozen and replaced as a whole, so callers can share them.
  */
 import { RESOURCES, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
 import { validateUpdate, withDefaults } from "./defaults.js";
@@ -74,6 +77,7 @@ export class ApiServer {
   readonly #timestamp: () => string;
   readonly #objects = new Map<string, Map<string, Entry>>();
   readonly #history = new Map<string, HistoryEntry[]>();
+  /** By kind, the oldest version from which a watch can resume. `#history` has every later change. */
   readonly #oldest = new Map<string, number>();
   readonly #listeners = new Set<(entry: HistoryEntry) => void>();
   #uids = 0;

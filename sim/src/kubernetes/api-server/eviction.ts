@@ -1,4 +1,7 @@
-/** What PodDisruptionBudgets say to an eviction. */
+/**
+ * Checks an eviction against the PodDisruptionBudgets. A ready pod may go only if every budget that selects it keeps
+ * enough ready pods, and an unready pod may always go. Only `matchLabels` and whole numbers are supported.
+ */
 import { RESOURCES, type ObjectKey, type Pod } from "@rhea/operator/kube";
 import type { ApiServer } from "./api-server.js";
 

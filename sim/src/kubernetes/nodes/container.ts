@@ -1,6 +1,7 @@
 /**
  * A running container: a program with the arguments of its pod, a time of its own, the pod's address and the disks of
- * its volumes.
+ * its volumes. The first process on a volume holds its lock (`volume.user`) until it ends. A second one is started with
+ * `isLocked`, and its end must not affect the first one's disk.
  */
 import { RheaError, type Clock, type Disk, type Net, type Scheduler } from "@rhea/common";
 import type { Pod } from "@rhea/operator/kube";

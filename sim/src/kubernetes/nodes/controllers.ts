@@ -14,7 +14,7 @@ import type { Volumes } from "./volumes.js";
 /** Pods that do not fit are tried again this often. */
 const RETRY_MS = 10_000;
 
-/** Kinds that live in namespaces. */
+/** The kinds that garbage collection knows, as dependents and as owners. An owner of any other kind counts as gone. */
 const NAMESPACED: readonly AnyResource[] = [
   ...[RESOURCES.rheaClusters, RESOURCES.rheaStores, RESOURCES.pods, RESOURCES.persistentVolumeClaims],
   ...[RESOURCES.services, RESOURCES.secrets, RESOURCES.podDisruptionBudgets, RESOURCES.networkPolicies],

@@ -2,6 +2,10 @@
  * The kubelets: pods that are bound to a node become containers, containers become processes; what ends is started
  * again with a growing back-off; what is deleted is stopped. A node that is cut off or powered off does none of this
  * until it is back.
+ *
+ * Pods are tracked by uid, because a deleted pod can still run while a new one has its name. Timers are never
+ * cancelled, so each checks that it still applies. A start or stop is dropped while the node is unreachable, and
+ * `nodeReturns` resumes it.
  */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { ApiServer } from "../api-server/api-server.js";
@@ -46,7 +50,7 @@ export interface KubeletOptions extends ContainerOptions {
   readonly volumes: Volumes;
   /** Images that cannot be pulled. */
   readonly badImages: ReadonlySet<string>;
-  /** Called when a process begins, with all runs that have one. */
+  /** Called after a process has started, when `run.process` is set. */
   readonly onStart: (run: PodRuntime) => void;
 }
 
@@ -65,7 +69,7 @@ export class Kubelets {
     });
   }
 
-  /** A node is reachable again. */
+  /** Catches up with what a node has missed. Call it after `machines.restore`. */
   nodeReturns(node: string): void {
     for (const run of [...this.runs.values()].filter((each) => each.node === node)) {
       const pod = this.#podOf(run);

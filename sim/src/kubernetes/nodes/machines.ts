@@ -1,6 +1,7 @@
 /**
- * The nodes and their controller: a node that stops reporting is marked, tainted, and its pods are marked for deletion;
- * they are gone when it is back, or permanently.
+ * Simulates nodes and the node lifecycle controller. A lost node is cut off at once, but is tainted only after a grace
+ * period. Its pods are then marked for deletion as their tolerations expire, and stay until the node returns or is
+ * removed. Processes are not affected here, so the caller must also tell `Kubelets`.
  */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";

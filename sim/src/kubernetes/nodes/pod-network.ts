@@ -11,7 +11,7 @@ type PartitionRule = (from: string, to: string) => boolean;
 
 const ANY = "0.0.0.0";
 
-/** A pod's IP address; no two pods of a simulation share one. */
+/** A pod's IP address. It is unique, because the simulated API server ends each uid with a serial number. */
 export function addressOf({ metadata }: Pod): string {
   const serial = Number(metadata?.uid?.slice(-12));
   return `10.0.${serial >> 8}.${serial & 255}`;

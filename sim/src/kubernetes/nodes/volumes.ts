@@ -1,6 +1,7 @@
 /**
  * Volumes: claims are bound when their first pod is scheduled; local ones stay on that node for ever, network-attached
- * ones follow their pod.
+ * ones follow their pod. A volume is attached to one node at a time. It moves when its pod has ended, or by force when
+ * that node has been lost for long, which loses unsynced writes as a power failure does.
  */
 import { RESOURCES, type ObjectKey, type PersistentVolumeClaim } from "@rhea/operator/kube";
 import { createSimDisk, type EventQueue, type SimDisk, type SimRandom } from "@rhea/testkit";

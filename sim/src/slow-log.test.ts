@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
-import { processEnvironment } from "./backups/process-environment.js";
 import { waitFor } from "./merges/merge-context.js";
 import { createSimContext } from "./world/context.js";
+import { processEnvironment } from "./world/process-environment.js";
 import { randomLeader } from "./world/sim-cluster.js";
 import { startSmallCluster } from "./world/small-cluster.js";
 

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { createClient, type RheaClient } from "@rhea/client";
 import type { ClusterSettings } from "@rhea/pd";
 import { ReadKind } from "@rhea/proto";
-import { createProcessTime } from "@rhea/testkit";
 import { ADMIN_FAULTS } from "./world/admin-faults.js";
+import { processEnvironment } from "./world/process-environment.js";
 import { restartAll } from "./world/sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "./world/small-cluster.js";
 import { createSimContext } from "./world/context.js";
@@ -26,9 +26,8 @@ async function inSimulation(
   task: (sim: Simulation) => Promise<void>,
 ): Promise<void> {
   const cluster = await startSmallCluster(createSimContext(1), { ...options, raft: RAFT, limitMs: 15_000 });
-  const { queue, random, net, pd } = cluster;
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const env = { ...time, net: net.processNet("c", time).net, rng: random };
+  const { queue, pd } = cluster;
+  const env = processEnvironment(cluster, "c");
   const client = createClient({ pd }, env);
   const finish = async <T>(call: Promise<T>): Promise<T> => {
     const state = { isOver: false };

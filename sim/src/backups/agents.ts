@@ -9,9 +9,9 @@ import type { CutSource, ObjectStore, Repository } from "@rhea/backup";
 import { createAdmin } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
+import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import type { SmallCluster } from "../world/small-cluster.js";
 import type { CutFaults } from "./cut-faults.js";
-import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
 const INTERVAL_MS = 200;
 

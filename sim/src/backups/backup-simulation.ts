@@ -8,6 +8,7 @@ import { SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { regionsOf, splitAt } from "../merges/merge-context.js";
 import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
 import { randomKey } from "../world/clients.js";
+import { processEnvironment } from "../world/process-environment.js";
 import type { SimulationReport } from "../world/store-simulation.js";
 import { WHOLE_CLUSTER_FAULTS } from "../world/cluster-faults.js";
 import { restartAll } from "../world/sim-cluster.js";
@@ -18,7 +19,6 @@ import { Agents } from "./agents.js";
 import { AppliedStates, NAMESPACES, type RestoredRow } from "./applied-states.js";
 import { ClientHistory } from "./client-history.js";
 import { CUT_FAULTS, CutFaults } from "./cut-faults.js";
-import { processEnvironment } from "./process-environment.js";
 import { KEYSPACE, Writers } from "./writers.js";
 
 /** `bulk`: one keyspace entry also deletes over a thousand keys. */

@@ -4,10 +4,10 @@
  */
 import { RheaError, sleep, type Net, type RpcChannel } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
+import type { ProcessEnvironment } from "../world/process-environment.js";
 import { randomLeader } from "../world/sim-cluster.js";
 import type { SimStore } from "../world/sim-store.js";
 import type { SmallCluster } from "../world/small-cluster.js";
-import type { ProcessEnvironment } from "./process-environment.js";
 
 /**
  * `lateHold`: the hold arrives after the agent has given up on it, just before the release. `lateRelease`: the hold

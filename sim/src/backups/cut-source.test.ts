@@ -4,11 +4,11 @@ import { createClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
 import { waitFor } from "../merges/merge-context.js";
+import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import { randomLeader } from "../world/sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 import { CutFaults } from "./cut-faults.js";
-import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
 const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 

@@ -7,10 +7,10 @@ import { createClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { regionsOf } from "../merges/merge-context.js";
 import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
-import { processEnvironment } from "./process-environment.js";
 
 /**
  * `churn`: two splits, merges, moves and leader transfers are requested per second. `storm`: ten of each, and a store

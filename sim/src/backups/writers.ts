@@ -13,9 +13,9 @@ import type { SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { encode } from "../keyspaces/wire.js";
 import { attempt } from "../world/admin-faults.js";
 import { randomKey } from "../world/clients.js";
+import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import type { SmallCluster } from "../world/small-cluster.js";
 import type { ClientHistory } from "./client-history.js";
-import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
 export const KEYSPACE = "app";
 const COUNTERS = 3;

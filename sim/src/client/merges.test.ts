@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { KvMethods, type KvRequestsInit } from "@rhea/proto";
-import { createProcessTime } from "@rhea/testkit";
 import { retryUntilAccepted, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 
@@ -13,9 +13,8 @@ const KEYS = ["a", "b", "c", "d", "e", "f"];
 /** Three regions of two keys each, all known to the client. */
 async function start() {
   const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
-  const { queue, random, net, pd, admin } = cluster;
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const client = createClient({ pd }, { ...time, net: net.processNet("c", time).net, rng: random });
+  const { pd, admin } = cluster;
+  const client = createClient({ pd }, processEnvironment(cluster, "c"));
   const finish = async <T>(call: Promise<T>): Promise<T> => {
     let isOver = false;
     const end = () => (isOver = true);

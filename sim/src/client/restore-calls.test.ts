@@ -1,8 +1,8 @@
 /** The calls that restores and recoveries make, against simulated stores and PD. */
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
-import { createProcessTime } from "@rhea/testkit";
 import { retryUntilAccepted, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 
@@ -11,9 +11,8 @@ const RESTORING = { message: /being restored/ };
 
 async function start(awaitRestore?: () => boolean) {
   const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT, awaitRestore });
-  const { queue, random, net, pd } = cluster;
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const env = { ...time, net: net.processNet("c", time).net, rng: random };
+  const { pd } = cluster;
+  const env = processEnvironment(cluster, "c");
   const finish = async <T>(call: Promise<T>): Promise<T> => {
     let isOver = false;
     const end = () => (isOver = true);

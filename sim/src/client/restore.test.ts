@@ -16,8 +16,8 @@ import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { KeyValue, LeaseGrantRequest, StoredUser } from "@rhea/proto/etcd";
-import { createProcessTime } from "@rhea/testkit";
 import { regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 
@@ -29,9 +29,8 @@ const newRepository = (): Repository => ({ store: memoryObjectStore(), codec: ob
 /** `lateMs` is added to the time at which restores believe to run. */
 async function start(repository: Repository, lateMs = 0) {
   const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
-  const { queue, random, net, pd } = cluster;
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const env = { ...time, net: net.processNet("c", time).net, rng: random };
+  const { pd } = cluster;
+  const env = processEnvironment(cluster, "c");
   const [kv, restorer] = [createClient({ pd }, env), createClient({ pd, forRestore: true }, env)];
   const run = async <T>(work: () => Promise<T>): Promise<T> => {
     let isOver = false;

@@ -4,8 +4,8 @@ import { createClient } from "@rhea/client";
 import type { QueueName } from "@rhea/common/admission";
 import { answerOf, encodeRequest } from "@rhea/etcd/testing";
 import { DEFAULT_KEYSPACE as NAME } from "@rhea/proto";
-import { createProcessTime } from "@rhea/testkit";
 import { createSimContext } from "../world/context.js";
+import { processEnvironment } from "../world/process-environment.js";
 import type { SimStore } from "../world/sim-store.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { SimEtcdPort } from "./etcd-port.js";
@@ -43,9 +43,8 @@ async function startWorld() {
       };
     },
   });
-  const { queue, random, net, pd } = cluster;
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const client = createClient({ pd }, { ...time, net: net.processNet("c", time).net, rng: random });
+  const { queue, pd } = cluster;
+  const client = createClient({ pd }, processEnvironment(cluster, "c"));
   const pass = (ms: number) => queue.runUntil(queue.nowMs + ms);
   await Promise.all([client.admin.keyspaces.create(NAME), pass(8_000)]);
   const replicaAt = (store: SimStore) => engineOf(store).keyspaces.all.replicaOf(NAME)!;

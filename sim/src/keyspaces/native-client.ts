@@ -5,7 +5,7 @@
 import { createClient, type RheaClient } from "@rhea/client";
 import { InvariantError, RheaError, fromLatin1, sleep, toLatin1 } from "@rhea/common";
 import { keyspaceRange } from "@rhea/proto";
-import { createProcessTime } from "@rhea/testkit";
+import { processEnvironment } from "../world/process-environment.js";
 import type { KeyspaceCluster } from "./keyspace-cluster.js";
 
 /** Above the keys of the ordinary clients, whose history knows no range deletions. */
@@ -22,11 +22,10 @@ export class NativeClient {
   #isClosed = false;
 
   constructor(cluster: KeyspaceCluster) {
-    const { queue, random, net, pd, histories } = cluster;
-    const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+    const { pd, histories } = cluster;
     this.#cluster = cluster;
     this.#keys = histories.map(({ name }) => `${keyspaceRange(name).start}m`);
-    const env = { ...time, net: net.processNet("native", time).net, rng: random };
+    const env = processEnvironment(cluster, "native");
     this.#client = createClient({ pd, timeoutMs: 2_000, attemptTimeoutMs: 300 }, env);
     this.#watch().catch((error: unknown) => this.#isClosed || cluster.onViolation(RheaError.from(error)));
   }

@@ -7,9 +7,9 @@ import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { answerOf, encodeRequest, pathOf, type Answer, type Name, type Request } from "@rhea/etcd/testing";
 import { DEFAULT_KEYSPACE as NAME } from "@rhea/proto";
-import { createProcessTime } from "@rhea/testkit";
 import { waitFor } from "../merges/merge-context.js";
 import { createSimContext } from "../world/context.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { SimEtcdPort } from "./etcd-port.js";
 
@@ -33,9 +33,8 @@ async function startWorld(seed: number) {
       },
     }),
   });
-  const { queue, random, net, pd } = cluster;
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const env = { ...time, net: net.processNet("c", time).net, rng: random };
+  const { random, pd } = cluster;
+  const env = processEnvironment(cluster, "c");
   const client = createClient({ pd, forRestore: true }, env);
   const repository = { store: memoryObjectStore(), codec: objectCodec() };
   const readMetadata = async () => ({ timeMs: env.clock.wallMs(), featureLevel: 9, config: {}, timestamp: "1" });

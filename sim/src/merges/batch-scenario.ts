@@ -6,18 +6,14 @@
 import { createClient, type RheaClient } from "@rhea/client";
 import { InvariantError } from "@rhea/common";
 import { Command, KvMethods, type KvRequestsInit } from "@rhea/proto";
-import { createProcessTime } from "@rhea/testkit";
+import { processEnvironment } from "../world/process-environment.js";
 import type { SmallCluster } from "../world/small-cluster.js";
 import { retryUntilAccepted, regionsOf, splitAt, waitFor } from "./merge-context.js";
 
 export const BATCH_SCENARIOS = ["applied list over split and merge", "lost list over split and merge"] as const;
 
-function connect({ queue, random, net, pd }: SmallCluster, name: string): RheaClient {
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  return createClient(
-    { pd, timeoutMs: 30_000, attemptTimeoutMs: 100 },
-    { ...time, net: net.processNet(name, time).net, rng: random },
-  );
+function connect(cluster: SmallCluster, name: string): RheaClient {
+  return createClient({ pd: cluster.pd, timeoutMs: 30_000, attemptTimeoutMs: 100 }, processEnvironment(cluster, name));
 }
 
 /** Advances virtual time until the call has ended; undefined if it failed. */

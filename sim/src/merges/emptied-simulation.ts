@@ -4,7 +4,7 @@
  */
 import { createClient } from "@rhea/client";
 import { InvariantError } from "@rhea/common";
-import { createProcessTime } from "@rhea/testkit";
+import { processEnvironment } from "../world/process-environment.js";
 import type { SimulationReport } from "../world/store-simulation.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
@@ -24,9 +24,8 @@ export async function runEmptiedSimulation(seed: number, regionCount: number): P
     settings: SETTINGS,
     limitMs: LIMIT_MS,
   });
-  const { queue, random, net, pd, until, stores, admin, counts } = cluster;
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const client = createClient({ pd, timeoutMs: 60_000 }, { ...time, net: net.processNet("c", time).net, rng: random });
+  const { queue, pd, until, stores, admin, counts } = cluster;
+  const client = createClient({ pd, timeoutMs: 60_000 }, processEnvironment(cluster, "c"));
   const entries = Array.from({ length: regionCount * SETTINGS.regionMaxKeys }, (_, i) => ({
     key: `k${String(i).padStart(6, "0")}`,
     value: "v",

@@ -5,8 +5,8 @@
  */
 import { InvariantError, RheaError, sleep } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
-import { createProcessTime } from "@rhea/testkit";
 import type { SimContext } from "../world/context.js";
+import { processEnvironment } from "../world/process-environment.js";
 
 /** Each account lists the moves that have changed it, so one that is lost, halved or doubled shows. */
 export const LEDGER = `export const name = "move", version = 1;
@@ -45,12 +45,10 @@ export class BankClients {
   readonly #moves: Move[] = [];
 
   constructor(sim: SimContext, pd: readonly string[]) {
-    const { queue, random, net } = sim;
     this.#sim = sim;
     this.#bankClients = ["c0", "c1", "c2", "c3"].map((node) => {
-      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-      const env = { ...time, net: net.processNet(node, time).net, rng: random };
-      return { node, time, client: createClient({ pd, timeoutMs: 3_000, attemptTimeoutMs: 300 }, env) };
+      const env = processEnvironment(sim, node);
+      return { node, env, client: createClient({ pd, timeoutMs: 3_000, attemptTimeoutMs: 300 }, env) };
     });
   }
 
@@ -68,11 +66,11 @@ export class BankClients {
 
   start(): void {
     const { random, onViolation } = this.#sim;
-    for (const { client, time } of this.#bankClients) {
+    for (const { client, env } of this.#bankClients) {
       const work = async (): Promise<void> => {
         while (!this.isStopped) {
           await this.#move(client);
-          await sleep(time.scheduler, random.between(0, 150));
+          await sleep(env.scheduler, random.between(0, 150));
         }
       };
       this.running++;

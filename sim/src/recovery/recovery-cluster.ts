@@ -6,8 +6,8 @@ import { createAdmin, type Admin } from "@rhea/client";
 import { loadConfig, type Net, type RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { STORE_CONFIG, openMemoryKv, superviseStore, type RunningStore } from "@rhea/store";
-import { createProcessTime } from "@rhea/testkit";
 import { SimEtcdPort } from "../keyspaces/etcd-port.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { createUntil } from "../world/progress.js";
 import { SimPd } from "../world/sim-pd.js";
 import { SimProcess, type Incarnation } from "../world/sim-process.js";
@@ -118,19 +118,7 @@ export class RecoveryCluster {
     this.#repair = sim.random.pick(["pd", "operator"] as const);
     this.members = Array.from({ length: memberCount }, (_, i) => this.#startMember(i + 1));
     this.pd = this.members.map(({ address }) => address);
-    this.admin = createAdmin({ pd: this.pd }, this.process("admin").env);
-  }
-
-  /** The environment of a client process. */
-  process(name: string) {
-    const { queue, random, net } = this.sim;
-    const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-    const network = net.processNet(name, time);
-    const kill = (): void => {
-      time.kill();
-      network.kill();
-    };
-    return { env: { ...time, net: network.net, rng: random }, kill };
+    this.admin = createAdmin({ pd: this.pd }, processEnvironment(sim, "admin"));
   }
 
   /** Adds stores up to `count`, and waits until all regions are fully replicated. */

@@ -8,6 +8,7 @@ import { createAdmin, type RecoveryOptions } from "@rhea/client";
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { createSimContext } from "../world/context.js";
 import { isConverged } from "../world/invariants.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { RecoveryCluster } from "./recovery-cluster.js";
 import { Workload } from "./workload.js";
 
@@ -103,13 +104,13 @@ async function recover(cluster: RecoveryCluster, fromCopies: boolean): Promise<v
     // A stale store exits if no region needs it.
     cluster.lose(cluster.stores.filter(({ refusal }) => refusal !== undefined));
     const options: RecoveryOptions = { lost: cluster.lost.map(({ node }) => node), fromCopies };
-    const { env, kill } = cluster.process(`rheactl${run}`);
+    const env = processEnvironment(cluster.sim, `rheactl${run}`);
     const running = createAdmin({ pd: cluster.pd }, env)
       .recover(options)
       .catch((error: unknown) => RheaError.from(error));
     if (run < interruptions) {
       await cluster.advance(random.between(0, 1_800));
-      kill();
+      env.kill();
       const victim = random.pick([...cluster.stores, ...cluster.members]);
       victim.crash();
       victim.start();

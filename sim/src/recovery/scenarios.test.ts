@@ -4,12 +4,13 @@ import { createAdmin, createClient } from "@rhea/client";
 import { Command, CommandKind, EntryPayload } from "@rhea/proto";
 import { createSimContext } from "../world/context.js";
 import { leaders } from "../world/invariants.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { RecoveryCluster, type SupervisedStore } from "./recovery-cluster.js";
 
 async function start() {
   const cluster = new RecoveryCluster(createSimContext(1));
   await cluster.grow(3);
-  const client = createClient({ pd: cluster.pd, timeoutMs: 10_000 }, cluster.process("client").env);
+  const client = createClient({ pd: cluster.pd, timeoutMs: 10_000 }, processEnvironment(cluster.sim, "client"));
   const regionIds = () => leaders(cluster.stores).map(({ regionId }) => regionId);
   await cluster.finish(Promise.all([client.put("a", "1"), client.put("z", "2")]));
   return {
@@ -44,12 +45,12 @@ function loseQuorumAt(cluster: RecoveryCluster, kind: CommandKind): void {
 
 /** Starts a recovery, and kills it when the stores restart into recovery mode. */
 async function interruptAfterEnter(cluster: RecoveryCluster, fromCopies = false): Promise<void> {
-  const { env, kill } = cluster.process("rheactl");
+  const env = processEnvironment(cluster.sim, "rheactl");
   void createAdmin({ pd: cluster.pd }, env).recover({ lost: cluster.lost.map(({ node }) => node), fromCopies });
   for (let ms = 0; ms < 20_000 && !cluster.stores[0]!.running?.recovery.isRestarting; ms += 10)
     await cluster.advance(10);
   await cluster.advance(30);
-  kill();
+  env.kill();
   await cluster.until("not entered", () =>
     cluster.stores.every(({ running }) => running?.recovery.isActive) ? "" : "waiting",
   );
@@ -138,9 +139,9 @@ describe("a forced recovery", () => {
     const sim = await start();
     const { cluster, client } = sim;
     cluster.lose(cluster.stores.slice(1));
-    const { env, kill } = cluster.process("rheactl");
+    const env = processEnvironment(cluster.sim, "rheactl");
     cluster.onEntries = (_store, entries) => {
-      if (entries.some(({ term }) => term >= 2 ** 32)) kill();
+      if (entries.some(({ term }) => term >= 2 ** 32)) env.kill();
     };
     void createAdmin({ pd: cluster.pd }, env).recover({ lost: ["s2", "s3"] });
     await cluster.until("no reset", () => (leaders(cluster.stores)[0]?.descriptor.peers.length === 1 ? "" : "waiting"));

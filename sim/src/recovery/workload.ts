@@ -8,6 +8,7 @@ import { InvariantError, sleep, type Scheduler } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { PutRequest, PutResponse } from "@rhea/proto/etcd";
 import { leaders } from "../world/invariants.js";
+import { processEnvironment } from "../world/process-environment.js";
 import { KEYSPACE, type RecoveryCluster } from "./recovery-cluster.js";
 
 const PREFIXES = ["a", "c", "e", "g", "m", "p", "s", "w"];
@@ -24,7 +25,7 @@ export class Workload {
   #isRunning = true;
 
   constructor(cluster: RecoveryCluster) {
-    const { env } = cluster.process("client");
+    const env = processEnvironment(cluster.sim, "client");
     this.#cluster = cluster;
     this.#scheduler = env.scheduler;
     this.#client = createClient({ pd: cluster.pd, timeoutMs: 1_000 }, env);

@@ -4,8 +4,8 @@
  */
 import { createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
-import { createProcessTime } from "@rhea/testkit";
 import type { SimContext } from "../world/context.js";
+import { processEnvironment } from "../world/process-environment.js";
 
 /**
  * The longest pause between two calls of each caller of a client, ms. Several callers make calls meet a request that is
@@ -33,14 +33,13 @@ export class TimestampClients {
 
   /** Starts new clients. An old client would wait instead of going below its last timestamp, and so hide PD's error. */
   start(): void {
-    const { queue, random, net } = this.#sim;
+    const { random } = this.#sim;
     this.#isStopped = false;
     for (const pauses of PAUSES_MS) {
-      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-      const env = { ...time, net: net.processNet(`c${this.#clients.length}`, time).net, rng: random };
+      const env = processEnvironment(this.#sim, `c${this.#clients.length}`);
       const client = createClient({ pd: this.#pd, timeoutMs: 4_000 }, env);
       this.#clients.push(client);
-      for (const pauseMs of pauses) void this.#call(client, () => sleep(time.scheduler, random.between(0, pauseMs)));
+      for (const pauseMs of pauses) void this.#call(client, () => sleep(env.scheduler, random.between(0, pauseMs)));
     }
   }
 

@@ -2,8 +2,8 @@
 import { createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { SNAPSHOT_COMMANDS, TransactionWorkload, type TransactionCommand } from "@rhea/history";
-import { processEnvironment, type ProcessEnvironment } from "../backups/process-environment.js";
 import { regionsOf } from "../merges/merge-context.js";
+import { processEnvironment, type ProcessEnvironment } from "../world/process-environment.js";
 import type { SmallCluster } from "../world/small-cluster.js";
 
 /** Among the keys at which regions are split. */

@@ -9,6 +9,7 @@ import { CompactedError, createClient, type RheaClient, type Watch, type WatchOp
 import { createProcessTime } from "@rhea/testkit";
 import { randomKey } from "../world/clients.js";
 import type { SimContext } from "../world/context.js";
+import { processEnvironment } from "../world/process-environment.js";
 import type { SeenEvent, Observation, Segment } from "./checker.js";
 
 /** A watch may fail to begin with these while the cluster is damaged. */
@@ -115,11 +116,10 @@ export class Watcher implements Observation {
 
   /** Undefined: try again. */
   async #open(from: string | undefined): Promise<Watch | undefined> {
-    const { queue, random, net } = this.#sim;
+    const { random } = this.#sim;
     if (this.#client === undefined) {
       this.#incarnations++;
-      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-      const env = { ...time, net: net.processNet(this.node, time).net, rng: random };
+      const env = processEnvironment(this.#sim, this.node);
       this.#client = createClient({ pd: this.#options.pd, timeoutMs: 2_000, attemptTimeoutMs: 300 }, env);
     }
     try {

@@ -9,6 +9,7 @@ import { createClient, type RheaClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
 import { randomKey } from "../world/clients.js";
 import type { SimContext } from "../world/context.js";
+import { processEnvironment } from "../world/process-environment.js";
 import type { Write } from "./checker.js";
 
 const WRITERS = 4;
@@ -58,13 +59,12 @@ export class Writers {
 
   /** `padBytes`: added to each value but those of a bulk write. */
   constructor(sim: SimContext, pd: readonly string[], padBytes: number) {
-    const { queue, random, net } = sim;
+    const { queue, random } = sim;
     this.#sim = sim;
     this.#padding = ".".repeat(padBytes);
     this.#scheduler = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 }).scheduler;
     this.#clients = Array.from({ length: WRITERS }, (_, i) => {
-      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-      const env = { ...time, net: net.processNet(`c${i}`, time).net, rng: random };
+      const env = processEnvironment(sim, `c${i}`);
       return createClient({ pd, timeoutMs: random.pick([600, 3_000]), attemptTimeoutMs: random.pick([70, 300]) }, env);
     });
   }

@@ -19,6 +19,7 @@ import {
 } from "@rhea/history";
 import { createProcessTime, type EventQueue, type SimNet, type SimRandom } from "@rhea/testkit";
 import type { SimContext } from "./context.js";
+import { processEnvironment } from "./process-environment.js";
 
 const CLIENTS = 12;
 const KEYS = 24;
@@ -72,9 +73,8 @@ function keyOf(n: number): string {
 }
 
 /** An administrator's `rheactl`. */
-export function createSimAdmin({ queue, random, net }: SimContext, pd: readonly string[]): Admin {
-  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  return createAdmin({ pd, timeoutMs: 2_000 }, { ...time, net: net.processNet("admin", time).net, rng: random });
+export function createSimAdmin(sim: SimContext, pd: readonly string[]): Admin {
+  return createAdmin({ pd, timeoutMs: 2_000 }, processEnvironment(sim, "admin"));
 }
 
 /** Call `start`, then `stop` after the faults, then `readAll` so that lost writes show, and finally `check`. */

@@ -12,6 +12,7 @@ import type { History, RegisterOp, RegisterResult } from "@rhea/history";
 import { createProcessTime } from "@rhea/testkit";
 import { randomKey } from "./clients.js";
 import type { SimContext } from "./context.js";
+import { processEnvironment } from "./process-environment.js";
 
 const CLIENTS = 4;
 const REGISTERS = ["k03", "k09", "k15", "k21"];
@@ -63,15 +64,14 @@ export class ExpiryClients {
 
   /** `onGone`: a key is found gone for the first time. */
   constructor(sim: SimContext, pd: readonly string[], onGone: () => void) {
-    const { queue, random, net } = sim;
+    const { queue, random } = sim;
     const own = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     this.#sim = sim;
     this.#scheduler = own.scheduler;
     this.#history = createHistory(own.clock);
     this.#onGone = onGone;
     this.#clients = Array.from({ length: CLIENTS }, (_, i) => {
-      const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-      const env = { ...time, net: net.processNet(`c${i}`, time).net, rng: random };
+      const env = processEnvironment(sim, `c${i}`);
       return createClient({ pd, timeoutMs: 3_000, attemptTimeoutMs: 300 }, env);
     });
   }

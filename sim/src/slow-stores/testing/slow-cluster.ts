@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { createClient, type RheaClient } from "@rhea/client";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
-import { createProcessTime } from "@rhea/testkit";
 import { SimEtcdPort } from "../../keyspaces/etcd-port.js";
 import type { Request } from "../../keyspaces/model.js";
 import { encode } from "../../keyspaces/wire.js";
 import { createSimContext } from "../../world/context.js";
+import { processEnvironment } from "../../world/process-environment.js";
 import type { SimStore } from "../../world/sim-store.js";
 import { startSmallCluster, type SmallCluster } from "../../world/small-cluster.js";
 
@@ -27,11 +27,9 @@ export class SlowCluster {
   readonly #client: RheaClient;
 
   constructor(sim: SmallCluster, ports: ReadonlyMap<SimStore, SimEtcdPort>) {
-    const { queue, random, net, pd } = sim;
-    const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     this.sim = sim;
     this.#ports = ports;
-    this.#client = createClient({ pd }, { ...time, net: net.processNet("client", time).net, rng: random });
+    this.#client = createClient({ pd: sim.pd }, processEnvironment(sim, "client"));
   }
 
   /** Resolves when the leaders are balanced. */

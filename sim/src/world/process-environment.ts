@@ -1,13 +1,16 @@
 import type { Environment } from "@rhea/common";
 import { createProcessTime } from "@rhea/testkit";
-import type { SimContext } from "../world/context.js";
+import type { SimContext } from "./context.js";
 
 export interface ProcessEnvironment extends Omit<Environment, "disk"> {
   pause(durationMs: number): void;
   kill(): void;
 }
 
-/** A client's or agent's process. Its wall clock is exact, so that the times of cuts and of writes can be compared. */
+/**
+ * The process of a client or backup agent. Its clock is exact, so that times can be compared between such processes.
+ * Creating one draws no random number and schedules no event.
+ */
 export function processEnvironment({ queue, random, net, logger }: SimContext, node: string): ProcessEnvironment {
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const network = net.processNet(node, time);

@@ -3,6 +3,7 @@
  * group's voters. The invariants are checked against this, and not against the operator's view. `leader`, `members` and
  * `regions` are only as current as the last `refresh`, and keep their values while processes are down.
  */
+import { overlaps } from "@rhea/common";
 import type { Pd } from "@rhea/pd";
 import { PeerRole } from "@rhea/proto";
 import type { RegionDescriptor, RunningStore } from "@rhea/store";
@@ -135,7 +136,7 @@ export class GroundTruth {
  * Splits and merges raise the version, so of two overlapping descriptors the one with the lower version is outdated.
  */
 function supersedes(a: RegionDescriptor, b: RegionDescriptor): boolean {
-  return a.epoch.version > b.epoch.version && (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
+  return a.epoch.version > b.epoch.version && overlaps(a, b);
 }
 
 /** Orders the descriptors of one region: both counters only rise. */

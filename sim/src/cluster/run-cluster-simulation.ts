@@ -130,7 +130,7 @@ export async function runClusterSimulation(
     failure,
     virtualMs: Math.round(queue.nowMs),
     events: queue.count,
-    operations: clients.history.operations().length,
+    operations: clients.operations,
     completed: clients.completed,
     faults: sim.counts,
     trace: `${queue.count}/${net.delivered}/${safety.checked}/${sim.server.version}/${net.digest}`,

@@ -8,7 +8,7 @@ import type { RegionHandle } from "@rhea/store";
 import { areNeighbours, leaderOf, pdOf, regionsOf, mergeDirectly } from "../merges/merge-context.js";
 import { attempt } from "../world/admin-faults.js";
 import type { SimStore } from "../world/sim-store.js";
-import { mayTakeDown } from "../world/sim-cluster.js";
+import { mayTakeDown, powerFailure } from "../world/sim-cluster.js";
 import { leaders } from "../world/invariants.js";
 import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
 
@@ -91,14 +91,7 @@ export const KEYSPACE_FAULTS = {
     cluster.later(500, 2_500, isolate(cluster, follower));
     cluster.count("cutFollower");
   },
-  powerFailure(cluster) {
-    if (!mayTakeDown(cluster)) return;
-    for (const store of cluster.stores()) {
-      store.crash();
-      store.startLater(10, 300);
-    }
-    cluster.count("powerFailure");
-  },
+  powerFailure,
   strayMerge: (cluster) => mergeWithNeighbour(cluster, cluster.random.pick(cluster.histories).name),
   /**
    * Splits inside a keyspace that is never deleted, which must be refused, or after a keyspace's end, which may work.

@@ -4,7 +4,7 @@
  */
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import type { SimulationReport } from "../world/store-simulation.js";
-import { randomLeader, type SimCluster } from "../world/sim-cluster.js";
+import { mayTakeDown, randomLeader, type SimCluster } from "../world/sim-cluster.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
@@ -44,7 +44,7 @@ const stepClocks: LockFault = ({ random, stores, count }, { all }) => {
 const restartAndLead: LockFault = (cluster) => {
   const at = randomLeader(cluster);
   const store = cluster.random.pick(cluster.stores());
-  if (at === undefined || cluster.stores().some(({ isUp }) => !isUp)) return;
+  if (at === undefined || !mayTakeDown(cluster)) return;
   store.kill();
   cluster.later(100, 800, () => {
     store.start();

@@ -6,6 +6,7 @@
  * the target logs the commit. A merge that is refused or rolled back instead is `takenBack`. The async functions here
  * advance virtual time, so only a simulation's main flow may call them, one at a time.
  */
+import { isInRange } from "@rhea/common";
 import type { Pd } from "@rhea/pd";
 import { Command, CommandKind, EntryPayload, StepKind, type OperationStepInit } from "@rhea/proto";
 import { descriptorToProto, type RegionDescriptor } from "@rhea/store";
@@ -88,7 +89,7 @@ export async function waitFor(
 /** Whether, on this store, the target has the source's keys. */
 export function hasMerged(store: SimStore | undefined, { source, target }: Pair): boolean {
   const now = store?.engine?.region(target.regionId)?.descriptor;
-  return now !== undefined && now.start <= source.start && (now.end === "" || source.start < now.end);
+  return now !== undefined && isInRange(source.start, now.start, now.end);
 }
 
 /** Asks PD until it accepts; `onAccepted` runs then. False if it did not within two seconds. */

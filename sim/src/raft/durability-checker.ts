@@ -67,7 +67,7 @@ export class DurabilityChecker {
     }
     this.#durable = isDamaged ? readTable(log) : candidate;
     this.#pending = [];
-    this.#recordAllDurable();
+    for (const groupId of this.#durable.keys()) this.#recordDurable(groupId);
   }
 
   /**
@@ -156,10 +156,6 @@ export class DurabilityChecker {
     else durable.highest = Math.max(durable.highest, last);
     if (model.vote !== 0) durable.votes.set(model.term, model.vote);
     this.#checker.onDurable(groupId, model.peerId, model.term, model.vote);
-  }
-
-  #recordAllDurable(): void {
-    for (const groupId of this.#durable.keys()) this.#recordDurable(groupId);
   }
 
   /** `before`: the entry or snapshot that an earlier record of the same append puts before these. */

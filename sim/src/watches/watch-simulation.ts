@@ -7,7 +7,7 @@ import { compileProcedures } from "@rhea/store";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import { randomKey } from "../world/clients.js";
 import type { SimulationReport } from "../world/store-simulation.js";
-import { mayTakeDown, restartAll, type SimCluster } from "../world/sim-cluster.js";
+import { powerFailure, restartAll, type SimCluster } from "../world/sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
@@ -35,15 +35,6 @@ interface Workloads {
 }
 
 const regionsOf = ({ stores }: SimCluster) => stores().flatMap(({ engine }) => [...(engine?.internals() ?? [])]);
-
-function powerFailure(cluster: SimCluster): void {
-  if (!mayTakeDown(cluster)) return;
-  for (const store of cluster.stores()) {
-    store.crash();
-    store.startLater(10, 300);
-  }
-  cluster.count("powerFailure");
-}
 
 function cutWatcher({ random, stores, partitions, later, count }: SimCluster, { watchers }: Workloads): void {
   const { node } = random.pick(watchers);

@@ -3,7 +3,7 @@
  * written value is unique. A write that fails stays open in the history, unless the client knows that it was not
  * applied.
  */
-import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
+import { RheaError, isInRange, type Scheduler, type TimerHandle } from "@rhea/common";
 import { createAdmin, createClient, type Admin, type RheaClient } from "@rhea/client";
 import {
   checkLinearizable,
@@ -126,7 +126,7 @@ export class Clients {
   burst(start: string, end: string): void {
     const { queue, random } = this.#options;
     const keys = Array.from({ length: KEYS }, (_, i) => keyOf(i));
-    this.#burstKeys = keys.filter((key) => key >= start && (end === "" || key < end));
+    this.#burstKeys = keys.filter((key) => isInRange(key, start, end));
     this.#burstUntilMs = this.#burstKeys.length === 0 ? 0 : queue.nowMs + 40;
     for (const caller of this.#callers) {
       if (caller.pauseTimer === undefined) continue;

@@ -46,3 +46,13 @@ export function restartAll(cluster: SimCluster): void {
   }
   cluster.count("siteRestart");
 }
+
+/** All stores lose power at once, and with it a part of their unsynced writes. */
+export function powerFailure(cluster: SimCluster): void {
+  if (!mayTakeDown(cluster)) return;
+  for (const store of cluster.stores()) {
+    store.crash();
+    store.startLater(10, 300);
+  }
+  cluster.count("powerFailure");
+}

@@ -92,10 +92,7 @@ export class Kubelets {
 
   /** A node is gone permanently, and all that ran on it. */
   nodeRemoved(node: string): void {
-    for (const run of [...this.runs.values()].filter((each) => each.node === node)) {
-      this.#killProcess(run);
-      this.runs.delete(run.uid);
-    }
+    for (const run of [...this.runs.values()].filter((each) => each.node === node)) this.#end(run);
   }
 
   /** The pod of that name whose container runs. */

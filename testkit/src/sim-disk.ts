@@ -89,8 +89,6 @@ export function createSimDisk(queue: EventQueue, random: SimRandom, sectorBytes 
 class Drive {
   /** Adds to each write's and sync's time. */
   slowByMs = 0;
-  /** Skips the durability of datasync (a lying disk). */
-  ignoresSync = false;
   /** What `space` reports. Writes neither change it nor depend on it. */
   freeBytes = 64 * 2 ** 30;
   readonly #queue: EventQueue;
@@ -334,7 +332,6 @@ class Drive {
             inode.pending = inode.pending.filter(({ bytes }, i) => bytes === undefined || i >= upTo);
             throw error;
           }
-          if (this.ignoresSync) return;
           for (const write of inode.pending.splice(0, upTo)) store(inode, write, write.bytes?.length ?? 0);
         });
       },

@@ -3,7 +3,7 @@
  * process, the other's, or none. Whatever the order, each cluster keeps all that it acknowledged, and no process exits
  * permanently or joins the other cluster.
  */
-import { InvariantError, type Logger } from "@rhea/common";
+import { InvariantError } from "@rhea/common";
 import { Clients, createSimAdmin } from "./clients.js";
 import { ConsensusChecker } from "./consensus-checker.js";
 import { createUntil } from "./progress.js";
@@ -26,8 +26,8 @@ const ROUNDS = 8;
 const LIMIT_MS = 60_000;
 
 /** Runs one simulation of this kind to its end. A violation is returned in the report, not thrown. */
-export async function runTwoClusters(seed: number, logger?: Logger): Promise<SimulationReport> {
-  const sim = createSimContext(seed, logger);
+export async function runTwoClusters(seed: number): Promise<SimulationReport> {
+  const sim = createSimContext(seed);
   const { queue, random, violations } = sim;
   const until = createUntil(queue, violations);
   const memberCount = random.pick([1, 3]);

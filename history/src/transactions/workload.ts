@@ -2,7 +2,7 @@
  * A random workload of list appends and bank transfers, through transactions and single-key calls. Callers supply
  * clients, concurrency and faults.
  *
- * Each call on lists appends a number that no other call uses, which lets `checkListAppend` infer the order of the
+ * Each write to lists appends a number that no other call uses, which lets `checkListAppend` infer the order of the
  * writes and check strict serializability. Transfers are not recorded. Instead, every consistent read of all accounts
  * must show the opening total.
  */

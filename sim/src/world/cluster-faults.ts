@@ -1,10 +1,9 @@
 /**
- * What happens to machines and whole clusters: restarts of everything, disks that come back older, PD that is
- * unreachable.
+ * Faults of whole machines and clusters: full restarts, rolled-back disks, and a PD that is unreachable or empty.
  *
  * A fault that destroys data begins only in a healthy cluster, so the other replicas still hold every acknowledged
- * write. It sets `mayBeLost` on the store that it damages, which allows that store to exit permanently and keeps
- * further such faults away until it is replaced.
+ * write. A store with a rolled-back disk gets `mayBeLost`, which allows it to exit permanently, and prevents further
+ * such faults until it is replaced.
  */
 import type { SimRandom } from "@rhea/testkit";
 import type { SimProcess } from "./sim-process.js";

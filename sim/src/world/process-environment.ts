@@ -8,8 +8,8 @@ export interface ProcessEnvironment extends Omit<Environment, "disk"> {
 }
 
 /**
- * The process of a client or backup agent. Its clock is exact, so that times can be compared between such processes.
- * Creating one draws no random number and schedules no event.
+ * The process of a client or backup agent. Its wall clock is exact, so that the times of backups and writes can be
+ * compared. Creating one draws no random number and schedules no event.
  */
 export function processEnvironment({ queue, random, net, logger }: SimContext, node: string): ProcessEnvironment {
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });

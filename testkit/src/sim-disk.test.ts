@@ -27,7 +27,28 @@ describe("simulated disk", () => {
     assert.deepEqual([...outcomes].sort(), ["1024", "1536", "2048"]);
   });
 
-  it("may lose a file whose directory was not synced, and lies when told to", async () => {
+  it("does not let overlapping syncs cover a write that came after both began", async () => {
+    const lengths = new Set<number>();
+    for (let seed = 1; seed <= 20; seed++) {
+      const time = new VirtualTime();
+      const disk = createSimDisk(time, createRandom(seed));
+      await run(time, async () => {
+        await disk.mkdir("/d");
+        const file = await disk.open("/d/f", { create: true });
+        await disk.syncDir("/d");
+        await file.write(0, [Buffer.alloc(512)]);
+        disk.slowByMs = 10;
+        const syncs = [file.datasync(), file.datasync()];
+        disk.slowByMs = 0;
+        await Promise.all([...syncs, file.write(512, [Buffer.alloc(512)])]);
+      });
+      disk.crash();
+      lengths.add(await run(time, async () => (await disk.view().open("/d/f", { create: false })).size()));
+    }
+    assert.deepEqual(lengths, new Set([512, 1024]));
+  });
+
+  it("may lose a file whose directory was not synced", async () => {
     let lost = 0;
     for (let seed = 1; seed <= 40; seed++) {
       const time = new VirtualTime();

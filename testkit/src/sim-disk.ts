@@ -322,8 +322,10 @@ class Drive {
         });
       },
       datasync: () => {
-        const upTo = inode.pending.length;
+        // Not a count, because an overlapping sync may remove writes from the list first.
+        const last = inode.pending.at(-1);
         return later(this.slowByMs + 0.1 + this.#random.fraction() ** 4 * 4, () => {
+          const upTo = inode.pending.findLastIndex((write) => write === last) + 1;
           try {
             this.#failIfDue("datasync", path);
           } catch (error) {

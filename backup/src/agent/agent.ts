@@ -24,6 +24,7 @@ const FULL_VERIFY_INTERVAL_MS = 7 * DAY_MS;
 const MAX_BASE_BACKOFF_MS = 6 * HOUR_MS;
 const MAINTENANCE_POLL_MS = 1_000;
 const MAINTENANCE_RETRY_MS = 60_000;
+/** Must stay below the operator's `STOP_GRACE_MS` for local jobs, after which it kills the agent. */
 const LAST_POINT_WAIT_MS = 10_000;
 const METADATA_WAIT_MS = 3_000;
 /** A restore keeps a reference to each change block in memory, so a chain with more gets a new base early. */

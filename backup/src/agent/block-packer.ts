@@ -8,7 +8,10 @@ const MAX_INLINE_BYTES = 64 << 10;
 
 /** Packs the blocks of one manifest into objects, so that small regions share a request. */
 export class BlockPacker {
-  /** The manifest's `objects`. Invariant: they are in the order in which they were written. */
+  /**
+   * The manifest's `objects`. Invariant: they are in the order in which they were written. A restore applies blocks in
+   * this order. Reused objects are sorted by name, which sorts by time.
+   */
   readonly objects: ObjectRef[];
   readonly #reusedIndexes: Map<string, number>;
   readonly #upload: (content: Buffer) => ObjectRef;

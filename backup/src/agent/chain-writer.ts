@@ -30,6 +30,10 @@ import { behindError, findOrigin, isBehind, newestManifest } from "./history.js"
 import { planRegion, type RegionPlan } from "./plan-region.js";
 import { UploadQueue } from "./upload-queue.js";
 
+/**
+ * With one round's interval added, it must not exceed `MAX_POINT_GAP_MS`. A new cluster takes a longer silence to mean
+ * that this one has stopped archiving.
+ */
 const IDLE_MANIFEST_INTERVAL_MS = 60_000;
 
 /** A chain as of its manifest `last`. */
@@ -109,7 +113,8 @@ export class ChainWriter {
   /**
    * Archives a cut, and returns the chain's state, whose last point may have gaps. It starts a new chain if the cut
    * cannot continue this one. It may be called again after a failure, but not concurrently. `force` writes a point even
-   * if the cluster is idle.
+   * if the cluster is idle. A round without a new point returns the same state object, which `backupOnce` compares by
+   * identity.
    */
   async round({ force = false } = {}): Promise<ChainState> {
     await this.#flush();

@@ -7,9 +7,16 @@ export interface BackupStatus {
   readonly latestRestorableTime?: string;
   readonly lastBaseTime?: string;
   readonly lastVerifiedTime?: string;
-  /** Rounds of this process that found or left all writes archived. It also rises while the cluster is idle. */
+  /**
+   * Rounds of this process that found or left all writes archived. It also rises while the cluster is idle. Before it
+   * suspends a cluster, the operator waits for this to rise by two. So rounds must not overlap, and each must take a
+   * new snapshot.
+   */
   readonly completedRounds: number;
-  /** Present while archiving, a new base, verification or retention is failing. */
+  /**
+   * Present while archiving, a new base, verification or retention is failing. This and `warning` are served without
+   * authentication, so they must not name keys, keyspaces, buckets or roles.
+   */
   readonly error?: string;
   /** Present while the destination keeps expired backups. Archiving is unaffected. */
   readonly warning?: string;

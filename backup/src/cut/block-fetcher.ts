@@ -11,7 +11,10 @@ const BUSY = { pauseMs: 20, attempts: 250 } as const;
 /** Resolves to the error instead of rejecting, because a prefetched block may never be awaited. */
 type FetchBlock = (connection: StoreConnection, request: ReadCutRequestInit) => Promise<ReadCutResponse | RheaError>;
 
-/** Fetches the row blocks of one consistent cut (a cluster-wide snapshot) from the stores. */
+/**
+ * Fetches the row blocks of one consistent cut (a cluster-wide snapshot) from the stores. A store serves each block
+ * only once, so a read that may have been served cannot be retried.
+ */
 export function blockFetcher(scheduler: Scheduler): FetchBlock {
   /** Stores that failed a probe. Their remaining reads fail at once, so that the next cut can use the new leaders. */
   const unreachable = new Map<StoreConnection, RheaError>();

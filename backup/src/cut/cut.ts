@@ -29,7 +29,10 @@ export interface RowBlock {
 
 export interface Cut {
   readonly clusterId: number;
-  /** The id of the point from which the cluster was last restored, if PD knows one. */
+  /**
+   * The id of the point from which the cluster was last restored, if PD knows one. Otherwise it can be empty or
+   * `STARTED_EMPTY`.
+   */
   readonly restoredFrom?: string;
   /** The instant of the cut in Unix time, by the caller's clock. */
   readonly timeMs: number;
@@ -44,7 +47,8 @@ export interface Cut {
   readonly gaps: readonly (KeyRange & { readonly reason: string })[];
   /**
    * Reads all rows of a region in engine key order, or with `sinceRevision` the changes after that revision, which must
-   * be at least `trackedFromRevision`. Throws if the store has lost the cut.
+   * be at least `trackedFromRevision`. Throws if the store has lost the cut. A region can be read repeatedly, and
+   * several can be read at once. The caller keeps the blocks, so their buffers must not be reused.
    */
   read(region: CutRegion, sinceRevision?: number): AsyncIterable<RowBlock>;
   /** Unpins the cut. Never throws. */

@@ -6,6 +6,7 @@ import type { Cut, CutRegion, RowBlock } from "./cut.js";
 import type { StoreConnection } from "./store-connections.js";
 
 const CALL_TIMEOUT_MS = 1_000;
+/** Must stay well below `MAX_IDLE_SECONDS`, after which a store closes an unused cut. */
 const KEEPALIVE_MS = 10_000;
 
 /**

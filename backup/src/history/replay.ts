@@ -15,7 +15,10 @@ export interface Tracker<State> {
   canBeIn(region: KeyRange): boolean;
   /** Gets all changes of the region. Values are views of a large buffer, so copy what you keep. */
   apply(change: RowChange): void;
-  /** Called after the changes of each point. Undefined if these rows alone do not tell the state. */
+  /**
+   * Called after the changes of each point that updates the region. The result is kept and reused for later points, so
+   * it must never be modified. Undefined if these rows alone do not tell the state.
+   */
   observe(regionTimeMs: number): State | undefined;
 }
 

@@ -4,7 +4,10 @@ import { createHmac } from "node:crypto";
 import { RheaError, decodeText } from "@rhea/common";
 
 export interface EncryptionKey {
-  /** 16 hex digits derived from the secret. Not secret: objects and messages carry it. */
+  /**
+   * 16 hex digits derived from the secret. Not secret: objects and messages carry it. Stored objects find their key by
+   * it, so the derivation must never change.
+   */
   readonly id: string;
   readonly secret: Buffer;
 }

@@ -19,6 +19,7 @@ export interface ObjectHeader {
   readonly encryption?: { readonly keyId: string; readonly salt: Buffer } | undefined;
 }
 
+/** `name` must be the object's path in the repository: `verifyPoint` parses the cluster's id out of `details.file`. */
 export function corruptObject(name: string, problem: string, cause?: unknown): RheaError {
   return new RheaError("CORRUPTION", `backup object ${name} ${problem}`, {
     details: { file: name, summary: `backup object ${name} is damaged or missing` },

@@ -17,7 +17,11 @@ export interface ObjectStore {
   put(name: string, body: Uint8Array): Promise<void>;
   /** Resolves to undefined if there is no such object. */
   get(name: string): Promise<Buffer | undefined>;
-  /** All objects whose names begin with `prefix`, at any depth, in ascending order. */
+  /**
+   * All objects whose names begin with `prefix`, at any depth, in ascending order. The prefix may end inside a path
+   * component. A listing must include every finished put, or throw: retention deletes data that no listed manifest
+   * needs, and an empty listing lets a new cluster start empty.
+   */
   list(prefix: string): AsyncIterable<ObjectInfo>;
   /** Succeeds if there is no such object. A write-once store refuses, for ever or until the object's lock ends. */
   delete(name: string): Promise<void>;

@@ -49,6 +49,10 @@ export interface ManifestBody<Block = StoredBlock> {
   readonly updates: readonly RangeUpdate<Block>[];
 }
 
+/**
+ * Invariant: each block's `object` is `self` or an element of `objects`, never a copy. Verification matches them by
+ * identity, and would silently skip any other block.
+ */
 export interface Manifest extends ManifestBody<BlockRef> {
   readonly entry: ManifestEntry;
   readonly self: ObjectRef;

@@ -60,6 +60,10 @@ export function parseChain(chain: string): {
   };
 }
 
+/**
+ * PD stores this id after a restore. `findOrigin` finds the segment by its random suffix, and `parseTime` accepts it as
+ * a time, each with its own pattern.
+ */
 export function pointId({ timeMs, segment }: ManifestEntry): string {
   return `${compactTime(timeMs)}-${segment.slice(-8)}`;
 }

@@ -61,7 +61,7 @@ export async function* readBlocks(repository: Repository, blocks: readonly Block
 /**
  * Yields the blocks of `ranges`, reading each object once. Ranges are interleaved, and each range's blocks keep their
  * order. This relies on `point.objects`, and the blocks within each object, being in the order in which they were
- * written.
+ * written. A block that several ranges share is yielded for them consecutively, so that a restore decodes it only once.
  */
 export async function* readPoint(
   repository: Repository,

@@ -53,14 +53,17 @@ export interface PointSummary {
   readonly gaps: Cut["gaps"];
   /** The highest region revision archived in the chain so far. */
   readonly highestRevision: number;
-  /** Undefined if PD has not answered since the agent started. */
+  /** Undefined if PD had not answered the agent yet, and there was no earlier point to inherit it from. */
   readonly metadata: ClusterMetadata | undefined;
 }
 
 export interface RestorePoint extends PointSummary {
   /** In key order. With `gaps`, they cover the key space. */
   readonly ranges: readonly PointRange[];
-  /** The chain's objects, oldest first. */
+  /**
+   * The chain's objects, oldest first. `readPoint` reads blocks in this order and skips those of unlisted objects, so
+   * the manifests, which hold inline blocks, are listed too.
+   */
   readonly objects: readonly ObjectRef[];
   /** Why this may not be the point that the user expects. */
   readonly warnings: readonly string[];

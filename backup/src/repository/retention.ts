@@ -23,7 +23,8 @@ import type { Repository } from "./restore-point.js";
 
 /**
  * Another process may still be writing a chain for this long after its last manifest, or after its start if it has
- * none.
+ * none. `ChainWriter` continues or reuses a chain only within half of this time, so that it never builds on deleted
+ * objects.
  */
 export const WRITER_GRACE_MS = 24 * 3_600_000;
 

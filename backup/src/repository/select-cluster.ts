@@ -6,7 +6,10 @@ import { rfc3339, type ManifestEntry } from "./names.js";
 import { mapConcurrently } from "./read-ahead.js";
 import type { PointSelector, Repository } from "./restore-point.js";
 
-/** A running agent archives at least this often, even if the cluster is idle. */
+/**
+ * A running agent archives at least this often, even if the cluster is idle. It must cover `IDLE_MANIFEST_INTERVAL_MS`
+ * plus the longest `--interval`, because a new cluster takes a longer silence to mean that its predecessor has stopped.
+ */
 export const MAX_POINT_GAP_MS = 120_000;
 /** A copy that outlives its source by this much may have replaced it, as in a migration. */
 const MAX_COPY_LEAD_MS = 24 * 3_600_000;

@@ -76,6 +76,7 @@ export async function selectPoint(
 ): Promise<{ target: Manifest; warnings: string[] }> {
   const { location } = repository.store;
   const { atMs, clusterId, covering } = selector;
+  // The operator recognizes the ending "has no backups", and then suggests `restoreFrom.ifExists`.
   if (chains.length === 0)
     throw new RheaError(
       "NOT_FOUND",

@@ -37,7 +37,10 @@ export class ChangeSorter {
     this.#memtableBytes = memtableBytes;
   }
 
-  /** The changes of a key must be added in the order in which they happened. */
+  /**
+   * The changes of a key must be added in the order in which they happened. Await each call before the next. Keys must
+   * sort below "\xff", as those with a namespace prefix do, or merging runs drops them.
+   */
   async add(changes: Iterable<RowChange>): Promise<void> {
     for (const change of changes) {
       if (change.kind === "deleteRange") {

@@ -20,7 +20,10 @@ export interface Margins {
   readonly sequences: number;
 }
 
-/** The margins for counters that were read `elapsedMs` ago. */
+/**
+ * The margins for counters that were read `elapsedMs` ago. They must be linear in `elapsedMs`, because the plan for
+ * keyspaces extrapolates from two samples.
+ */
 export function marginsAfter({ revisionMargin, sequenceMargin }: RestoreRequest, elapsedMs: number): Margins {
   const { revision, sequence } = defaultMargins(elapsedMs);
   return { revisions: revisionMargin ?? revision, sequences: sequenceMargin ?? sequence };
@@ -38,6 +41,7 @@ const saturatingSum = (a: number, b: number): number => Math.min(a + b, Number.M
 
 /** The sequences of both points under their names in the target, each with the higher of its two values. */
 export function archivedSequences({ request, source }: CounterPlan): Batches<{ key: Buffer; next: number }> {
+  // The format of the store's `encodeSequence`.
   const nextOf = (row: MaterializedRow | undefined): number => row?.value.readDoubleLE(0) ?? 0;
   const { chosen, newest } = source;
   return mergeJoin(chosen.rows(NAMESPACE.sequences), newest.rows(NAMESPACE.sequences), (earlier, later) => {

@@ -11,7 +11,7 @@ import { changesIn, containsKey, intersectionOf, mergeJoin, overlapping, overlay
 import type { Batches, KeyChange, Layer } from "./layers.js";
 import { memoryScratch, type Scratch } from "./scratch.js";
 
-/** The first character of an engine key. */
+/** The first character of an engine key. These and the two below must match store/src/format/keys.ts. */
 export const NAMESPACE = { values: "d", keyspaces: "e", sequences: "s" } as const;
 /** These rows are not restored as such: committed intents are resolved into values. */
 export const INTENTS = "t";
@@ -45,7 +45,10 @@ export interface MaterializedPoint {
   readonly valueBytes: number;
   /** The unexpired rows of a namespace in key order. Can be called repeatedly. */
   rows(namespace: string, range?: KeyRange): Batches<MaterializedRow>;
-  /** Frees the scratch space. */
+  /**
+   * Frees the scratch space. It must be idempotent, because a restore closes a point twice if it is both the chosen and
+   * the newest.
+   */
   close(): Promise<void>;
 }
 

@@ -5,6 +5,7 @@ import { RheaError, firstWhere, fromLatin1, toLatin1, type KeyRange } from "@rhe
 import { ALL_KEYSPACES } from "@rhea/proto";
 import type { RestoreDependencies } from "./request.js";
 
+/** PD refuses more than `MAX_SPLIT_CHILDREN`. */
 const KEYS_PER_SPLIT = 16;
 const POLL_MS = 100;
 const MAX_POLLS_WITHOUT_PROGRESS = 100;

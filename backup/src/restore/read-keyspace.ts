@@ -2,7 +2,10 @@ import { readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
 import { keyspaceRange } from "@rhea/proto";
 import { NAMESPACE, type MaterializedPoint } from "./materialize.js";
 
-/** A keyspace at a restore point, in any state. Undefined if the point has none of its rows. */
+/**
+ * A keyspace at a restore point, in any state. Undefined if the point has none of its rows. The result reads its keys
+ * from `point` on demand, so `point` must stay open while it is used.
+ */
 export function readKeyspace(point: MaterializedPoint, name: string): Promise<KeyspaceContents | undefined> {
   const range = keyspaceRange(name);
   return readKeyspaceRows(async function* () {

@@ -71,7 +71,10 @@ export function finalFailure(thrown: unknown): Failure {
   return failure;
 }
 
-/** `region` is the one the request was signed for, and `permission` the IAM action that it needs. */
+/**
+ * `region` is the one the request was signed for, and `permission` the IAM action that it needs. The agent serves
+ * `details.summary` without authentication, so it must not quote the server's message, which may name buckets or roles.
+ */
 export function s3Error(thrown: unknown, region: string, permission: string): RheaError {
   const failure = parseFailure(thrown);
   if (failure === undefined) return RheaError.from(thrown);

@@ -14,7 +14,10 @@ const MAX_ATTEMPTS = 8;
 /** No retry starts later than this after the first failure. */
 const RETRY_WINDOW_MS = 30_000;
 
-/** Repeats `attempt` after retryable errors, with exponential backoff and jitter. `action` completes "cannot ...". */
+/**
+ * Repeats `attempt` after retryable errors, with exponential backoff and jitter. `action` completes "cannot ...". The
+ * final error must keep the original as its `cause`, where the agent looks for a `details.summary` to report.
+ */
 export async function withRetries<T>(
   action: string,
   { signal, backoffMs = 100 }: RetryOptions,

@@ -5,6 +5,10 @@ import { lazy, type Runner } from "./commands/context.js";
 
 const LOCATION = "a directory or s3://BUCKET/PREFIX";
 
+/**
+ * The operator starts `backup run` with these flags (operator/src/backup/jobs.ts), also in images of other versions, so
+ * they must not be renamed.
+ */
 export function addBackupCommands(program: Command, run: Runner): void {
   const backup = program.command("backup").description("back up the cluster to a directory or S3");
   backup

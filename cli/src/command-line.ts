@@ -42,7 +42,7 @@ function formatIn(args: readonly string[]): OutputFormat {
 
 /**
  * Prints an error as one line, or as a record in the format that the command line `args` asks for. Returns its exit
- * code.
+ * code. The operator parses the form `error CODE: message` in the output of a failed backup or restore job.
  */
 export function fail(
   { stderr }: Pick<CliEnvironment, "stderr">,

@@ -96,7 +96,10 @@ export function renderDocument(format: OutputFormat, value: unknown): string {
   return format === "yaml" ? renderYaml(value) : renderJson(value);
 }
 
-/** One of many records for programs, without its last newline: a line of JSON, or a document of a YAML stream. */
+/**
+ * One of many records for programs, without its last newline: a line of JSON, or a document of a YAML stream. `table`
+ * gives JSON too, which is how `kept export` prints importable lines by default.
+ */
 export function renderRecord(format: OutputFormat, value: unknown): string {
   return format === "yaml" ? `---\n${renderYaml(value).slice(0, -1)}` : JSON.stringify(value);
 }

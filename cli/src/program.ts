@@ -84,6 +84,10 @@ async function runCommand(
   }
 }
 
+/**
+ * Placeholders have an effect: only `<path>`, `<file>` and `<dir>` get `~` expanded and file names completed. Building
+ * must have no side effects, because `kubectl rhea` also does it just to copy the flags of `recover`.
+ */
 export function buildProgram(cli: CliEnvironment): Command {
   const program = createProgram("rheactl", "Reads, writes and administers a Rhea cluster.")
     .option(

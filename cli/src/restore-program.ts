@@ -13,6 +13,10 @@ The backup and the target are checked before anything is changed. The default
 margins are 1,000,000 revisions and 10,000 sequence numbers for each second
 since the newest restore point, plus one hour.`;
 
+/**
+ * The operator starts `restore` with these flags (operator/src/backup/jobs.ts), also in images of other versions, so
+ * they must not be renamed.
+ */
 export function addRestoreCommand(program: Command, run: Runner): void {
   const command = program
     .command("restore")

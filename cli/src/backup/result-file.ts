@@ -7,7 +7,10 @@ import { writeError } from "@rhea/common";
 const MAX_WARNINGS_BYTES = 3_000;
 const MAX_WARNING_LENGTH = 400;
 
-/** Writes `--result-file`, if given: the point, and as many warnings as fit. */
+/**
+ * Writes `--result-file`, if given: the point, and as many warnings as fit. An operator of another version may parse
+ * it, so the field names must stay.
+ */
 export async function writeResultFile(
   cwd: string,
   file: string | undefined,

@@ -18,7 +18,10 @@ import { RUNTIME, openSource } from "./run-source.js";
 /** How long an interrupted backup may take to unpin its consistent cut (a cluster-wide consistent snapshot). */
 const STOP_GRACE_MS = 1_000;
 const KEEP_ALIVE_MS = 3_600_000;
-/** Stores stop tracking changes when they see no agent for a few minutes. */
+/**
+ * Stores stop tracking changes when they see no agent for a few minutes. `MAX_POINT_GAP_MS`, after which an agent
+ * counts as stopped, also relies on this maximum.
+ */
 const INTERVAL_LIMITS = { minMs: 100, maxMs: 60_000 };
 
 interface RunFlags extends RepositoryFlags {

@@ -15,7 +15,10 @@ export interface CommandContext {
   readonly timeoutMs: number;
   /** For commands that make connections of their own. */
   target(): Promise<Target>;
-  /** Connects to the stores and PD; closed when the command ends. */
+  /**
+   * Connects to the stores and PD; closed when the command ends. The client is reused once it has connected, so await
+   * the first call before making another. The same holds for `admin`.
+   */
   client(): Promise<RheaClient>;
   /** Connects a further client, which shares nothing with the others; closed when the command ends. */
   anotherClient(overrides?: Partial<Pick<Target, "forRestore" | "timeoutMs" | "maxOutstanding">>): Promise<RheaClient>;

@@ -77,7 +77,10 @@ async function abort(context: CommandContext, command: Command): Promise<void> {
   await printText(context, result, outcome + advice);
 }
 
-/** Throws INVALID_ARGUMENT. */
+/**
+ * Throws INVALID_ARGUMENT. `kubectl rhea recover` also calls it before it deletes PD's volumes, so checks of new flags
+ * belong here.
+ */
 export function parseOptions(flags: RecoverOptions) {
   const margin = (text: string | undefined, flag: string, min: number) =>
     text === undefined ? undefined : wholeNumber(text, flag, min);

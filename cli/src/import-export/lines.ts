@@ -14,6 +14,7 @@ export type Line = string | RheaError;
 
 /**
  * Yields the lines that each chunk completes. LF, CRLF and CR end a line.
+ * The import numbers lines by counting them, so empty and unreadable ones are yielded too.
  * @param source the input's name, for messages
  * @throws RheaError INVALID_CONFIG if the encoding of the whole stream is unsupported
  */

@@ -37,7 +37,10 @@ const CHANNEL_OPTIONS = {
   "grpc.max_reconnect_backoff_ms": 1_000,
   "grpc-node.flow_control_window": 4 << 20,
 } as const;
-/** Error codes by gRPC status. Any other status is OPERATION_REFUSED. */
+/**
+ * Error codes by gRPC status. Any other status is OPERATION_REFUSED. Callers branch on these: CORRUPTION proves that a
+ * cutover's alarm stops writes, and BATCH_TOO_LARGE makes them ask for smaller responses.
+ */
 const CODES: Partial<Record<status, ErrorCode>> = {
   [status.UNAVAILABLE]: "UNAVAILABLE",
   // A stopping member ends its calls with these too.

@@ -28,6 +28,7 @@ export async function raiseFence(etcd: EtcdClient, cutoverId: number): Promise<v
   );
 }
 
+/** The caller must first ensure that this cutover cannot open the keyspace, or both sides could take writes. */
 export async function liftFence(etcd: EtcdClient, cutoverId: number): Promise<void> {
   await alarm(etcd, AlarmAction.DEACTIVATE, cutoverId);
 }

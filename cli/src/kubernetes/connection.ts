@@ -16,6 +16,7 @@ import { dashboardOptions } from "./dashboard.js";
 import { createPrivateTempDir } from "./temp-dir.js";
 import { openTunnel } from "./tunnel.js";
 
+// These ports and the name of the client's Secret must match operator/src/specs/identity.ts.
 const PD_PORT = 7400;
 const STORE_PORT = 7410;
 

@@ -56,7 +56,11 @@ export async function recoverCluster(
     .finally(() => connection.close());
 }
 
-/** Whether a store's data claim is gone. False for a store that the operator did not create, which never had one. */
+/**
+ * Whether a store's data claim is gone. False for a store that the operator did not create, which never had one. The
+ * name must match the operator's `claimName`: otherwise every claim seems gone, and `--yes` bans stores that are only
+ * unreachable.
+ */
 async function isClaimMissing(
   { kube }: PluginContext,
   { name, namespace }: FoundCluster,

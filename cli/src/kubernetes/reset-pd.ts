@@ -18,6 +18,7 @@ export interface ResetPdOptions {
 }
 
 const refusal = (why: string) => new RheaError("OPERATION_REFUSED", `cannot recover: ${why}`);
+/** Matches the wording that operator/src/plan/status.ts writes. */
 const hasEmptyPd = ({ status }: FoundCluster) => status.pd?.message?.includes("has lost its data") === true;
 const isReady = ({ status }: Pod) =>
   status?.conditions?.some((each) => each.type === "Ready" && each.status === "True") === true;

@@ -1,6 +1,7 @@
 /** Display names for protobuf enum values, as tools print them. */
 import { PeerRole, StepKind, StoreState } from "@rhea/proto";
 
+/** `rheactl` and the dashboard also compare these names, so renaming a protobuf enum value changes their decisions. */
 function enumNames(numbers: Readonly<Record<string, number>>, prefix: string): ReadonlyMap<number, string> {
   return new Map(
     Object.entries(numbers).map(([name, number]) => [

@@ -17,7 +17,10 @@ const MAX_BACKOFF_MS = 300;
 export type WithTimeout = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
 
 export class PdClient {
-  /** For every request: names the cluster as soon as it is known. */
+  /**
+   * For every request: names the cluster as soon as it is known. Its id is filled in during the first call, after the
+   * request was built, so requests must hold this object and not a copy.
+   */
   readonly header: KnownCluster;
   readonly #env: ClientEnvironment;
   /** Configured members first, then those learned from hints. */
@@ -196,6 +199,7 @@ export class PdClient {
     });
   }
 
+  /** The operator reports the `cause` in place of this error, so it must be the unwrapped error of an attempt. */
   #timeoutError(path: string, timeoutMs: number, attempts: number, last: RheaError): RheaError {
     const isUnresponsive = last.code === "UNAVAILABLE" || last.code === "DEADLINE_EXCEEDED";
     const outcome = isUnresponsive ? "no answer from PD" : "not accepted by PD";

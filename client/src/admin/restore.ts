@@ -13,7 +13,8 @@ export interface RestoreAdmin {
   beginRestore(backup: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
   /**
    * Opens the cluster again. Rejects with OPERATION_REFUSED while a restore of another backup is unfinished, unless
-   * `force` is set.
+   * `force` is set. PD records `backup` as `restoredFrom` only if it matches `beginRestore`'s, so an abort passes an
+   * empty name with `force`.
    */
   endRestore(backup: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
   /**

@@ -75,7 +75,11 @@ export const generatorCall = (parameters: ParameterChecks): Signature =>
     yield await Promise.reject(error);
   });
 
-/** Returns a copy of `calls` in which each call with a signature checks its arguments first. */
+/**
+ * Returns a copy of `calls` in which each call with a signature checks its arguments first. `calls` must be a plain
+ * object whose functions do not use `this`. Checks and call run in the caller's synchronous step, because callers may
+ * reuse their buffers as soon as a write returns.
+ */
 export function withChecks<T extends object>(calls: T, signatures: NoInfer<Signatures<T>>): T {
   const rows = Object.entries(signatures) as [keyof T & string, Signature][];
   return { ...calls, ...Object.fromEntries(rows.map(([name, wrap]) => [name, wrap(name, calls[name] as Call)])) };

@@ -149,6 +149,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
   const retrying = createRetryDependencies(ctx, env);
   const locks = createLockCalls(ctx, env, retrying);
+  // Calls must be own properties that do not use `this`: `withChecks` and `embed` copy this object by spreading it.
   const client: RheaClient = {
     ...locks.calls,
     ...timestamps.calls,

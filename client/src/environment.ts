@@ -4,6 +4,7 @@ import type { Clock, Net, RheaError, Rng, Scheduler } from "@rhea/common";
 export interface ClientEnvironment {
   readonly net: Net;
   readonly clock: Clock;
+  /** Under `connect`, its timers keep the process alive, so a long timer must be cancelled when its work ends. */
   readonly scheduler: Scheduler;
   readonly rng: Rng;
   /** Default: no cache. */

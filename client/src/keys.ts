@@ -114,7 +114,8 @@ export function keyAfter(key: string): string | undefined {
 
 /**
  * Detaches bytes from the message they arrived in. A view would keep the whole message alive: fine where it is most of
- * the message, a leak where a caller keeps one small value of a large page.
+ * the message, a leak where a caller keeps one small value of a large page. The result may still be a view, so copy
+ * bytes that are handed out more than once.
  */
 export function detach(bytes: Uint8Array): Buffer {
   if (bytes.byteLength * 2 < bytes.buffer.byteLength) return Buffer.from(bytes);

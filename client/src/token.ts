@@ -1,4 +1,7 @@
-/** The opaque strings that users hand back: a letter for the kind, then base64url of a CRC-32 and a body. */
+/**
+ * The opaque strings that users hand back: a letter for the kind, then base64url of a CRC-32 and a body. Users store
+ * watch positions and pass tokens between processes, so the format must stay readable across releases.
+ */
 import { crc32 } from "@rhea/common";
 
 const CRC_BYTES = 4;

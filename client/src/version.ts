@@ -21,6 +21,7 @@ export interface ParsedVersion {
 }
 
 const RADIX = 36;
+/** The gateway sends versions as ETags, and relies on this shape to strip a proxy's suffix such as `-gzip`. */
 const FORMAT = /^v([\da-z]{1,11})-([\da-z]{1,11})$/;
 
 export const isVersion = (value: unknown): boolean => typeof value === "string" && FORMAT.test(value);

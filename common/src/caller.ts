@@ -36,7 +36,7 @@ const describe = (caller: Caller): string =>
 
 /**
  * The identity of a certificate with a malformed URI. It has no rights, so that a typo cannot grant more than the
- * intended role.
+ * intended role. It is compared by reference, so a `Caller` with an empty role must not be copied.
  */
 const INVALID_IDENTITY: Caller = { clusterId: 0, role: "", name: "" };
 

@@ -43,7 +43,10 @@ export function crc32(bytes: Uint8Array, seed = 0, start = 0, end = bytes.length
   return ~crc >>> 0;
 }
 
-/** The CRC-32 of the bytes that a Latin-1 string stands for. */
+/**
+ * The CRC-32 of the bytes that a Latin-1 string stands for. It seeds the checksum of stored values, so its results must
+ * never change.
+ */
 export function crc32OfLatin1(text: string): number {
   let crc = -1;
   for (let at = 0; at < text.length; at++) crc = (TABLES[(crc ^ text.charCodeAt(at)) & 255] as number) ^ (crc >>> 8);

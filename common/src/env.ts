@@ -35,7 +35,10 @@ export interface TimerHandle {
 
 /** Runs callbacks later. All of Rhea's waiting goes through this. */
 export interface Scheduler {
-  /** Calls `run` once after `delayMs` (>= 0). A pending timer does not keep the process alive. */
+  /**
+   * Calls `run` once after `delayMs` (>= 0). A pending timer does not keep the process alive, except with the client's
+   * default scheduler.
+   */
   setTimer(delayMs: number, run: () => void): TimerHandle;
   /** Like `setImmediate`: calls `run` after the I/O callbacks of the current event-loop iteration, before any timer. */
   nextTurn(run: () => void): void;
@@ -82,7 +85,10 @@ export interface DiskStat {
   readonly size: number;
   /** Identifies the file on its device: changes when a path is replaced by another file. */
   readonly inode: number;
-  /** Birth time in Unix ms, which differs for a copy. Absent if the file system has none. */
+  /**
+   * Birth time in Unix ms, which differs for a copy. Absent if the file system has none. Raft records it to detect a
+   * copied disk, so it must survive writes and renames.
+   */
   readonly bornMs?: number;
   /** ctime in Unix ms. Absent if the file system has none. */
   readonly changedMs?: number;
@@ -125,7 +131,8 @@ export async function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
 
 /**
  * Replaces a file durably: temporary file, fsync, rename, fsync of the directory. After a crash the path holds the old
- * or the new content, never a mix. `content` may be a function of the new file's `stat`.
+ * or the new content, never a mix. `content` may be a function of the new file's `stat`. Calls for one path must not
+ * overlap, because they share the temporary file.
  */
 export async function replaceFile(
   disk: Disk,

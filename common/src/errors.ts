@@ -4,14 +4,21 @@
 export interface ErrorCodeRow {
   /** gRPC status number. */
   readonly grpc: number;
-  /** Exit code of `rheactl` and of the processes. */
+  /**
+   * Exit code of `rheactl` and of the processes. The operator takes 7 for a lost disk (its `EXIT_DISK_LOST`), so only
+   * DISK_LOST and STALE_IDENTITY may have it.
+   */
   readonly exit: number;
   readonly retryable: boolean;
   /** One line for the docs: when it is thrown. */
   readonly when: string;
 }
 
-/** Every error code. Adding one: a row here, and it is known to wire, CLI and docs. */
+/**
+ * Every error code. Adding one: a row here, and it is known to wire, CLI and docs. Codes travel by name, and an older
+ * process reads an unknown one as INTERNAL. The client retries a store's errors by its own table (retry-policy.ts), not
+ * by `retryable`.
+ */
 export const ERROR_CODES = {
   INVALID_ARGUMENT: { grpc: 3, exit: 2, retryable: false, when: "a request or option is malformed or out of range" },
   INVALID_CONFIG: { grpc: 3, exit: 2, retryable: false, when: "a configuration file, flag or variable is wrong" },
@@ -201,7 +208,7 @@ export interface RegionDetail {
   readonly peers: readonly { readonly peerId: number; readonly storeId: number; readonly role: 0 | 1 | 2 | 3 }[];
 }
 
-/** Typed extras of an error; all optional. */
+/** Typed extras of an error; all optional. A protobuf `Error` carries only those that error-wire.ts copies. */
 export interface ErrorDetails {
   /** The cause, for readers without credentials: it names no key, keyspace or identity. */
   readonly summary?: string;

@@ -7,7 +7,10 @@ import type { Scheduler } from "./env.js";
 /** Copying more than this is a long step. */
 export const LONG_STEP_BYTES = 2 << 20;
 
-/** A scheduler has an entry exactly while a callback that will run its queue is pending. */
+/**
+ * A scheduler has an entry exactly while a callback that will run its queue is pending. Steps take turns only if their
+ * callers pass the same scheduler object.
+ */
 const queues = new WeakMap<Scheduler, (() => void)[]>();
 
 /** Queues `step` for a later iteration, in FIFO order. */

@@ -28,7 +28,10 @@ export interface RpcMethod<ReqInit, Req, ResInit, Res> {
 /** A stream's callbacks. They are never called from within `send`. */
 export interface StreamListener<In> {
   onMessage(message: In): void;
-  /** Called exactly once, whichever side ended the stream; `error` is absent after a clean end. */
+  /**
+   * Called exactly once, whichever side ended the stream; `error` is absent after a clean end. If nothing listens at
+   * the address, its message must contain ECONNREFUSED, by which raft learns that a process is gone.
+   */
   onClose(error: Error | undefined): void;
   /** Called when a stream whose `send` returned false has drained. */
   onDrain?(): void;

@@ -67,6 +67,7 @@ export class RangeTree<T extends KeyRange> {
     this.#root = without(this.#root, node);
   }
 
+  /** Returns a new array, because the tree may change while callers iterate over the result. */
   holding(key: string): T[] {
     const found: T[] = [];
     collect(this.#root, key, found);

@@ -11,7 +11,7 @@ const SUBJECT = ["storeId", "fromStore", "toStore", "regionId", "handler", "code
 
 /**
  * Logs a line immediately, then suppresses its duplicates for a minute. The next one logged has the suppressed count in
- * `heldBack`.
+ * `heldBack`. Messages must be constant, with variable text in the fields, and each child has a limit of its own.
  */
 export function rateLimitedLogger(logger: Logger, clock: Pick<Clock, "monotonicMs">): Logger {
   const written = new Map<string, { readonly atMs: number; heldBack: number }>();

@@ -62,6 +62,8 @@ export function planNode(settings: Settings): NodePlan {
   const own = ownAddress(settings);
   const servers = serversOf(settings.initialServerList, own);
   const address = own ?? NO_PORT;
+  // Its JSON is stored with the data, compared as text and hashed into peer ids, so its fields, their order and their
+  // defaults must not change.
   const layout: Layout = {
     clusterName: settings.clusterName ?? "rhea",
     initialServerList: servers.length > 1 ? servers : [],

@@ -18,7 +18,8 @@ export interface Status {
 
 /**
  * The call had no effect, and later calls on its connection would fail too. The port makes the client reconnect, as it
- * may have a new certificate.
+ * may have a new certificate. It is recognized by its text, also when another store sent it, so the text must not
+ * change.
  */
 export const UNTRUSTED_CA: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
 
@@ -145,7 +146,10 @@ export interface Session {
 
 /** The session of a connection that presented a client certificate. */
 export interface CertifiedSession extends Session {
-  /** True only if the keyspace is known to have stopped trusting the certificate's CA. */
+  /**
+   * True only if the keyspace is known to have stopped trusting the certificate's CA. Must not reject: the port polls
+   * it without a handler.
+   */
   isLockedOut(): Promise<boolean>;
 }
 

@@ -19,7 +19,7 @@ import type { Router } from "../routing/router.js";
 import { Operation, type OperationInit } from "../sending/operation.js";
 import type { Sender } from "../sending/sender.js";
 
-/** Shared by the calls of one client. */
+/** Shared by the calls of one client. Pass the object itself, not a copy: per-client caches are keyed by it. */
 export interface CallContext {
   readonly sender: Sender;
   readonly router: Router;
@@ -60,7 +60,7 @@ export function send<T>(ctx: CallContext, request: Request<T>, options: CallOpti
 /**
  * Encodes a write with the operation's identity: the session and sequence number by which stores deduplicate it. An
  * existing identity is kept, because an earlier attempt may have been applied. A field that is not copied here is not
- * sent. Throws BATCH_TOO_LARGE.
+ * sent. Throws BATCH_TOO_LARGE. `putAll` and `deleteAll` rely on that code to fall back to batches.
  */
 export function encodeCommand(ctx: CallContext, operation: Operation, body: CommandBody): void {
   const keys = body.entries?.length ?? 0;

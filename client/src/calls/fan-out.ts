@@ -54,7 +54,10 @@ export interface FanOutWork<P extends Piece> {
   readonly maxPieces?: number;
   /** Clips a range to one region. Absent for keys. */
   readonly clip?: ((piece: P, start: string, end: string) => P) | undefined;
-  /** Handles one part's response. Throwing fails the part. */
+  /**
+   * Handles one part's response. A thrown error is classified like a store's: it fails the part, or the part is retried
+   * and this is called again.
+   */
   onResponse(pieces: readonly P[], result: KvResult, operation: Operation): void;
 }
 

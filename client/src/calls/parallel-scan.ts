@@ -17,7 +17,10 @@ const ROUTES_AHEAD = 256;
 /** Reads the first page of a part, in rising order, and returns what is left of that part. */
 type ReadPage = (part: Range) => Promise<Range | undefined>;
 
-/** Resolves when the whole range has been read. Rejects with the first failure. */
+/**
+ * Resolves when the whole range has been read. Rejects with the first failure. That does not stop the other parts, so
+ * `readPage` must send through a `ReadCall`, whose end cancels them.
+ */
 export function scanInParallel(
   { router, sender }: CallContext,
   range: Range,

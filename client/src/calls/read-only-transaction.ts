@@ -1,5 +1,7 @@
 /**
  * Evaluates a transaction without writes in the client, on a consistent read. That takes no log entry and no intent.
+ * The outcome must be the one that a store would give (store/src/region/transactions/operations.ts), because the same
+ * call can take either path.
  */
 import { toLatin1 } from "@rhea/common";
 import { TRANSACTION_LIMITS, TxnOp, isRangeCheck, type KeyValue, type TxnValue } from "@rhea/proto";

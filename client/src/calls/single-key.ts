@@ -150,7 +150,10 @@ function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
     });
 }
 
-/** None of the calls is an async function: that would cost a second promise and three microtasks. */
+/**
+ * None of the calls is an async function: that would cost a second promise and three microtasks. Each must copy its
+ * keys and values before it returns, because callers, also those of `batch`, may then reuse their buffers.
+ */
 export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
   // A caller who raises `maxOutstanding` wants a long queue, so its calls are not rejected early under overload.
   const priority = ctx.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";

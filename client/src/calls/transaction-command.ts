@@ -76,7 +76,10 @@ function unsupported(entries: readonly TransactionEntry[], cause: RheaError): Rh
   return new RheaError("VERSION_UNSUPPORTED", needsLevel("checking a range", RANGE_CHECKS_LEVEL), { cause });
 }
 
-/** `name`: of the call, for error messages. */
+/**
+ * `name`: of the call, for error messages. The entries must be sent one for one and in order, because callers match the
+ * result's `failedEntry`, values and revisions to them by position.
+ */
 export function sendTransaction(
   ctx: CallContext,
   name: string,

@@ -70,6 +70,7 @@ export class HeldLease {
     return this.#abort.signal;
   }
 
+  /** Runs `onEnd` and the signal's listeners synchronously. It leaves `remainingMs` running, for `Lock.detach`. */
   release(): void {
     this.#end("released");
   }

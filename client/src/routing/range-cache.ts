@@ -36,7 +36,8 @@ export class RangeCache {
 
   /**
    * Inserts a newer route, evicting all that it overlaps. An older route is rejected, and an equal one leaves the
-   * cached object in place. Returns whether the cache now has this route or an equal one.
+   * cached object in place, because the sender and the router detect a changed route by identity. Returns whether the
+   * cache now has this route or an equal one.
    */
   insert(route: Route): boolean {
     const known = this.#byId.get(route.regionId);

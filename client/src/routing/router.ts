@@ -31,7 +31,10 @@ export interface RouteResponse {
 export interface RouteSource {
   /** For messages. */
   readonly name: string;
-  /** Returns the region that holds `key` and up to `count` - 1 regions after it. Rejects with a RheaError. */
+  /**
+   * Returns the region that holds `key` and up to `count` - 1 regions after it. Rejects with a RheaError. It must
+   * report the responder's cluster id to `KnownCluster` first: calls take that id as known once they have a route.
+   */
   routes(key: Buffer, count: number): Promise<RouteResponse>;
 }
 
@@ -241,7 +244,10 @@ export class Router {
     return [...order.filter((index) => !isPaused(index)), ...order.filter(isPaused)];
   }
 
-  /** Caches a response. Returns whether its route for the key is at least as new as the cached one. */
+  /**
+   * Caches a response. Returns whether its route for the key is at least as new as the cached one. A response that
+   * joins several stores' is ordered on the assumption that a region's first leader and a store's last address win.
+   */
   #learn(response: RouteResponse, key: string): boolean {
     const hasNewAddress = response.stores.some(({ storeId, address }) => this.#addresses.get(storeId) !== address);
     for (const { storeId, address, labels } of response.stores) {

@@ -15,7 +15,8 @@ export function recordFailure(operation: Operation, storeId: number, what: strin
 
 /**
  * Makes the error of a call that ends without a response: what, on which key, how often and where it was tried, the
- * last error, and whether a write may have happened.
+ * last error, and whether a write may have happened. Call it before the operation is settled, because the state `sent`
+ * may be the only sign of that.
  */
 export function describeFailure(operation: Operation, code: ErrorCode, why: string): RheaError {
   const { lastError, attempts } = operation;

@@ -89,7 +89,10 @@ export interface OperationInit {
   readonly prefers?: ReadMode["prefers"];
   /** The call's input for `encode`, so that all its operations can share one function. */
   readonly context?: unknown;
-  /** Turns the answer into the call's result. Throwing rejects the call. */
+  /**
+   * Turns the answer into the call's result. A thrown error is classified like a store's, so a retryable one leads to
+   * another attempt, and to another call of this function.
+   */
   readonly decode: (result: KvResult, operation: Operation) => unknown;
   readonly resolve: (value: never) => void;
   readonly reject: (error: RheaError) => void;

@@ -58,7 +58,8 @@ export function classifyReadError(code: ErrorCode): RetryDecision {
 
 /**
  * The error code of a call that timed out. The last attempt's code is used if it names the cause better than
- * DEADLINE_EXCEEDED.
+ * DEADLINE_EXCEEDED. Watches and locks outlast an outage only for the codes in their `RETRYABLE` sets
+ * (watch/retries.ts, locks/lock.ts).
  */
 export function timeoutCode(last: ErrorCode | undefined): ErrorCode {
   switch (last) {

@@ -59,7 +59,10 @@ export class Session {
     this.#refCounts[slot] = (this.#refCounts[slot] ?? 0) + 1;
   }
 
-  /** Releases one command's reference to `seq`. */
+  /**
+   * Releases one command's reference to `seq`. Call it exactly once for each `begin` and `share`: an extra call lets
+   * stores forget a write that may still be retried, and a missing one blocks the session for good.
+   */
   end(seq: number): void {
     const slot = seq % SESSION_WINDOW;
     this.#refCounts[slot] = (this.#refCounts[slot] ?? 1) - 1;

@@ -198,7 +198,10 @@ export class StoreConnection implements AttemptConnection, BatchedConnection {
     else this.sendQueued();
   }
 
-  /** Forgets an attempt: its answer, if one still comes, is ignored. */
+  /**
+   * Forgets an attempt: its answer, if one still comes, is ignored. It must leave `state` alone, from which the sender
+   * then tells whether a write may have been applied.
+   */
   abandon(operation: Operation): void {
     if (operation.connection !== this) return;
     if (operation.state === "sent") {

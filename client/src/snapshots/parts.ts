@@ -13,6 +13,7 @@ import type { ReadCall, Response } from "./read-call.js";
 /** Keys in one region: a list, or else the whole range. */
 export interface Part extends Range {
   readonly keys: readonly Buffer[] | undefined;
+  /** A placeholder with region id 0 if the part was decoded from a cursor. It then serves only to address the pin. */
   readonly route: Route;
   readonly stamp: ReadStamp;
   readonly leaderStoreId: number;

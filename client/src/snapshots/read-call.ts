@@ -41,7 +41,10 @@ export class ReadCall {
     this.deadlineMs = this.#sinceMs + timeoutOf(options, ctx.options.timeoutMs);
   }
 
-  /** Runs `work`, and then cancels the requests that it has left in flight. */
+  /**
+   * Runs `work`, and then cancels the requests that it has left in flight. `work` must start synchronously: calls copy
+   * their keys in it, and the caller may reuse its buffers as soon as the call returns.
+   */
   static async run<T>(
     ctx: CallContext,
     name: string,

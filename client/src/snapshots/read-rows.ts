@@ -39,7 +39,7 @@ interface RowOptions extends ConsistentReadOptions {
 interface Rows {
   /** In the order of the keys, with their revisions. They share memory with the stores' messages. */
   readonly rows: (KeyValue | undefined)[];
-  /** False if the options opted out, or the cluster is below feature level 9. */
+  /** False if the options opted out, the cluster is below feature level 9, or the values exceeded `maxBytes`. */
   readonly isConsistent: boolean;
 }
 

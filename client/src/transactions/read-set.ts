@@ -102,7 +102,9 @@ export class ReadSet {
     return [...this.scans.values()].map(firstKeyIn).concat([...this.seen.keys()]);
   }
 
-  /** The key that stands for a failed check. */
+  /**
+   * The key that stands for a failed check. Scans are found by identity, so pass an entry of `checks()`, not a copy.
+   */
   keyOf(check: TransactionEntry | undefined): string {
     const range = check && this.scans.get(check);
     return range ? firstKeyIn(range) : toLatin1(check?.key ?? EMPTY_BYTES);

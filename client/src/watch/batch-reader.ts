@@ -73,7 +73,10 @@ export class BatchReader {
     return this.#position;
   }
 
-  /** Waits for a batch, which must be committed before the next call. Any error closes the reader. */
+  /**
+   * Waits for a batch, which must be committed before the next call. Any error closes the reader. Errors must keep
+   * their codes: after COMPACTED, BATCH_TOO_LARGE or INVALID_ARGUMENT, a cache lists its keys again instead of failing.
+   */
   async next(): Promise<Batch> {
     try {
       for (;;) {

@@ -16,7 +16,8 @@ export function pageBytesFor(regions: number): number {
 
 /**
  * Returns a page from each region in key order, and the position at which they start, or the oldest available one after
- * a compaction.
+ * a compaction. The requests also make the regions record their changes, which is all that a snapshot with `forWatch`
+ * calls it for.
  */
 export async function fetchFirstPages(
   ctx: CallContext,

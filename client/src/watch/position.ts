@@ -32,7 +32,10 @@ export function clipTo(position: Position, range: Range): Position {
     .map((part) => ({ ...intersection(part, range), from: part.from }));
 }
 
-/** Moves a range within one of the parts to another mark, in place. */
+/**
+ * Moves a range within one of the parts to another mark, in place. It replaces parts and never modifies one, because
+ * callers advance shallow copies of a live position.
+ */
 export function advance(position: Part[], part: Part): void {
   const at = Math.max(0, firstWhere(position, ({ start }) => start > part.start) - 1);
   const whole = position[at] ?? part;

@@ -46,7 +46,10 @@ export class AdmissionController {
     return [...this.#tenants.values()].flatMap((tenant) => tenant.deref() ?? []);
   }
 
-  /** Returns the same object for as long as anything refers to it. */
+  /**
+   * Returns the same object for as long as anything refers to it. Once it is collected, its weight and counters are
+   * lost and its memory is released, so whoever sets a weight or reserves memory must keep the tenant.
+   */
   tenant(kind: Tenant["kind"], name: string): Tenant {
     const key = `${kind}/${name}`;
     let tenant = this.#tenants.get(key)?.deref();

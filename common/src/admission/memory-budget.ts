@@ -86,7 +86,7 @@ export function createStoreBudget(host: { readonly heapLimitBytes: number }): Me
 
 /**
  * Alone on a store, a tenant can fill half of the root, and each of its kinds a third, so that one kind cannot starve
- * the others.
+ * the others. Budgets must not refer to their tenant: the controller holds `memory` until the tenant is collected.
  */
 export function createTenantBudgets(store: MemoryBudget) {
   const memory = store.child({ freeRatio: 1 });

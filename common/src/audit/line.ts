@@ -74,6 +74,7 @@ export function auditLine(event: AuditEvent, server: string, timeMs: number): st
   const ranges = within(budget, allRanges, rangeText);
   const keys = within(budget, allKeys, keyText);
   return jsonLine({
+    // Must stay first: users pick audit lines out of a pod's output by this prefix (docs/operating/audit.md).
     log: "audit",
     time: new Date(timeMs).toISOString(),
     server,

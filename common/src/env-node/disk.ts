@@ -140,7 +140,10 @@ function ignoreDirectory(path: string): (error: unknown) => Promise<void> {
 
 let hasStatx: boolean | undefined;
 
-/** Without `statx`, Node reports ctime as the birth time. /proc has no birth times, which reveals that fallback. */
+/**
+ * Without `statx`, Node reports ctime as the birth time. /proc has no birth times, which reveals that fallback. Raft
+ * would take a changing birth time for a copied disk.
+ */
 function hasBirthTimes(): boolean {
   return (hasStatx ??= statSync("/proc/self", { throwIfNoEntry: false })?.birthtimeMs === 0);
 }

@@ -40,7 +40,8 @@ export function decodeText(bytes: Uint8Array, source: string): string {
 
 /**
  * As {@link decodeText}, but leaves lone surrogates for undecodable bytes. Pass the parts that matter to
- * {@link requireDecoded}.
+ * {@link requireDecoded}. A procedure's digest is computed from the result, and stores of all releases must agree on
+ * it, so the same bytes must always give the same text.
  */
 export function decodeLeniently(bytes: Uint8Array, source: string): string {
   const { name, bomBytes } = detectEncoding(asBuffer(bytes), source);

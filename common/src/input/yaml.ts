@@ -1,4 +1,7 @@
-/** The YAML reader of all programs: from the bytes of a file to plain values, with positions for messages. */
+/**
+ * The YAML reader of all programs: from the bytes of a file to plain values, with positions for messages. Messages can
+ * quote the input, so a caller whose file may hold secrets must replace them.
+ */
 import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
 import { RheaError } from "../errors.js";

@@ -4,6 +4,7 @@ import type { RegionHealth, StoreInfo } from "@rhea/client";
 /** A region with traffic reports about every 5 s, so an older heartbeat means that the region is idle. */
 const FRESH_MS = 8_000;
 
+/** `rheactl top` prints these fields in its JSON output, so their names are public. */
 export type Rates = Readonly<Record<"keysWritten" | "keysRead" | "bytesWritten" | "bytesRead", number>>;
 
 /** Builds all four rates, rounded to a tenth. */

@@ -4,6 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 
+/** URLs must be relative, to keep the access token in the path. The CSP forbids inline scripts and styles. */
 const HTML = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

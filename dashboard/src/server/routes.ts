@@ -17,6 +17,7 @@ type Routes = {
   readonly [Name in keyof Responses]: (query: URLSearchParams, signal: AbortSignal) => Promise<Responses[Name]>;
 };
 
+/** The first is the default. The tabs in web/views/heat.tsx must have the same names, and the same one first. */
 const HEAT_METRICS: Record<string, (rates: Rates) => number> = {
   all: ({ keysRead, keysWritten }) => keysRead + keysWritten,
   reads: ({ keysRead }) => keysRead,

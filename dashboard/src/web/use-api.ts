@@ -1,4 +1,7 @@
-/** Hooks that read from the dashboard's server. A hidden tab makes no requests and holds no connection. */
+/**
+ * Hooks that read from the dashboard's server. A hidden tab makes no requests and holds no connection. URLs must be
+ * relative, because the page's path holds the access token.
+ */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ApiError, Responses, WatchUpdate } from "../api.js";
 import { withQuery, type Params } from "./route.js";

@@ -23,6 +23,7 @@ export function auditedSession(session: Session, log: AuditLog, peer: AuditActor
     const observer = call.path === WATCH_PATH ? observeWatch(report) : observeUnary(report, rule.when === "always");
     return serveObserved(session, call, observer);
   };
+  // The session's members must be own properties: spreading would drop a class's methods.
   return { ...session, serve };
 }
 

@@ -8,7 +8,7 @@ import { NO_END, spanOf, type Span } from "../state/span.js";
 /** What is known about a call when it ends. */
 export interface Exchange {
   readonly request: Uint8Array;
-  /** Only after a success, and only its short fields. */
+  /** Only after a success, and only its short fields. Always undefined under an "if denied" rule. */
   readonly response: Uint8Array | undefined;
   readonly isDenied: boolean;
 }
@@ -174,7 +174,7 @@ const ETCD_RULES: Readonly<Record<MethodName, Rule>> = {
   })),
 };
 
-/** By path, for every method that is served. */
+/** By path, for every method that is served. A method without a rule would be served without being audited. */
 export const RULES: ReadonlyMap<string, Rule> = new Map([
   ...Object.entries(ETCD_RULES).map(([name, row]) => [`/etcdserverpb.${name}`, row] as const),
   ...Object.values(PROBE).map((path) => [path, IF_DENIED] as const),

@@ -67,7 +67,10 @@ export class BoltWriter {
   /** The nodes that have no parent yet, by height. */
   #orphans: Child[][] = [];
 
-  /** Without `onNode`, pages are only counted. */
+  /**
+   * Without `onNode`, pages are only counted. The same rows must give the same count with it, because a snapshot sends
+   * its meta pages after a counting pass. `onNode` may keep its buffer.
+   */
   constructor(onNode?: (node: Buffer) => void) {
     this.#onNode = onNode;
   }

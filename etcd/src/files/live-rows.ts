@@ -29,6 +29,7 @@ export class LiveRows {
     return this.#keyCount;
   }
 
+  /** Call it for every row, deletions included: readers find the live rows by their indexes in a second pass. */
   add(key: Uint8Array, isDeletion: boolean): void {
     const entry = this.#findOrInsert(key);
     this.#keyCount += Number(!isDeletion) - Number(this.#get(entry, ROW) !== DELETED);

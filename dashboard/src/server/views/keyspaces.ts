@@ -26,7 +26,10 @@ interface Candidate {
 const isThrottled = ({ usage }: Candidate): boolean =>
   usage !== undefined && (usage.rejectedPerSecond > 0 || usage.queueDelayMs >= THROTTLED_DELAY_MS);
 
-/** Rows are sorted by descending score, then by name. */
+/**
+ * Rows are sorted by descending score, then by name. The first entry is the default. The tabs in
+ * web/views/keyspaces.tsx must have the same names, and the same one first.
+ */
 const SCORES: Record<string, (keyspace: Candidate) => number> = {
   name: () => 0,
   size: ({ region }) => region.bytes,

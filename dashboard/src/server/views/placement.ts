@@ -8,7 +8,10 @@ import { choiceParam, numberParam, paginate } from "../query.js";
 
 const PAGE_SIZE = 25;
 
-/** Regions are sorted by descending score. The sort is stable, so ties keep the snapshot's key order. */
+/**
+ * Regions are sorted by descending score. The sort is stable, so ties keep the snapshot's key order. The first entry is
+ * the default. The tabs in web/views/placement.tsx must have the same names, and the same one first.
+ */
 const SCORES: Record<string, (region: RegionSummary) => number> = {
   key: () => 0,
   load: ({ perSecond }) => perSecond.keysRead + perSecond.keysWritten,

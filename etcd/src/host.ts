@@ -28,6 +28,10 @@ export interface Rows {
    * deletes.
    */
   put(key: string, value: Uint8Array | undefined): void;
+  /**
+   * Sees the rows as of this call, not of the first `next`: a snapshot opens two scans that must agree. Skips a key
+   * whose first byte after `prefix` is 0xff.
+   */
   scan(prefix: string): RowIterator;
 }
 
@@ -73,7 +77,10 @@ export interface Group {
   /** The group's time, ms: it never runs faster than real time, and no wall clock moves it. */
   now(): number;
   propose(command: Uint8Array, proposer: Proposer): void;
-  /** Resolves when all that was committed before the call is applied here. */
+  /**
+   * Resolves when all that was committed before the call is applied here. It must reject rather than throw, because
+   * background probes handle only rejections.
+   */
   readIndex(): Promise<void>;
   /** Resolves when the peer on that store leads. */
   transferTo(storeId: number): Promise<void>;

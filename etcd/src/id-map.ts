@@ -31,6 +31,10 @@ export class IdMap<T> {
     this.#byName.clear();
   }
 
+  /**
+   * A live iterator in insertion order: callers add and delete entries while they iterate. The order of leases differs
+   * after a restart, so the result of apply must not depend on it.
+   */
   values(): Iterable<T> {
     return this.#byName.values();
   }

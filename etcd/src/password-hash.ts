@@ -16,7 +16,10 @@ export const isScryptHash = (hash: Uint8Array): boolean => hash.length === SCRYP
 /** Whether bcrypt covers the whole password: it ignores all bytes after the 72nd. */
 export const fitsBcrypt = (password: string): boolean => Buffer.byteLength(password) <= BCRYPT.maxPasswordBytes;
 
-/** Why a store does not accept this as a bcrypt hash, as the predicate of a sentence; undefined if it does. */
+/**
+ * Why a store does not accept this as a bcrypt hash, as the predicate of a sentence; undefined if it does. Apply calls
+ * it too (state/manage-auth.ts), so accepting other formats or costs needs a feature level.
+ */
 export function bcryptHashProblem(hash: Uint8Array, maxCost: number = BCRYPT.maxCost): string | undefined {
   const cost = Number(BCRYPT_FORMAT.exec(toLatin1(hash))?.[1]);
   if (Number.isNaN(cost)) return "is not a bcrypt hash";

@@ -35,6 +35,11 @@ export class EtcdError extends Error implements Status {
 
 const etcd = (code: number, text: string): EtcdError => new EtcdError(code, `etcdserver: ${text}`);
 
+/**
+ * These are also compared by identity, so within a store pass them on without copying or wrapping: a copy of
+ * `misdirected` or `absent` loses its routing hint (replica-call.ts). Routing and the audit log tell forwarded errors
+ * apart by text, so each text must be unique.
+ */
 export const ERRORS = {
   emptyKey: etcd(CODE.invalidArgument, "key is not provided"),
   keyNotFound: etcd(CODE.invalidArgument, "key not found"),

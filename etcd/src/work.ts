@@ -67,7 +67,10 @@ interface PerformOptions {
   readonly queue: QueueName;
   /** Where the work continues after waiting for a promise. Default: `queue`. */
   readonly laterQueue?: QueueName;
-  /** Checked before each step. Once it is false, only the work's `finally` blocks run. */
+  /**
+   * Checked before each step. Once it is false, only the work's `finally` blocks run. A promise that the work has
+   * yielded is still awaited first, so `finally` may release what that promise grants, such as a range slot.
+   */
   readonly isWanted?: () => boolean;
 }
 

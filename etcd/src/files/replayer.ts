@@ -55,7 +55,10 @@ export class Replayer {
     this.#end = positionAfter(this.#end, version.modRevision);
   }
 
-  /** Declares that all versions up to `revision` were added, and resolves when the keyspace has them. */
+  /**
+   * Declares that all versions up to `revision` were added, and resolves when the keyspace has them. It need not be
+   * awaited before the next `add`: an import that follows a live etcd relies on that to batch revisions.
+   */
   complete(revision: number): Promise<KeyspaceInfo> {
     if (revision > this.#end.revision) this.#end = { revision, sub: 0 };
     return this.#enqueue().sent;

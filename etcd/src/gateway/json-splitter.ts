@@ -1,6 +1,9 @@
 import { CODE, ERRORS, EtcdError } from "../status.js";
 
-/** An object is parsed in one step, during which other keyspaces wait. */
+/**
+ * An object is parsed in one step, during which other keyspaces wait. `depth` is also the only bound on the recursion
+ * in from-json.ts.
+ */
 const MAX = { members: 1 << 16, depth: 512 } as const;
 const [QUOTE, BACKSLASH, COMMA, OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY] = Buffer.from('"\\,{}[]');
 const WHITESPACE = new Set(Buffer.from(" \t\r\n"));

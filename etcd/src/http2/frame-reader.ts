@@ -17,7 +17,10 @@ export class FrameReader {
   type = 0;
   flags = 0;
   streamId = 0;
-  /** The buffer that holds the unread payload, from `at` to `end`. */
+  /**
+   * The buffer that holds the unread payload, from `at` to `end`. It may be overwritten by a later frame, so copy what
+   * must outlive this one.
+   */
   bytes = EMPTY_BYTES;
   at = 0;
   end = 0;

@@ -67,7 +67,10 @@ export class ServiceCall implements CallListener {
     this.#abort.signal.throwIfAborted();
   }
 
-  /** Throws if the call was aborted. Await {@link drained} before sending another response. */
+  /**
+   * Throws if the call was aborted. Await {@link drained} before sending another response. Lock and Campaign rely on
+   * that exception to remove the key of a caller that has gone (wait-queue.ts).
+   */
   send<Init>(codec: MessageCodec<unknown, Init>, response: Init): void {
     this.#abort.signal.throwIfAborted();
     if (!this.#call.write(withGrpcPrefix(toBytes(codec, response)))) this.#drained = deferred();

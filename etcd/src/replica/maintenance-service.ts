@@ -100,6 +100,7 @@ function hasAlarm(replica: Replica): boolean {
   return replica.state.record.isOutOfSpace || (replica.group.isLeader && lacksCapacity(replica));
 }
 
+/** The /health page finds the alarm by the text `alarm:NOSPACE` in `errors` (routing/pages.ts). */
 function statusNow(context: CallContext): Reply {
   const { state, group, isLearner } = context.replica;
   const { leaderStoreId: leader, appliedIndex } = group;

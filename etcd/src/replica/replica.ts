@@ -29,7 +29,10 @@ import { COST_MS, Proposal, Proposals } from "./proposals.js";
 import { LEADERLESS_MS, ReplicaHealth } from "./replica-health.js";
 import { LeaderTasks } from "./leader-tasks.js";
 
-/** The tick interval of a replica without calls, leases or new entries. */
+/**
+ * The tick interval of a replica without calls, leases or new entries. It must stay well below `OUTAGE_MS` in
+ * lease-expiry.ts, which takes a longer gap between ticks for an outage.
+ */
 const IDLE_TICK_MS = 1_000;
 /** Estimated CPU time of reading a batch of rows, which the scheduler cannot measure. */
 const SCAN_COST_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
@@ -143,6 +146,9 @@ export class Replica implements WatchedReplica {
     return this.urgent.renewalDelayMs > INHERIT_PRIORITY_MS;
   }
 
+  /**
+   * While this is true, the store delays deleting a removed replica for a limited time, so that the calls can finish.
+   */
   get hasPinnedCalls(): boolean {
     return [...this.calls].some(({ isPinnedToReplica }) => isPinnedToReplica);
   }

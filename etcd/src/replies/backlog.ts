@@ -61,7 +61,8 @@ export class Backlog {
 
   /**
    * Acquires a slot for a large range read, and returns a promise if it must wait. Release it with
-   * {@link Backlog.releaseRangeSlot}.
+   * {@link Backlog.releaseRangeSlot}. A wait cannot be withdrawn: even a cancelled call must await the promise before
+   * it releases the slot.
    */
   acquireRangeSlot(): Promise<void> | undefined {
     if (this.#queue.length === 0 && this.#largeRanges < MAX_LARGE_RANGES && this.hasCapacity) {

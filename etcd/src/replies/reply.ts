@@ -119,7 +119,11 @@ function weightOf(value: Uint8Array | Version | Reply): number {
   return value instanceof Uint8Array ? WEIGHT.object + value.length : 0;
 }
 
-/** Encodes a reply as a gRPC message, one chunk at a time. */
+/**
+ * Encodes a reply as a gRPC message, one chunk at a time. Watch failover parses only the first chunk
+ * (resume/responses.ts), which must therefore hold all fields before the events, or the whole of a response without
+ * events.
+ */
 export class ReplyReader {
   readonly #read: (version: Version) => Uint8Array;
   /** The stack of nested replies, each with its next part. */

@@ -30,7 +30,10 @@ export class FrameSender {
     this.#scheduler = scheduler;
   }
 
-  /** The frame to fill in next for a call. The receiver processes `open`, `data` and `end` in this order. */
+  /**
+   * The frame to fill in next for a call. The receiver processes `open`, `data` and `end` in this order. Pieces of
+   * `data` are never joined or split, because the receiver takes each as one request or response chunk.
+   */
   frameFor(call: number, data?: Uint8Array): Frame {
     if (this.#bytes >= MESSAGE_BYTES) this.flush();
     let frame = this.#frames.at(-1);

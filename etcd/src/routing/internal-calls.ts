@@ -23,7 +23,10 @@ interface Renewal {
   response?: Uint8Array;
 }
 
-/** Starts a call and routes it to a replica. */
+/**
+ * Starts a call and routes it to a replica. It must not call `write`, `hold` or `end` before it returns, because a
+ * WatchCall is not ready for them until then.
+ */
 export type Route = (call: Call) => CallListener;
 
 /** `onEnd` receives the response with its gRPC frame prefix. */

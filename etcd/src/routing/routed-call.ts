@@ -118,7 +118,10 @@ export class RoutedCall implements CallListener {
     return this.method.service === undefined;
   }
 
-  /** Only the first request is kept for retries, so a watch must not send its second before it has a response. */
+  /**
+   * Only the first request is kept for retries, so a watch must not send its second before it has a response. Routing
+   * starts here and not at `onEnd`, which internal callers never send.
+   */
   onMessage(request: Uint8Array): void {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;

@@ -23,7 +23,10 @@ import { spanOf } from "./span.js";
 
 const TYPES: readonly number[] = Object.values(PermissionType);
 
-/** Requires root. Increments the auth revision unless `apply` returns false, as in etcd. */
+/**
+ * Requires root. Increments the auth revision unless `apply` returns false, as in etcd. Open watches are reauthorized
+ * only when that revision or `isAuthEnabled` changes, so a command that takes a right away must change one of them.
+ */
 function change<Request>(
   codec: { decode(bytes: Uint8Array): Request },
   apply: (state: KeyspaceState, request: Request, secret: Uint8Array) => unknown,
@@ -91,7 +94,7 @@ export const changePassword = change(AuthNameRequest, (state, { name }, password
 
 /**
  * Proposed by a store after a login. The request has the hash that was checked, since the password may have changed
- * meanwhile.
+ * meanwhile. The user's `password` stays as it is, because tokens are signed over it (tokens.ts).
  */
 export function addBcryptHash({ state: { authStore }, request, secret }: ApplyContext): void {
   const { name, password } = decode(StoredUser, request);

@@ -14,7 +14,10 @@ import { compareKeys, spanOf, type Span } from "./span.js";
 /** The user and the role that may do everything. */
 export const ROOT = "root";
 
-/** Merging a user's permissions or storing a role's cannot yield, and takes about 2 us per permission. */
+/**
+ * Merging a user's permissions or storing a role's cannot yield, and takes about 2 us per permission. Loading users and
+ * roles checks this limit at apply (manage-auth.ts), so all replicas must have the same value.
+ */
 export const MAX_PERMISSIONS = 2_048;
 
 /** The size limit of all users and roles. They stay in memory, and merging a user's permissions cannot yield. */

@@ -11,7 +11,10 @@ import type { KeyspaceState } from "./keyspace-state.js";
 import type { Span } from "./span.js";
 import { userOfToken } from "./tokens.js";
 
-/** Each `require` throws etcd's error. */
+/**
+ * Each `require` throws etcd's error. Writes are authorized at apply, so a decision may depend only on the caller and
+ * on replicated state, never on a clock.
+ */
 export class Authorizer {
   /** Everything is allowed: auth is off, or the caller is root or the store itself. */
   readonly isRoot: boolean;

@@ -26,7 +26,10 @@ export function classifyCa(der: Uint8Array, keyspace: string): "own" | "shared" 
   }
 }
 
-/** Why the client is refused, if it is. Whether its CA is still trusted is checked separately. */
+/**
+ * Why the client is refused, if it is. Whether its CA is still trusted is checked separately. This function also runs
+ * at apply (authorizer.ts), so changing whom it admits needs a feature level.
+ */
 export function accessProblem({ settings, isAuthEnabled }: AccessPolicy, identity: Identity): string | undefined {
   if (identity.authority === NO_CERTIFICATE) {
     if (settings?.passwordLogin !== true)

@@ -30,7 +30,10 @@ export interface Change {
   readonly previous: Version | undefined;
 }
 
-/** The NOSPACE alarm is raised above this fraction of the quota, and clears below it. */
+/**
+ * The NOSPACE alarm is raised above this fraction of the quota, and clears below it. Apply stores the alarm, so all
+ * replicas must have the same value.
+ */
 export const ALARM_RATIO = 0.9;
 /** The size of the cache of just-written rows, each of which may go to thousands of watchers. */
 const RECENT_ROWS_BYTES = 256 << 10;
@@ -61,7 +64,10 @@ export class KeyspaceState {
   readonly leases = new IdMap<Lease>();
   readonly authStore: AuthStore;
   readonly prefetcher: VersionPrefetcher;
-  /** No lease ends before this. */
+  /**
+   * A lower bound for the ends of all leases, except while the leader recomputes it in steps (lease-expiry.ts). It
+   * differs between replicas, so no command may depend on it.
+   */
   earliestLeaseEnd = Infinity;
   /** The total size of the rows that this replica has written, including those deleted since. */
   writtenBytes = 0;
@@ -95,6 +101,10 @@ export class KeyspaceState {
     this.prefetcher = new VersionPrefetcher(rows);
   }
 
+  /**
+   * Replaced by each change and never modified in place: the replica compares records by identity to learn when to
+   * reauthorize its calls.
+   */
   get record(): Readonly<KeyspaceRecord> {
     return this.#record;
   }

@@ -67,7 +67,8 @@ export function needsFullScan(request: RangeRequest): boolean {
 /**
  * Writes all of a RangeResponse but its header. `current` is the revision to read if the request names none. The caller
  * checks permissions and `requireRevision` first. Outside apply, it must also discard the result if a compaction passes
- * the revision while this yields.
+ * the revision while this yields. In apply, only the proposing replica runs it, possibly after the transaction's first
+ * writes. So it must not refuse a request: such checks belong in `check` of transaction.ts.
  */
 export function* range(
   state: KeyspaceState,

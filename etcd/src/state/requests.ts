@@ -1,4 +1,7 @@
-/** Reads the requests of the KV service and checks their form, in etcd's order. Nothing here looks at the state. */
+/**
+ * Reads the requests of the KV service and checks their form, in etcd's order. Nothing here looks at the state. Apply
+ * repeats these checks, except for duplicate keys and `max`, so changing what they accept needs a feature level.
+ */
 import { toLatin1 } from "@rhea/common";
 import { decodeFewMessages } from "@rhea/proto";
 import {

@@ -37,7 +37,11 @@ const BATCH_SIZE = 32_768;
 export const filterKey = ({ wantsPuts, wantsDeletions, wantsPrevious, takesFragments }: WatchFilter): number =>
   Number(wantsPuts) + 2 * Number(wantsDeletions) + 4 * Number(wantsPrevious) + 8 * Number(takesFragments);
 
-/** Filters changes and divides them into responses. Events up to the revision `compacted` have no `prev_kv`. */
+/**
+ * Filters changes and divides them into responses. Events up to the revision `compacted` have no `prev_kv`. An event
+ * must encode to the same bytes on every replica, because failover completes a partly sent response by its byte offset
+ * (resume/responses.ts).
+ */
 export function* pagesOf(
   changes: readonly Change[],
   filter: WatchFilter,

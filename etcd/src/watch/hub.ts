@@ -170,7 +170,10 @@ export class WatchHub {
     if (listener.onProgress(this.progress)) this.#queue?.awaitingProgress.add(listener);
   }
 
-  /** Queues the changes of an applied entry for dispatch. */
+  /**
+   * Queues the changes of an applied entry for dispatch. Call it before the next entry begins, because it takes
+   * `state.revision` as the revision of this one.
+   */
   publish(changes: readonly Change[]): void {
     const { host, state, tenant, onError } = this.#deps;
     const queue = this.#queue;

@@ -162,6 +162,10 @@ export class WatchStream implements CallListener, Listener {
     this.outbox.fail(status);
   }
 
+  /**
+   * Failover (resume/) relies on this layout: the header first, the events last, and only the watch ID and fragment
+   * flag between them. The header has the last event's revision, because the watcher resumes after it.
+   */
   deliver(watcher: StreamWatcher, pages: readonly Page[]): void {
     for (const { events, firstRevision, revision, isFragment } of pages) {
       const response = new WatcherReply(watcher, firstRevision)
@@ -349,6 +353,10 @@ export class WatchStream implements CallListener, Listener {
     return this.#nextId++;
   }
 
+  /**
+   * Unless the call ends, each request gets exactly one `created` response, in order, even if it is refused. Failover
+   * and the audit log pair them by position.
+   */
   *#create(request: WatchCreateRequest): Work<void> {
     const { hub, state } = this.#replica;
     // `keeping` is the wire name of the state with which a watcher resumes after a failover.

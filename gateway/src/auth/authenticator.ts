@@ -21,7 +21,10 @@ export interface Authenticator {
    * another client. Rejects with a `Problem` or a RheaError.
    */
   authenticate(request: IncomingMessage): Promise<Login>;
-  /** For `/readyz`: rejects with the reason while requests cannot be served. */
+  /**
+   * For `/readyz`: rejects with the reason until the cluster has answered once. It must not reject for a later outage,
+   * which would take all gateways out of service at once.
+   */
   ready(): Promise<void>;
   /** Closes the clients. */
   close(): Promise<void>;

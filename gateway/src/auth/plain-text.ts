@@ -24,6 +24,7 @@ export function plainTextAuthenticator(config: GatewayConfig): Authenticator {
     const advice = "set the TLS files, listen on 127.0.0.1, or pass --insecure";
     throw new RheaError("INVALID_CONFIG", `without TLS, anyone who can reach ${address} has full access: ${advice}`);
   }
+  // All requests must get the same client: a watch ends if a later login gives another one.
   let connecting: Promise<Login> | undefined;
   const login = (): Promise<Login> =>
     (connecting ??= connect({ pd, stores, clusterId, timeoutMs }).then(

@@ -18,7 +18,10 @@ export interface ReviewStatus {
   readonly error?: string;
 }
 
-/** Rejects if the API server gives no verdict. */
+/**
+ * Rejects if the API server gives no verdict. A refused token must resolve, because the verifier takes a rejection for
+ * an outage, during which recently accepted tokens stay valid.
+ */
 export type TokenReviewer = (token: string, audience: string) => Promise<ReviewStatus>;
 
 /**

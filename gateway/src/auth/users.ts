@@ -17,6 +17,7 @@ import type { Login } from "./authenticator.js";
 import { UserRevocation } from "./user-revocation.js";
 
 const RELOAD_MS = 1_000;
+/** Must be at least the maximum of the setting `heartbeatMs`, at which watches check their login. */
 const CLOSE_DELAY_MS = 60_000;
 const ACCOUNT = Type.Object({ namespace: Type.String(), name: Type.String() }, { additionalProperties: false });
 const USERS_FILE = Type.Array(
@@ -73,7 +74,10 @@ export class Users {
     );
   }
 
-  /** Rejects with PERMISSION_DENIED for an unknown user. */
+  /**
+   * Rejects with PERMISSION_DENIED for an unknown user. A user must get the same client each time: a watch compares
+   * clients by identity at each heartbeat, and ends if they differ.
+   */
   async login(user: string): Promise<Login> {
     if (!this.#names.includes(user))
       throw new Problem("PERMISSION_DENIED", `the gateway has no user ${user}`, { caller: { user } });

@@ -48,7 +48,10 @@ export class EventStream {
     return this.#response.writableNeedDrain;
   }
 
-  /** The id follows the data, so a reader of a broken stream never has an id without its data. */
+  /**
+   * The id follows the data, so a reader of a broken stream never has an id without its data. This method must write
+   * before its first `await`, or a watch's heartbeat could send a position ahead of the changes.
+   */
   async send(event: string, data: object, id?: string): Promise<void> {
     const [exchange, response] = [this.#exchange, this.#response];
     if (response.writableEnded) return;
@@ -62,7 +65,10 @@ export class EventStream {
     exchange.charge(-bytes.length);
   }
 
-  /** Only the first call has an effect. */
+  /**
+   * Only the first call has an effect. It leaves the problem on the request, from which the audit log takes the
+   * stream's outcome.
+   */
   end(problem: Problem): void {
     if (this.#response.writableEnded) return;
     this.#exchange.reply.request.problem = problem;

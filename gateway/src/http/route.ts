@@ -41,8 +41,9 @@ export interface Route<Query = unknown, Body = unknown> {
   /** The name in OpenAPI, metrics and the audit log. */
   readonly operation: string;
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** May end in `/{key}`. */
+  /** May end in `/{key}`. Such a path must also be listed in `KEY_PATH` of url.ts, or the router will not find it. */
   readonly path: string;
+  /** Must be true if the route can change anything. Otherwise its errors claim that nothing was applied. */
   readonly isWrite: boolean;
   readonly summary: string;
   /** What happens if the request is sent again after its outcome was unknown. */
@@ -56,7 +57,7 @@ export interface Route<Query = unknown, Body = unknown> {
   readonly responses: Readonly<Record<number, RouteResponse>>;
   /** The keys and ranges that the call names. */
   keys(call: Call<Query, Body>): readonly (Buffer | KeyRange)[];
-  /** Those that a write changes, if not all. Without any, the audit log has the call only if it is refused. */
+  /** Those that a write changes, if not all. Without any, the audit log treats the call as a read. */
   writtenKeys?(call: Call<Query, Body>): readonly Buffer[];
   /** Resolves with the response's body. */
   handle(call: Call<Query, Body>, exchange: Exchange): Promise<unknown>;

@@ -30,6 +30,8 @@ const DEFAULT_MAX_STEPS = 5_000_000;
  * Each key is searched by itself. The worst case is exponential in the writes of one key that overlap (an open one
  * overlaps everything after it), so keep keys many when clients are many. An operation on several keys is recorded as
  * one operation per key, with the same invocation and return: that checks each key, not the atomicity of the whole.
+ *
+ * An array of operations must be in order of invocation, as `History.operations` returns it.
  */
 export function checkLinearizable<Op, Result, State>(
   history: History<Op, Result> | readonly Operation<Op, Result>[],

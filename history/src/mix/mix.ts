@@ -54,7 +54,8 @@ const BEFORE = "the round before";
 interface MixOptions {
   /**
    * The workload's keys in ascending order. Nothing else may use their range. The first and last also name the
-   * sequences and locks.
+   * sequences and locks. The check assumes absent keys and sequences at 0, unless `readBack` and `beginRound` are
+   * called first.
    */
   readonly keys: readonly string[];
   /** Whether the stores have loaded `MIX_PROCEDURE`. Default: no, and `execute` is left out. */

@@ -5,7 +5,8 @@ type Routes = Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain">
 
 /**
  * Unused settings are undefined, because an older store refuses flags that it does not know. Lists are sorted, so that
- * reordering the spec restarts no store. `portOffset` separates the ports of local stores, which share one host.
+ * reordering the spec restarts no store. `portOffset` separates the ports of local stores, which share one host. Every
+ * key is present even without routes, because specs/pod-settings.ts lists them to detect a removed route.
  */
 export function routeSettings({ keyspacePorts = [], serverNames = [], keyspaceDomain }: Routes = {}, portOffset = 0) {
   const listOf = (entries: string[]) => (entries.length === 0 ? undefined : entries.sort());

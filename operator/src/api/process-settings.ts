@@ -15,7 +15,10 @@ export type ProcessSettings = Readonly<
   Record<string, string | number | boolean | readonly (string | number)[] | undefined>
 >;
 
-/** The settings of PD that follow the spec. A member starts with them, and the plan changes them while it runs. */
+/**
+ * The settings of PD that follow the spec. A member starts with them, and the plan changes them while it runs. The plan
+ * compares them with PD's by `!==`, so each must be a primitive in the form that PD reports.
+ */
 export function clusterSettings(desired: DesiredCluster) {
   return {
     replicas: desired.regionReplicas,
@@ -73,7 +76,8 @@ interface RestartSpecs {
 
 /**
  * The settings of a store whose change takes a restart. Those that an older image does not know are left out unless
- * they are needed.
+ * they are needed. Running stores are compared with a recorded copy of this result, so a key that gains a value for an
+ * unchanged spec restarts them all when the operator is upgraded.
  */
 export function restartSettings({ raft = {}, changelog, procedures = {} }: RestartSpecs) {
   const { keepSeconds, maxBytes } = { ...DEFAULT_CHANGELOG, ...changelog };

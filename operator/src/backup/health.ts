@@ -7,7 +7,10 @@ import { nameFields } from "./field-names.js";
 import type { JobState } from "./job-state.js";
 import type { BackupCondition, Gate } from "./restore-gate.js";
 
-/** An idle cluster gets a restore point once a minute. The chart's alerts use the same limits. */
+/**
+ * An idle cluster gets a restore point once a minute. The chart's alerts use the same limits. On Kubernetes the report
+ * for the status may itself be a minute old (sync-backup.ts), which this must allow for.
+ */
 const MAX_POINT_AGE_MS = 5 * 60_000;
 const MAX_VERIFICATION_AGE_MS = 24 * 3_600_000;
 const MAX_ERROR_LENGTH = 600;

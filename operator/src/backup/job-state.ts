@@ -46,7 +46,10 @@ export function describeRestore({ id, time, warnings = [] }: JobResult, subject:
   return [`restored point ${id} of ${time}`, ...warnings.map((each) => nameFields(each, subject))].join("; warning: ");
 }
 
-/** Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. */
+/**
+ * Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. Add no
+ * text around the error: restore-gate.ts matches the code at its start and the words at its end.
+ */
 export function describeFailure(output: string, exit: string): string {
   const lines = output.trim().split("\n");
   const start = lines.findLastIndex((line) => /^error\b/.test(line));

@@ -14,7 +14,10 @@ import {
 } from "../api/index.js";
 import { defined } from "../defined.js";
 
-/** One run of `rheactl`. It follows from the spec alone, so it does not change with the operator's version. */
+/**
+ * One run of `rheactl`. It follows from the spec alone, so it does not change with the operator's version. Its JSON is
+ * hashed into the pod, so a new default or another order of fields replaces running agents and restores.
+ */
 export interface Job extends Pick<BackupSpec, "resources" | "podTemplate"> {
   readonly kind: "agent" | "once" | "restore";
   readonly location: BackupLocation;

@@ -11,7 +11,10 @@ import { ANNOTATIONS, type LeafAction } from "./leaf.js";
 import type { CertificateAction } from "./plan-certificates.js";
 import { verificationError } from "./verify.js";
 
-/** A Secret's new contents. Entries and annotations that others added are preserved. */
+/**
+ * A Secret's new contents. Entries and annotations that others added are preserved. Those that the operator wrote
+ * before and that are absent here must be removed: a rotation drops old CAs and keys by omitting them.
+ */
 export interface SecretWrite {
   readonly name: string;
   readonly data: Readonly<Record<string, string>>;

@@ -113,7 +113,10 @@ export interface CertificateRequest {
   readonly revokedBeforeMs?: number | undefined;
 }
 
-/** Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. */
+/**
+ * Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. The
+ * certificate must have exactly the requested names and usages, or leaf.ts would have it reissued in every reconcile.
+ */
 export async function issue(
   request: Omit<CertificateRequest, "uri"> & {
     /** Absent: it has no role in any cluster. */

@@ -61,7 +61,10 @@ export function checkKeyspaceLeaf(
   return renewalTimeMs(describe(certPem), ca.authority, POLICY.renewBeforeRatio) <= nowMs ? "due" : "good";
 }
 
-/** Makes a CA. Its key is in the form "EC PRIVATE KEY", which more versions of Kamaji read than PKCS #8. */
+/**
+ * Makes a CA. Its key is in the form "EC PRIVATE KEY", which more versions of Kamaji read than PKCS #8. Its common name
+ * must be exactly the keyspace's name, by which the stores select the keyspace and tell its own CA from a shared one.
+ */
 export async function makeKeyspaceCa(
   name: string,
   nowMs: number,

@@ -9,7 +9,10 @@ interface StatusBody {
   readonly details?: { readonly retryAfterSeconds?: unknown } | null;
 }
 
-/** Builds the error for a non-2xx response. `body` may be a Status object or any text; `what` names the request. */
+/**
+ * Builds the error for a non-2xx response. `body` may be a Status object or any text; `what` names the request. A
+ * Status's message is kept whole, because callers search it for causes such as "exceeded quota".
+ */
 export function errorOfResponse(
   what: string,
   httpStatus: number,

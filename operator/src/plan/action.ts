@@ -113,7 +113,10 @@ export function blocked(object: string, reason: string, more: Partial<Blocked> =
   return { actions: [], blocked: [{ object, reason, ...more }] };
 }
 
-/** Describes an action for the status, events and logs. */
+/**
+ * Describes an action for the status, events and logs. The text also identifies the action when events are
+ * deduplicated, so it must be stable across reconciles.
+ */
 export function describeStep(step: Step): string {
   switch (step.kind) {
     case "startPd":

@@ -95,6 +95,7 @@ function availableReason({ hasView }: ConditionInput, isAvailable: boolean | und
   return isAvailable === true ? "AllRegionsServe" : "SomeRegionsDoNot";
 }
 
+/** A local cluster recognizes the reason DiskFull (`isDiskFull`), and then still applies its keyspaces and data. */
 function readyReason({ isSuspended, isDeleted, hasView, mode, diskFull }: ConditionInput, isReady: boolean): string {
   if (isReady) return "Ready";
   if (isDeleted) return "DeletedWithGuests";

@@ -17,6 +17,7 @@ import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from
 
 /** The planned changes to drains. A drain makes PD move all of a store's replicas to other stores. */
 export interface Drains {
+  /** EMPTY_PLAN itself if it has no action or blocked entry. `planScale` starts a scale-in only for that object. */
   readonly part: PlanPart;
   /** Number of cancelled drains. Each saves creating a store. */
   readonly cancelledCount: number;

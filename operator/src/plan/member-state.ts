@@ -3,7 +3,10 @@ import type { MemberRecord, PdView, ProcessState } from "./observed.js";
 
 /** Time for a started process to contact PD before it counts as unresponsive. */
 export const START_GRACE_MS = 20_000;
-/** A view of PD younger than this was polled in this reconcile or the previous one. */
+/**
+ * A view of PD younger than this was polled in this reconcile or the previous one. An age of exactly this value must
+ * count as stale, because `pollPd` reports it for a view that predates a pod's deletion.
+ */
 export const FRESH_POLL_MS = 1_000;
 /** Exit code of DISK_LOST and STALE_IDENTITY in the error table. */
 export const EXIT_DISK_LOST = 7;

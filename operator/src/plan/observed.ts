@@ -158,7 +158,10 @@ export interface PdStore {
   readonly pressure?: PdPressure;
   /** Remaining time of its leader eviction lease; 0 if there is none. */
   readonly evictLeadersMsLeft: number;
-  /** Who asked for the drain: operator or user; empty if it does not drain. */
+  /**
+   * Who asked for the drain: `operator`, `user`, or `store` for a stale disk; empty if nobody has. `recovery` marks a
+   * tombstone of a forced recovery, which may still hold data.
+   */
   readonly drainOrigin: string;
   /** Location labels for replica placement: zone, rack, host. */
   readonly labels: Readonly<Record<string, string>>;
@@ -241,6 +244,10 @@ export interface PdUser {
 
 /** The result of one poll of PD. */
 export interface PdView {
+  /**
+   * Counts from the start of the poll, not its end. The planner deletes data on the evidence that a process had ended
+   * before PD was asked.
+   */
   readonly ageMs: number;
   readonly isBootstrapped: boolean;
   /** The feature level in force. */

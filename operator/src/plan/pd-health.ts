@@ -84,7 +84,8 @@ interface HealthInput {
 /**
  * The first match wins. A `dead` or `removed` member has its data deleted, so both need a view from PD's leader, unless
  * the disk is known to be lost. A member that crashes on new settings during a rollout is not dead, because its
- * replacement would crash too.
+ * replacement would crash too. `kubectl rhea recover` also takes a member that is dead without a leader for a lost
+ * disk, when it decides whether to reset PD.
  */
 function classifyPd(
   record: PdRecord,

@@ -28,7 +28,10 @@ import { protectVolumes } from "./volumes.js";
 export interface Plan {
   /** Actions are executed in Reconcile alone. A pause that is over counts as Reconcile. */
   readonly mode: DesiredCluster["mode"];
-  /** No action depends on the success of another. A failed action is left to the next reconcile. */
+  /**
+   * No action depends on the success of another. A failed action is left to the next reconcile. A platform may also
+   * reorder or skip actions, so a step that must follow another belongs in a later plan.
+   */
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   readonly status: PlannedStatus;

@@ -49,7 +49,7 @@ function isBeingUpdated({ record, health }: ClassifiedPd | ClassifiedStore): boo
 
 /**
  * Plans `spec.suspend`. Stores stop first, while PD is still up for their leader transfers, then PD's followers, then
- * its leader.
+ * its leader. The blocked entry must name the object "cluster", or `makeConditions` reports the suspension as Stalled.
  */
 export function planSuspend({ observed, stores, pds }: Context): PlanPart {
   const active = (record: MemberRecord) => record.process.kind !== "stopped" && record.process.kind !== "stopping";

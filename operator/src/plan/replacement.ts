@@ -224,7 +224,10 @@ function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView)
   });
 }
 
-/** Blocks the deletion of a store that PD does not know but whose volume may hold data, for example from a restore. */
+/**
+ * Blocks the deletion of a store that PD does not know but whose volume may hold data, for example from a restore.
+ * Otherwise it returns EMPTY_PLAN itself, because a scale-in stops at any other object.
+ */
 export function protectUnknownStore({ record, pd }: ClassifiedStore): PlanPart {
   const { name, initialised, wasCreatedEmpty, directory } = record;
   if (pd !== undefined || initialised || wasCreatedEmpty === true || directory === "missing") return EMPTY_PLAN;

@@ -13,6 +13,10 @@ import type { Context } from "./store-health.js";
 /** Beyond this, removed users get no entry, which leaves capacity for the revocations in the spec. */
 const MAX_AUTOMATIC = MAX_REVOCATIONS - 1_024;
 
+/**
+ * `list` includes the users that PD still has and the spec does not. Send it in the same update that removes those
+ * users: once PD has dropped them, no later reconcile can tell that their certificates need revoking.
+ */
 export function planRevocations(
   { desired, observed: { administrator, wallMs } }: Context,
   { config, featureLevel = 0, isBootstrapped }: PdView,

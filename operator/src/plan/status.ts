@@ -171,6 +171,7 @@ function countsWithoutPd({ observed, stores }: Context, wanted: number): string 
     : `${pd}; ${stores.filter(passesReadiness).length} of ${total} store pods are ready`;
 }
 
+/** `kubectl rhea recover` looks for "has lost its data" in this message to learn that an empty PD has started. */
 function pdMessage({ observed, pds }: Context): string {
   if (observed.host === undefined && !pds.some(({ record }) => record.process.kind === "running"))
     return "it is not running";
@@ -222,6 +223,10 @@ function storeStatus({ record, pd, health }: ClassifiedStore): StoreStatus {
   };
 }
 
+/**
+ * The values must be in the CRDs' enums. Dead is also read back from the status: by new-claims.ts to recognize a
+ * repair, and by `kubectl rhea recover` to count PD's lost disks.
+ */
 const STATES = {
   live: "Up",
   starting: "Starting",

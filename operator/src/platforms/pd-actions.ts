@@ -18,6 +18,9 @@ const KINDS = [
 
 type PdAction = Extract<Action, { readonly kind: (typeof KINDS)[number] }>;
 
+/**
+ * PD records the origin. The operator later recognizes its own peer replacements by it, and on Kubernetes its drains.
+ */
 const OPERATOR = { origin: "operator" } as const;
 
 /** Whether an action is a call to PD; the platform does the others itself. */

@@ -11,7 +11,10 @@ import type { WorkQueue } from "./work-queue.js";
 /** A set of workers. */
 export interface Controller {
   start(): void;
-  /** Fires the signal, closes the queue and waits for the reconciles under way. */
+  /**
+   * Fires the signal, closes the queue and waits for the reconciles under way. The signal fires synchronously, so the
+   * caller can then break connections without the resulting errors counting as failures.
+   */
   close(): Promise<void>;
 }
 

@@ -21,7 +21,7 @@ export interface EventInput {
   readonly reason: string;
   /** What the controller did, one word in CamelCase: `CreateStore`. */
   readonly action: string;
-  /** A human-readable message, truncated to 1,024 characters. */
+  /** A human-readable message, truncated to 1,024 bytes. */
   readonly note: string;
 }
 

@@ -35,7 +35,8 @@ export class Expectations {
 
   /**
    * Remembers a write: the object as the API server answered with it, or the one that was deleted. Call it right after
-   * each write.
+   * each write. Leave out objects of a cached kind that lie outside the cache's namespace or label selector: each can
+   * stall the key until a relist.
    */
   observeWrite(key: string, resource: Resource<KubeObject>, object: KubeObject, outcome: Write["outcome"]): void {
     const own = this.#writes.get(key) ?? new Map<string, Write>();

@@ -27,7 +27,8 @@ export interface ClusterObjects {
   readonly podSettings: Readonly<Record<Component, PodSettings>>;
   /**
    * Present while no pod may restart for changed settings. By component, the settings whose template new pods get
-   * meanwhile.
+   * meanwhile. A component has a key, possibly with the value undefined, exactly if its own dry run failed: records.ts
+   * tests for PD's key.
    */
   readonly pausedRollout?: Readonly<Partial<Record<Component, PodSettings | undefined>>>;
   /** Only a quota pauses the rollout, so the settings are valid, and new members get them. */

@@ -41,7 +41,7 @@ export interface ClusterController {
   close(): Promise<void>;
 }
 
-/** Creates the controller. It checks `isLeader` before every write. */
+/** Creates the controller. Its reconciles check `isLeader` before they write Kubernetes objects. */
 export function createClusterController(options: ClusterControllerOptions): ClusterController {
   const { clock, scheduler, logger, metrics } = options;
   const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.runtime.queue("rheacluster") });

@@ -25,7 +25,10 @@ export interface RheaStoreObject extends KubeObject {
 export const CLUSTERS = RESOURCES.rheaClusters as Resource<RheaClusterObject>;
 export const STORES = RESOURCES.rheaStores as Resource<RheaStoreObject>;
 
-/** The kinds that have informers, by plural. */
+/**
+ * The kinds that have informers, by plural. The caches of namespaced built-in kinds hold only objects with the
+ * operator's managed-by label, so an object that is missing there may still exist.
+ */
 export const CACHED = {
   rheaclusters: CLUSTERS,
   rheastores: STORES,
@@ -77,7 +80,10 @@ export interface PlatformDeps extends Pick<Environment, "clock" | "rng" | "logge
   readonly connectPd: (target: PdTarget) => Admin;
   /** Reads `/status` of the backup agent at HOST:PORT. Absent: no agent answers. */
   readonly readAgentStatus?: (address: string) => Promise<unknown>;
-  /** Checked right before each write. */
+  /**
+   * Checked right before each write to the API server, except Events. It is not checked before the plan's actions or
+   * stores' labels are sent to PD.
+   */
   readonly isLeader: () => boolean;
   readonly events: Pick<EventRecorder, "record">;
   readonly expectations: Expectations;

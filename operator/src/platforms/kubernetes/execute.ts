@@ -169,7 +169,10 @@ async function confirmClaims({ objects, deps }: ExecuteContext, component: Compo
   }
 }
 
-/** Deletes the pod, claims and certificate, and the RheaStore last, so that an interrupted deletion is resumed. */
+/**
+ * Deletes the pod, claims and certificate, and the RheaStore last, so that an interrupted deletion is resumed. It does
+ * not check that the data is dispensable: the caller must know that the member has left, is empty or is lost.
+ */
 export async function deleteMember(context: ExecuteContext, component: Component, name: string): Promise<void> {
   const { objects, writer, deps } = context;
   const record = recordOf(context, name);

@@ -28,7 +28,7 @@ const LEVELS = ["node", "zone"] as const;
 
 export type PlatformMetrics = ReturnType<typeof createPlatformMetrics>;
 
-/** Makes the gauges in a registry that does not have them yet. */
+/** Makes the gauges in a registry that does not have them yet. The chart's alerts and dashboard query them by name. */
 export function createPlatformMetrics(registry: Registry) {
   const gauge = (name: string, help: string) =>
     new Gauge({ name, help, labelNames: ["namespace", "name"] as const, registers: [registry] });

@@ -39,6 +39,7 @@ export async function pollPd(
   if (!canPollPd(deps, objects)) {
     reconcilerState.pdError = undefined; // the pods' states already explain it
   } else if (!isFresh) {
+    // Taken before the poll: the planner deletes data only if its process had ended before PD was asked.
     const atMs = clock.monotonicMs();
     try {
       reconcilerState.view = { value: await readPdView(pdAdmin(deps, objects, reconcilerState), TIMEOUT_MS), atMs };

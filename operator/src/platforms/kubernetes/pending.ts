@@ -28,7 +28,10 @@ const CONFIG_REASONS = new Set([
   "PostStartHookError",
 ]);
 
-/** Finds what keeps a pod from running; undefined if nothing is known to. */
+/**
+ * Finds what keeps a pod from running; undefined if nothing is known to. The planner acts on `cause`: it expects
+ * `starting` to pass by itself, and a node conflict makes a member dead only while its pod is `unschedulable`.
+ */
 export function findProblem(
   pod: Pod,
   claims: readonly PersistentVolumeClaim[],

@@ -42,7 +42,10 @@ export interface ProcessStateInput {
 
 type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"]>;
 
-/** Pure, except that it updates `input.runs`. */
+/**
+ * Pure, except that it updates `input.runs`. `outdated` must be absent, not undefined, for an up-to-date pod:
+ * leaf-certificates.ts tests for the key before it issues a user's first certificate.
+ */
 export function processState(input: ProcessStateInput): ProcessState {
   const { pod, times } = input;
   if (pod === undefined) return { kind: "stopped" };

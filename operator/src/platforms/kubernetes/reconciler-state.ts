@@ -72,7 +72,10 @@ export class ReconcilerState {
     string,
     { readonly sourceVersion: string | undefined; readonly atMs: number; readonly blocked: readonly Blocked[] }
   >();
-  /** The guests of its PD, by cluster id; absent until PD has been asked. */
+  /**
+   * The guests of its PD, by cluster id; absent until PD has been asked. The guests' own reconciles read it, for their
+   * status and to learn whether PD trusts their next CA.
+   */
   guests: ReadonlyMap<number, GuestRegistration> | undefined;
   /** The backup agent's last report, and the one in the status. */
   agent:

@@ -24,7 +24,10 @@ export function failedWrite(object: string, reason: string, code: RheaError["cod
   return { object, reason, isRefusedWrite: true, ...(isLasting ? {} : { isTransient: true }) };
 }
 
-/** Records that a member's pod or claim was refused. `observe` forgets it once the member has a pod. */
+/**
+ * Records that a member's pod or claim was refused. `observe` forgets it once the member has a pod. `why` must end with
+ * the API server's unchanged message, from which preemption parses the quota's amounts.
+ */
 export function rememberRefusal(
   { reconcilerState, times }: { readonly reconcilerState: ReconcilerState; readonly times: Times },
   name: string,

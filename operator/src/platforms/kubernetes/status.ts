@@ -30,7 +30,10 @@ export interface StatusInput {
   readonly objects: ClusterObjects;
   readonly observed: Observed;
   readonly plan: Plan;
-  /** The plan's blocked entries and the reconcile's failures. */
+  /**
+   * The plan's blocked entries and the reconcile's failures. The former must be the objects of `plan.blocked`, not
+   * copies, because the two kinds are told apart by identity.
+   */
   readonly blocked: readonly Blocked[];
   readonly certificates: CertificatesState | undefined;
   readonly times: Times;
@@ -79,7 +82,10 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
   };
 }
 
-/** Builds the status of a store's record. */
+/**
+ * Builds the status of a store's record. records.ts reads `initialised` back, as evidence that the store has served,
+ * even after its claims are gone.
+ */
 export function storeStatus(
   store: StoreStatus,
   observed: Observed,

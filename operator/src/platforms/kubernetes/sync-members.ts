@@ -36,7 +36,7 @@ export interface Refused {
   readonly others: readonly Blocked[];
 }
 
-/** Called by every reconcile. Returns the rejected writes. */
+/** Called in mode Reconcile, before the plan's actions. Returns the rejected writes. */
 export async function syncMembers(
   caches: Caches,
   objects: ClusterObjects,

@@ -14,7 +14,10 @@ import { nameOf } from "./guests-of.js";
 import { isSubset } from "./subset.js";
 import { attempt, type Writer } from "./writer.js";
 
-/** Syncs the headless Services, which also persist the next ordinals. Returns the rejected writes. */
+/**
+ * Syncs the headless Services, which also persist the next ordinals. Returns the rejected writes. They block all stops
+ * and deletions of members, so objects that hold no such state belong in `syncObjects`.
+ */
 export async function syncServices(
   { services }: Pick<Caches, "services">,
   { identity, desired }: ClusterObjects,

@@ -37,7 +37,10 @@ export async function checkTemplates(deps: Dependencies, objects: ClusterObjects
   return (await Promise.all([check(deps, objects, "pd"), check(deps, objects, "store")])).flat();
 }
 
-/** Pauses the rollout of both components, because stores must not get a new image before PD. */
+/**
+ * Pauses the rollout of both components, because stores must not get a new image before PD. A blocked component keeps
+ * its key even without a fallback, because records.ts tests for PD's key.
+ */
 export function pauseRollout(objects: ClusterObjects, templates: readonly BlockedTemplate[]): ClusterObjects {
   if (templates.length === 0) return objects;
   return {

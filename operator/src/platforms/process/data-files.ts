@@ -17,7 +17,10 @@ export function directoryState(path: string): "present" | "missing" {
   }
 }
 
-/** Whether a PD member has noted in its directory that it holds PD's metadata. */
+/**
+ * Whether a PD member has noted in its directory that it holds PD's metadata. The file's format is that of
+ * pd/src/metadata/member-identity.ts.
+ */
 export function hasPdMetadata(path: string): boolean {
   try {
     return (JSON.parse(readFileSync(join(path, "identity.json"), "utf8")) as { isReady?: unknown }).isReady === true;
@@ -38,6 +41,7 @@ export function requireDirectory(name: string, path: string): void {
 
 /**
  * Atomically writes the addresses of PD and the stores for `rheactl`, which falls back to the stores while PD is down.
+ * `dataDir` lets it refuse the file in a copied directory, whose addresses are the original's.
  */
 export function writeClusterFile(layout: Layout, state: OperatorState): void {
   const stores = state.stores.filter(({ port }) => port !== 0).map(({ port }) => addressOf(port));

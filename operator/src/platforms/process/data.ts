@@ -20,6 +20,7 @@ import type { Platform } from "./platform.js";
 import { pdAddresses } from "./process-config.js";
 import type { DataEntry } from "./state-file.js";
 
+/** Stored with the keys and compared for equality. Rewording it would block every document that is already applied. */
 const MANAGER = "the local cluster's file";
 const RESYNC_MS = 10_000;
 const RETRY_MS = 1_000;

@@ -16,7 +16,10 @@ export interface Layout {
   /** For `rheactl`: cluster id and PD's addresses. */
   readonly clusterFile: string;
   readonly operatorDir: string;
-  /** The settings file of a process. */
+  /**
+   * The settings file of a process. A later operator recognizes the running process by this file, so the path must stay
+   * the same across versions.
+   */
   configFile(name: string): string;
   /** A store's data directory. */
   storeDir(name: string): string;

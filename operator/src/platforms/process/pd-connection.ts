@@ -31,6 +31,7 @@ export class PdConnection {
 
   /** Polls PD. On failure the previous view stays, and its age grows. */
   async refresh(state: OperatorState, timeoutMs: number): Promise<void> {
+    // Taken before the poll: the planner deletes data only if its process had ended before PD was asked.
     const atMs = nodeClock.monotonicMs();
     try {
       this.#last = { view: await readPdView(this.admin(state), timeoutMs), atMs };

@@ -26,7 +26,10 @@ export function pdAddresses({ pds }: Pick<OperatorState, "pds">): readonly strin
   return pds.filter(({ port }) => port !== 0).map(({ port }) => localAddress(port));
 }
 
-/** The settings common to stores and PD. A list setting takes ids as strings. */
+/**
+ * The settings common to stores and PD. A list setting takes ids as strings. orphaned-directories.ts recovers ports
+ * from the rendered lines of `address`, `statusAddress` and `etcd.address`.
+ */
 function settingsOf(layout: Layout, { clusterId, copyOf }: OperatorState, { name, port, statusPort }: ProcessEntry) {
   const addresses = { address: localAddress(port), statusAddress: localAddress(statusPort) };
   return { clusterId, copyOf: copyOf?.map(String), name, ...addresses, clusterKeyFile: layout.keyFile };
@@ -74,6 +77,7 @@ export function storeConfig(
   const { etcdPort = 0 } = entry;
   return asYaml({
     ...settingsOf(layout, state, entry),
+    // Must be the first `etcd` key, where orphaned-directories.ts looks for it.
     "etcd.address": etcdPort === 0 ? undefined : localAddress(etcdPort),
     [PORTS_KEY]: routeSettings(desired.etcd, PORTS_PER_STORE * entry.ordinal)[PORTS_KEY],
     clusterName: state.name,

@@ -5,7 +5,8 @@ import { basename } from "node:path";
 
 /**
  * A pid with the process's start time, because pids are reused. `startToken` is comparable only for equality, on one
- * machine.
+ * machine. It is stored in the lock and state files, so its format must not change: a newer version would take a
+ * running operator's lock for stale.
  */
 export interface ProcessIdentity {
   readonly pid: number;

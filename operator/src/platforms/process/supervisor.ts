@@ -72,6 +72,10 @@ export class Supervisor {
     return this.#clock.monotonicMs() - state.sinceMs >= STABLE_RUN_MS ? state : { ...state, failingSinceMs };
   }
 
+  /**
+   * Undefined once the process is gone. For an adopted process it is the object given to `adopt`, not a copy: the
+   * platform uses it as a map key to remember which processes run another build.
+   */
   identity(name: string): ProcessIdentity | undefined {
     return this.#entries.get(name)?.identity;
   }

@@ -15,7 +15,10 @@ const SCRIPT = 'pids=; while read -r line; do pids=$line; done; [ -z "$pids" ] |
 export interface Watchdog {
   /** Replaces the list of processes to kill. Call it after every start and exit, because pids are reused. */
   watch(pids: readonly number[]): void;
-  /** Ends the watchdog and leaves the processes running. */
+  /**
+   * Ends the watchdog and leaves the processes running. Later calls of either method must do nothing, because the
+   * platform may close the watchdog while its supervisor still uses it.
+   */
   close(): void;
 }
 

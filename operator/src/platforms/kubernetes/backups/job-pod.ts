@@ -37,7 +37,10 @@ export interface JobContext {
   readonly writer: Writer;
 }
 
-/** Names the pod that works for one object, within the 63 characters of a host name. */
+/**
+ * Names the pod that works for one object, within the 63 characters of a host name. Pods are found by this name alone,
+ * so an operator that computed it differently would start a running job again.
+ */
 export function jobPodName(clusterName: string, kind: "backup" | "restore", uid = ""): string {
   return `${clusterName}-${kind}-${hashOf(uid).slice(0, 14)}`;
 }

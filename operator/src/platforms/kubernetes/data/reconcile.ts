@@ -88,6 +88,7 @@ async function sync(context: Context): Promise<DataPlan | Problem> {
   const { name, namespace = "" } = keyOf(object);
   const { prefix } = object.spec;
   if (!isDeleted(object)) await watch.start(store, prefix);
+  // This text is stored with the keys and compared for equality. Rewording it would block every applied RheaData.
   const manager = `the operator in namespace ${namespace}`;
   const apply = () =>
     syncData({

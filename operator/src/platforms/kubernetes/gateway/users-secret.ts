@@ -7,7 +7,10 @@ import type { ClusterObjects } from "../cluster-objects.js";
 import type { Caches } from "../deps.js";
 import { retainableSecrets } from "../retention.js";
 
-/** Leaves out the users whose certificates are not issued yet. */
+/**
+ * Leaves out the users whose certificates are not issued yet. The file names and the format of users.json are those
+ * that gateway/src/auth/users.ts reads. A gateway runs the cluster's image, which may be older than the operator.
+ */
 export function buildUsersSecret(caches: Pick<Caches, "secrets">, objects: ClusterObjects): Secret {
   const { identity, object } = objects;
   const secrets = new Map(retainableSecrets(caches, objects).map((secret) => [secret.metadata?.name, secret]));

@@ -76,7 +76,7 @@ export type Step =
 
 /**
  * The reasons of the condition Ready. `stalled`: only a person can help. docs/operating/troubleshooting.md explains
- * each.
+ * each. restore.ts also acts on them: it deletes a running restore's pod for any reason that it does not name.
  */
 export const REASONS = {
   Ready: "ready",
@@ -119,7 +119,11 @@ export function readiness(reason: Readiness["reason"], message: string): Readine
   return { kind: "readiness", reason, message };
 }
 
-/** How a keyspace names the object that has created or adopted it. */
+/**
+ * How a keyspace names the object that has created or adopted it. The text is stored in keyspaces and their backups, so
+ * its format must not change. The uid must come last, because plan.ts recognizes a restored copy by the prefix before
+ * it.
+ */
 export function ownerText(object: RheaKeyspaceObject): string {
   return `${KEYSPACE_KIND} ${objectKey(object)} ${object.metadata?.uid ?? ""}`;
 }

@@ -44,6 +44,7 @@ export async function syncRestore(
   if (why === undefined) return condition;
   if (!isCrossNamespace(object)) return readiness("RestoreFailed", why);
   // The full error can name the bucket, the cluster's Secrets and other tenants' keyspaces.
+  // The pattern must match the message in backup/src/history/periods.ts.
   const lastTime = /it last existed at ([-\d]+T[\d:.]+Z)/.exec(why)?.[1];
   if (lastTime !== undefined)
     return readiness("RestoreFailed", `the keyspace last existed at ${lastTime}: set restoreFrom.time to that`);

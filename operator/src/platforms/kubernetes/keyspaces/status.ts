@@ -63,6 +63,7 @@ function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: f
   const message = isError && withoutNumbers(previousMessage) === withoutNumbers(fresh) ? previousMessage : fresh;
   const common = { reason, observedGeneration: object.metadata?.generation ?? 0 };
   const isStalled = kind === "stalled";
+  // The result is carried over, because restore.ts deletes the pod that reported it once this condition exists.
   const result = restored ?? before.find(({ type }) => type === "Restored")?.message;
   return withTimes(
     [

@@ -6,7 +6,8 @@ import type { Caches } from "../deps.js";
 
 /**
  * Lists the distinct CA bundles with which keyspaces' clients verify the stores. A CA rotation waits until all have the
- * new CA. Secrets in other namespaces do not count, because a tenant could otherwise block the rotation.
+ * new CA. Secrets in other namespaces do not count, because a tenant could otherwise block the rotation. Only client
+ * Secrets are read, since `planRenewals` updates the issuer Secret first.
  */
 export function trustOfKeyspaces(
   { secrets }: Pick<Caches, "secrets">,

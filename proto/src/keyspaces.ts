@@ -10,7 +10,10 @@ export const ALL_KEYSPACES = { start: PREFIX, end: `${PREFIX.slice(0, -1)}0` } a
 /** The keyspace that is served without TLS unless a connection names another. It is created at its first use. */
 export const DEFAULT_KEYSPACE = "default";
 
-/** Inclusive bounds and defaults of a keyspace's settings. */
+/**
+ * Inclusive bounds and defaults of a keyspace's settings. Replicas fill in the defaults at apply, and stored settings
+ * omit some of them, so changing a default requires a new feature level.
+ */
 export const KEYSPACE_SETTINGS = {
   quotaBytes: { min: 2 ** 20, max: 16 * 2 ** 30, default: 2 * 2 ** 30 },
   historyMs: { min: 0, max: 3_650 * 86_400_000, default: 3_600_000 },
@@ -29,7 +32,10 @@ export function keyspaceNameProblem(name: string): string | undefined {
   return `${JSON.stringify(name.slice(0, 80))} cannot name a keyspace: use 1 to 63 lower-case letters, digits and inner hyphens`;
 }
 
-/** The exact key range of a keyspace's region. The ranges of two keyspaces are never adjacent. */
+/**
+ * The exact key range of a keyspace's region. The ranges of two keyspaces are never adjacent. Stored regions and
+ * backups are matched to keyspaces by this range, so it must never change.
+ */
 export function keyspaceRange(name: string): { readonly start: string; readonly end: string } {
   return { start: `${PREFIX}${name}/`, end: `${PREFIX}${name}0` };
 }

@@ -24,7 +24,10 @@ export function highestKeyOf(entry: KeyValueInit & { readonly key: Uint8Array })
   return Buffer.from(lastKeyBelow(Buffer.from(entry.value ?? []).toString("latin1")), "latin1");
 }
 
-/** Builds a RangeSummary. The digest is a sum, so it depends neither on the keys' order nor on region boundaries. */
+/**
+ * Builds a RangeSummary. The digest is a sum, so it depends neither on the keys' order nor on region boundaries.
+ * Replicas compare it with the client's at apply, so every version of both must compute the same bytes.
+ */
 export class RangeDigest {
   static readonly BYTES = 16;
   keys = 0;

@@ -17,6 +17,7 @@ export class RevocationList {
       if (beforeMs > this.beforeMs({ role, name })) this.#entries.set(keyOf({ role, name }), { role, name, beforeMs });
   }
 
+  /** Stores save these as JSON in `revocations.json`, so the field names are a stored format. */
   get entries(): Revocation[] {
     return [...this.#entries.values()];
   }

@@ -1,7 +1,10 @@
 /** The weight of a native user or a keyspace. Busy tenants share a store's time in proportion to their weights. */
 import { WEIGHTS_LEVEL, needsLevel } from "./feature-level.js";
 
-/** Inclusive bounds, and the default. */
+/**
+ * Inclusive bounds, and the default. Replicas omit the default from a keyspace's record at apply, so changing it
+ * requires a new feature level.
+ */
 export const TENANT_WEIGHT = { min: 1, max: 100, default: 1 } as const;
 
 /** A user, or a keyspace's settings. */

@@ -11,7 +11,10 @@ import { checkLimits } from "./pod-template-rules.js";
 import { mergeTemplate, refuse, type Container, type PodSpec } from "./pod-template.js";
 import { RESTRICTED_CONTAINER, restrictedPodSpec } from "./pod.js";
 
-/** Annotation with a hash of everything whose change replaces the pod. */
+/**
+ * Annotation with a hash of everything whose change replaces the pod. The caller (job-pod.ts) hashes the inputs, not
+ * the built pod, so a new input replaces running pods only if it is added to that hash.
+ */
 export const JOB_ANNOTATION = "rheakv.io/job-hash";
 /** The cluster's NetworkPolicy already admits this port. */
 export const AGENT_PORT = PORTS.storeStatus;
@@ -76,6 +79,7 @@ export function buildBackupPod(input: BackupPodInput): Pod {
   return pod;
 }
 
+/** The operator finds this container by its name, and reads the job's result or error from its termination message. */
 function containerOf({ cluster, desired, image, job }: BackupPodInput): Container {
   const { credentialsSecret, caSecret } = job.location.s3 ?? {};
   const args = argumentsOf(job, {

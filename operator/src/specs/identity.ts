@@ -29,7 +29,7 @@ export type Component = "store" | "pd";
 /** Every kind of pod, as in the component label. */
 export type Workload = Component | "backup" | "gateway";
 
-/** Ports in pods and of services. */
+/** Ports in pods and of services. The client (store-hints.ts) hard-codes `pd` and `store`. */
 export const PORTS = {
   pd: 7400,
   pdStatus: 7401,
@@ -136,7 +136,10 @@ export function ordinalOf(cluster: Named, component: Component, name: string): n
   return /^(0|[1-9][0-9]{0,8})$/.test(digits) ? Number(digits) : undefined;
 }
 
-/** Returns the name of the headless service that gives pods their names in DNS. For PD of a guest it is the host's. */
+/**
+ * Returns the name of the headless service that gives pods their names in DNS. For PD of a guest it is the host's.
+ * While PD is down, clients derive the stores' Service from PD's by these suffixes (client/src/routing/store-hints.ts).
+ */
 export function serviceName(cluster: Named, component: Component): string {
   return component === "pd" ? `${cluster.pdCluster ?? cluster.name}-pd` : `${cluster.name}-stores`;
 }
@@ -170,7 +173,10 @@ export function tokenAudience({ namespace, name }: NamespacedName): string {
   return `rheakv.io/${namespace}/${name}`;
 }
 
-/** Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. */
+/**
+ * Returns the name of the claim of a member's data, or of a store's log if that has a volume of its own. The reconciler
+ * parses the volume and the member back out of this name (claim-size.ts, records.ts).
+ */
 export function claimName(member: string, volume: "data" | "log"): string {
   return `${volume}-${member}`;
 }

@@ -117,7 +117,10 @@ function shown(text: string | undefined): string {
   return text === undefined || text === "" ? "default" : text;
 }
 
-/** Canonical JSON with sorted keys; the empty string for an absent or empty value. */
+/**
+ * Canonical JSON with sorted keys; the empty string for an absent or empty value. The text is compared with what
+ * earlier operators recorded on running pods, so a change of format restarts those pods.
+ */
 function textOf(value: unknown): string {
   if (value === undefined) return "";
   const text = JSON.stringify(sorted(value));

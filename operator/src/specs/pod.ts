@@ -192,6 +192,10 @@ function flagsOf(options: PodOptions): readonly string[] {
   });
 }
 
+/**
+ * The container must be named after its component, by which kube/rhea-container.ts finds it among sidecars. The chart's
+ * PodMonitor scrapes the port named `status`.
+ */
 function containerOf(options: PodOptions, { resources }: DesiredPod): Container {
   const { desired, component, image, hasLogVolume, procedures, plugins, initialState } = options;
   const hasLimits = Object.keys(resources.limits).length > 0;
@@ -243,6 +247,7 @@ function fromField(name: string, fieldPath: string): NonNullable<Container["env"
   return { name, valueFrom: { fieldRef: { apiVersion: "v1", fieldPath } } };
 }
 
+/** A volume is protected from a podTemplate only if `RESERVED_VOLUMES` in pod-template-rules.ts lists it. */
 function volumesOf(options: PodOptions): NonNullable<PodSpec["volumes"]> {
   const { cluster, desired, name, hasLogVolume, procedures, plugins } = options;
   const claim = (volume: "data" | "log") => ({

@@ -25,6 +25,7 @@ export interface Cluster extends ClusterView {
   readonly pins: PinTable;
   readonly regionLoad: RegionLoadTable;
   readonly splitGroups: SplitGroupTable;
+  /** Replace the object instead of changing it: isolation.ts caches the parsed labels by its identity. */
   settings: ClusterSettings;
   featureLevel: number;
 }

@@ -47,7 +47,10 @@ export const UNREPORTED: RegionReportFields = {
   reportedAtMs: -1,
 };
 
-/** Totals over the regions of one store. */
+/**
+ * Totals over the regions of one store. The sets are the map's own, not copies: a scheduler's cursor
+ * (region-cursors.ts) starts over whenever it is given a different set.
+ */
 export interface StoreUsage {
   /** Regions with a peer here, learners included. */
   readonly regionIds: ReadonlySet<number>;

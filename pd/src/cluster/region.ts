@@ -18,7 +18,11 @@ export interface RegionDescriptor {
   readonly peers: readonly RegionPeer[];
 }
 
-/** A region with what its leader last reported. The map owns it; all others only read. */
+/**
+ * A region with what its leader last reported. The map owns it; all others only read. The map updates it in place, so
+ * use {@link descriptorOf} to keep an earlier state. /debug/cluster hides user keys only in fields whose names end in
+ * `Key`.
+ */
 export interface RegionView extends RegionDescriptor {
   /** 0: no leader has reported to this PD leader yet. */
   readonly leaderPeerId: number;
@@ -126,7 +130,10 @@ export function sharedBoundary(a: RegionDescriptor, b: RegionDescriptor): string
   return b.endKey !== "" && b.endKey === a.startKey ? b.endKey : undefined;
 }
 
-/** A copy that stays as it is: the map changes its regions in place. */
+/**
+ * A copy that stays as it is: the map changes its regions in place. It shares `peers`, so that array must only ever be
+ * replaced, never modified.
+ */
 export function descriptorOf({ regionId, startKey, endKey, confVer, version, peers }: RegionDescriptor) {
   return { regionId, startKey, endKey, confVer, version, peers };
 }

@@ -30,7 +30,10 @@ export interface StoreIdentity {
 /** The desired state of a store: `up` serves, `draining` is emptied, `tombstone` is gone permanently. */
 export type StoreLifecycle = "up" | "draining" | "tombstone";
 
-/** A store with its heartbeat state. The table owns it; all others only read. */
+/**
+ * A store with its heartbeat state. The table owns it; all others only read. /debug/cluster publishes every field, so a
+ * secret one must be removed in status-pages.ts, as `uuid` and `bootNonce` are.
+ */
 export interface StoreView extends StoreIdentity {
   /** What counts for placement: {@link StoreView.setLabels} over {@link StoreView.ownLabels}. */
   readonly labels: Readonly<Record<string, string>>;
@@ -41,6 +44,7 @@ export interface StoreView extends StoreIdentity {
   readonly lifecycle: StoreLifecycle;
   /** Regions with a peer here when the drain began. */
   readonly drainTotal: number;
+  /** Who began the drain. The operator acts on the values `operator` and `recovery`, and PD on `store`. */
   readonly drainOrigin: string;
   readonly diskLost: boolean;
   readonly diskLostReason: string;

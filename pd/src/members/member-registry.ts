@@ -13,7 +13,10 @@ export interface RegistryLocation {
   readonly directory: string;
 }
 
-/** Of two entries for a member, the higher incarnation (start count) wins; `removed` is final. */
+/**
+ * Of two entries for a member, the higher incarnation (start count) wins; `removed` is final. A member that finds
+ * itself `removed` here refuses to start (start-member.ts).
+ */
 export class MemberRegistry {
   readonly #logger: Logger;
   readonly #location: RegistryLocation | undefined;

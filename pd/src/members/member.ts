@@ -58,7 +58,10 @@ export function memberToRecord(record: MemberRecord): PdMemberRecordInit {
   return { member: memberToProto(record), uuid: Buffer.from(record.uuid, "hex") };
 }
 
-/** The error that stops the process of a removed member. */
+/**
+ * The error that stops the process of a removed member. A member whose announcement gets STALE_IDENTITY records its own
+ * removal and never starts again, so that code must not report a temporary condition.
+ */
 export function removedMemberError(memberId: number, name?: string): RheaError {
   const member = `PD member ${memberId}${name === undefined ? "" : ` (${name})`}`;
   return new RheaError("STALE_IDENTITY", `${member} was removed from the cluster for good: delete its data directory`);

@@ -51,7 +51,10 @@ export class IdAllocator {
     while (this.#window.available < count) await this.#refill(count);
   }
 
-  /** The first id that was never allocated. */
+  /**
+   * The first id that was never allocated. It must exceed every id that any earlier leader issued: PD declares its
+   * metadata lost when a store reports a region or peer id at or above it (rebuild/evidence.ts).
+   */
   get next(): number {
     return this.#window.next;
   }

@@ -6,6 +6,7 @@
  */
 import { randomClusterId, readWholeFile, replaceFile, RheaError, type Disk, type Rng } from "@rhea/common";
 
+/** The local operator reads `isReady` from this file as plain JSON (operator/src/platforms/process/data-files.ts). */
 const FILE = "identity.json";
 const FORMAT = 1;
 /** The founding member's id. Other ids come from PD's allocator, which starts above it. */

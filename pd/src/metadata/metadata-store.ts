@@ -7,7 +7,11 @@ export interface MetadataEntry {
   readonly value: Uint8Array;
 }
 
-/** A linearizable store with one leader. Writes at a member that does not lead throw NOT_LEADER and change nothing. */
+/**
+ * A linearizable store with one leader. Writes at a member that does not lead throw NOT_LEADER and change nothing.
+ * Overlapping writes must be applied in call order, because `Records` and `GuestMetadata` wait only for the last one
+ * when they close.
+ */
 export interface MetadataStore {
   /** Whether this member leads, as far as it knows. */
   readonly isLeader: boolean;
@@ -16,8 +20,8 @@ export interface MetadataStore {
   /** The group of members that keep it. */
   readonly group: MemberGroup;
   /**
-   * Resolves once an entry of this leader's own term is applied: local reads then see every committed write. Throws if
-   * it no longer leads.
+   * Resolves once an entry of this leader's own term is applied: local reads then see every committed write. It can
+   * also succeed on a member that has just become a follower, so success alone does not prove leadership.
    */
   confirmLeadership(): Promise<void>;
   /** All records whose key begins with `prefix`, in order, from the applied state of this member. */

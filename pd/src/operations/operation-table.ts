@@ -87,7 +87,10 @@ export class OperationTable {
   readonly #takeIds: TakeIds;
   readonly #onChange: (operation: OperationView) => void;
 
-  /** `onChange` is called when an operation starts or ends. */
+  /**
+   * `onChange` is called when an operation starts or ends. It must be called synchronously: it queues the operation's
+   * record, which the API handlers flush right after `add` or `cancel`.
+   */
   constructor(view: ClusterView, takeIds: TakeIds, onChange: (operation: OperationView) => void) {
     this.#view = view;
     this.#takeIds = takeIds;

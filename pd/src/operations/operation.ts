@@ -59,7 +59,7 @@ export interface Proposal {
   readonly reason: string;
 }
 
-/** An operation as the table shows it. */
+/** An operation as the table shows it. It is the table's own record, and changes in place as the operation advances. */
 export interface OperationView extends Proposal {
   readonly operationId: number;
   /**
@@ -99,6 +99,7 @@ export function operationToProto(operation: OperationView, nowMs: number): Opera
   };
 }
 
+/** These names are part of the API, and are persisted: a new leader does not resume an operation of another kind. */
 export const REQUESTED_KINDS: readonly string[] = [
   "add-peer",
   "add-learner",

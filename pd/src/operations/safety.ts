@@ -71,7 +71,10 @@ function checkQuorum(
   return live >= needed ? { isSafe: true, rationale: counted } : { isSafe: false, reason: counted };
 }
 
-/** Why `peer` cannot take the region's leadership, or undefined if it can. */
+/**
+ * Why `peer` cannot take the region's leadership, or undefined if it can. `peer` must be an element of `region.peers`
+ * itself: a copy is taken for a learner.
+ */
 export function leaderRefusal(
   region: RegionView,
   peer: RegionPeer,

@@ -18,6 +18,7 @@ import {
  * made; the peers, one for each member of the parent, whenever the step is sent.
  */
 interface SplitChild {
+  /** The name must end in `Key`, by which /debug/cluster recognizes and hides user keys. */
   readonly splitKey: string;
   readonly childRegionId: number;
   readonly childPeerIds: readonly number[];

@@ -111,6 +111,7 @@ export function canMovePeerTo(
   return context.addFailures(region.regionId, target.storeId) === 0;
 }
 
+/** The removal must be the last step: hot-regions.ts inserts a leader transfer just before it. */
 export function movePeerSteps(peer: RegionPeer, target: StoreView): readonly Step[] {
   return [...addPeerSteps(roleOf(peer), target.storeId), removePeerStep(peer)];
 }

@@ -8,7 +8,11 @@ import { RegionCursors } from "./region-cursors.js";
 /** Regions per store that a scheduler examines in one run. */
 const BATCH_SIZE = 64;
 
-/** The input of every decision. It is read-only. */
+/**
+ * The input of every decision. It is read-only, except that `nextBatch` advances a cursor and the scatter scheduler
+ * marks split groups. Its methods must read live state, because the planner reuses a context while it starts
+ * operations, and must be own properties, because schedulers copy it by spreading.
+ */
 export interface ScheduleContext {
   readonly view: ClusterView;
   /** Monotonic ms. */

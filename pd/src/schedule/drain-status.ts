@@ -13,7 +13,10 @@ import {
 export interface DrainStatus {
   /** 0..1; 1 when no region is left, or nothing drains. */
   readonly drainedRatio: number;
-  /** Why it makes no progress; empty if it does, or nothing drains. */
+  /**
+   * Why it makes no progress; empty if it does, or nothing drains. The operator and `rheactl` take a draining store
+   * with no regions and an empty string here as fully drained.
+   */
   readonly blocked: string;
 }
 

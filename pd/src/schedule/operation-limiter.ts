@@ -20,7 +20,9 @@ export function limitOf(kind: OperationKind, settings: ClusterSettings): number 
   return Math.min(own ?? Infinity, settings.operationLimit);
 }
 
-/** Limits the operations that PD made itself. Requested operations do not pass here. */
+/**
+ * Limits the operations that PD made itself. Requested operations and the splits that place keyspaces do not pass here.
+ */
 export class OperationLimiter {
   /** By store. */
   readonly #buckets = new Map<number, TokenBucket>();

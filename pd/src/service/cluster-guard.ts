@@ -73,7 +73,8 @@ function requireShortTexts(path: string, request: Partial<Record<"origin" | "rea
 
 /**
  * Wraps a server so that every unary call is checked. Only ClusterInfo accepts cluster id 0, for discovery: it means
- * the cluster of the caller's certificate, or else the host.
+ * the cluster of the caller's certificate, or else the host. Streams are not covered, so each stream handler must call
+ * {@link requireCluster} itself.
  */
 export function guardCluster(server: RpcServer, served: ServedClusters): Pick<RpcServer, "unary"> {
   return {

@@ -32,7 +32,8 @@ export class FeatureLevel {
 
   /**
    * Raises the level to the least of `supported` if that is higher; none: nothing. Resolves when the raise in progress
-   * has succeeded or failed.
+   * has succeeded or failed. It never rejects, because the coordinator's tick does not await it. `supported` must be
+   * read in the same synchronous step, or an older store could register before `required` has risen.
    */
   maybeRaise(supported: readonly number[]): Promise<void> {
     const least = Math.max(1, Math.min(...supported));

@@ -17,7 +17,11 @@ import {
   type RegionView,
 } from "../cluster/index.js";
 
-/** A disconnected store counts as up for this long after its last heartbeat, since it may be reconnecting. */
+/**
+ * A disconnected store counts as up for this long after its last heartbeat, since it may be reconnecting. It is also
+ * how long an AnnounceStore call keeps a store listed, so it must be well above `ANNOUNCE_MS` in
+ * store/src/process/recovery-port.ts.
+ */
 export const RECONNECT_MS = 3000;
 /** What `reported_ms_ago` says when no leader has reported to this PD leader. */
 const NEVER_MS = 2 ** 32;

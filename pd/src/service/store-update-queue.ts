@@ -9,7 +9,10 @@ const ignore = (): void => undefined;
 export class StoreUpdateQueue {
   readonly #tails = new Map<number, Promise<void>>();
 
-  /** Runs `work` when all changes of the store that were asked for earlier have ended. Settles as `work` does. */
+  /**
+   * Runs `work` when all changes of the store that were asked for earlier have ended. Settles as `work` does. `work`
+   * must not await another change of the same store, which would deadlock.
+   */
   run<T>(storeId: number, work: () => Promise<T>): Promise<T> {
     const before = this.#tails.get(storeId);
     const result = before === undefined ? work() : before.then(work);

@@ -34,7 +34,8 @@ function confChangeKind(change: ConfChangeV2): "leaveJoint" | "enterJointAutoLea
 }
 
 /**
- * Computes the membership after a change of any kind.
+ * Computes the membership after a change of any kind. It must not modify `from` or its inflight windows, because a
+ * leader also calls it as a dry run on its live membership.
  * @throws RheaError OPERATION_REFUSED when the change does not fit the membership.
  */
 export function applyConfChangeTo(
@@ -250,6 +251,7 @@ function sorted(ids: ReadonlySet<PeerId>): PeerId[] {
   return [...ids].sort((a, b) => a - b);
 }
 
+/** `Peer.whyConfChangeDoesNotFit` catches only this code. Any other error would escape from the leader's step. */
 function refused(message: string): RheaError {
   return new RheaError("OPERATION_REFUSED", message);
 }

@@ -5,7 +5,8 @@ import type { Entry } from "./types.js";
 
 /**
  * Returns the bytes an entry counts against size limits: what etcd-io/raft's protobuf encoding of it takes, so that
- * limits mean the same as there.
+ * limits mean the same as there. For a normal entry, it may exceed the data by at most `ENTRY_SIZE_MARGIN_BYTES`
+ * (log/group-state.ts), which the log assumes when it limits a read.
  */
 export function entrySize(entry: Entry): number {
   const head = 1 + varintSize(entry.term) + 1 + varintSize(entry.index);

@@ -102,6 +102,7 @@ export class Inflights {
     if (this.#count === 0) this.#start = 0;
   }
 
+  /** Must also be called before a window is discarded, or its bytes stay in the shared counter. */
   reset(): void {
     this.#start = 0;
     this.#count = 0;

@@ -1,7 +1,8 @@
 /**
  * A leader's right to answer reads on its own for a while. It runs from the start of a heartbeat round that a quorum
  * answered, because none of those that answered votes for anybody else within an election timeout of it (thesis 6.4.1).
- * Times are ticks of the leader's own count. Rounds carry the numbers of `ReadOnlyQueue`.
+ * Times are ticks of the leader's own count. Rounds carry the numbers of `ReadOnlyQueue`. `isHeld` alone does not allow
+ * a read: a leadership transfer bypasses the voters' promise, so callers also check `Peer.leaseForfeited`.
  */
 export class Lease {
   readonly #ticks: number;

@@ -273,8 +273,9 @@ export class RawNode {
 
   /**
    * Asks for an index that is safe to read at; the response comes as a read state with `requestCtx` once leadership is
-   * proven. It is lost without notice when the leader changes or is unknown, so the caller repeats after a while.
-   * Contexts need not be unique.
+   * proven. It is lost without notice when the leader changes or is unknown, so the caller repeats after a while. The
+   * core accepts equal contexts, but a follower may get a delayed response. The host must therefore not reuse a context
+   * for a later read, even after a restart, or that read could be stale.
    */
   readIndex(requestCtx: Uint8Array): void {
     this.#raft.step(

@@ -11,7 +11,10 @@ export interface PendingRead {
 
 const CONTEXT_BYTES = 8;
 
-/** Encodes a read's sequence as the context of a heartbeat. */
+/**
+ * Encodes a read's sequence as the context of a heartbeat. node/clients/read-index.ts also uses it, and decodes the 8
+ * big-endian bytes itself.
+ */
 export function encodeReadSequence(sequence: number): Uint8Array {
   // No DataView: it would make V8 allocate these bytes outside of its heap.
   const out = new Uint8Array(CONTEXT_BYTES);

@@ -107,7 +107,7 @@ function sendCommit(r: Peer, pr: Progress): void {
 
 /**
  * Sends heartbeats to all other peers; they carry the newest pending read, so that each renews the proof for all of
- * them.
+ * them. The host takes a commit index of 0 to mean that the peer may not exist yet (node/messages/sending.ts).
  */
 export function broadcastHeartbeat(r: Peer): void {
   const sequence = r.lease === undefined ? r.reads.lastPending : beginLeaseRound(r, r.lease);

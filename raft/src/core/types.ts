@@ -16,7 +16,10 @@ export const NO_LIMIT: number = Number.MAX_SAFE_INTEGER;
 /** What the data of an entry is: a user's bytes, or an encoded change of the membership. */
 export type EntryType = "normal" | "confChange" | "confChangeV2";
 
-/** One record of the replicated log. */
+/**
+ * One record of the replicated log. Neither it nor its `data` may change once proposed or received: the unstable log,
+ * the entry cache and messages share them without copying.
+ */
 export interface Entry {
   /** Term of the leader that made it. */
   readonly term: number;

@@ -68,7 +68,8 @@ export class UnstableLog {
 
   /**
    * Releases the entries up to (index, term), which are now durable. If that entry is no longer here, it only emits an
-   * event.
+   * event. The caller must drop acknowledgements from an earlier raft term: the entry may match again while a write
+   * that replaces it is still in flight.
    */
   stableTo(index: number, term: number): void {
     const unstableTerm = this.term(index);

@@ -4,6 +4,7 @@
  */
 import { RheaError, crc32 } from "@rhea/common";
 
+/** `content` must have a numeric `version`, or it cannot be decoded. */
 export function encodeChecksummedJson(content: object): Buffer {
   const body = JSON.stringify(content);
   return Buffer.from(`${JSON.stringify({ crc: crc32(Buffer.from(body)), body })}\n`);

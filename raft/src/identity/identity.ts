@@ -1,17 +1,18 @@
 /**
  * A process's on-disk identity: the same small file in the log directory and the data directory. A process that lost
- * either directory has lost its votes or its data, and must never run under its id again. Stores, PD members and
- * standalone raft servers claim the identity at startup.
+ * either directory has lost its votes or its data, and must never run under its id again. Stores and standalone raft
+ * servers claim the identity at startup. PD members have a format of their own (pd/src/metadata/member-identity.ts).
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { addBoot, addUnproven, marksOf, listedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
 import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json.js";
 
+/** The local operator looks for this name to tell whether a store has ever registered (process-config.ts). */
 const FILE = "identity.json";
 const VERSION = 1;
 
-/** What the files say. PD members use their member id as `storeId`. */
+/** What the files say. */
 export interface Identity {
   /** The cluster it belongs to. */
   readonly clusterId: number;

@@ -131,7 +131,8 @@ export class IncarnationRegistry {
   /**
    * Records a store's boot. Returns STALE_IDENTITY if a newer incarnation is known, or a boot from another disk, or a
    * longer log from an earlier boot. The last catches a volume snapshot of a running store, which has the newest
-   * incarnation but not the newest log.
+   * incarnation but not the newest log. Wait for {@link IncarnationRegistry.whenDurable} before acting on that boot's
+   * messages, or a rollback of its disk could go undetected after both stores restart.
    */
   meet(storeId: number, life: Life): RheaError | undefined {
     if (this.#newest.get(storeId)?.incarnation === BANNED.incarnation) {

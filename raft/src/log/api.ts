@@ -170,16 +170,18 @@ export interface RaftLog {
   /** Returns what is remembered of a group, undefined if nothing is. */
   group(groupId: number): GroupLog | undefined;
   /**
-   * Writes records of any groups as one frame (split where over 1 MiB) and resolves when they are durable (with
-   * `sync: false`: written). Visible to reads at once. Calls may overlap; at most two frames are in flight, later calls
-   * are gathered; promises resolve in call order. Rejects with DISK_FAILED once the log has failed.
+   * Writes records of any groups as one frame (split where over 1 MiB) and resolves when they are durable (with `sync:
+   * false`: written). Visible to reads at once. Calls may overlap; at most two frames are in flight, later calls are
+   * gathered; promises resolve in call order. Rejects with DISK_FAILED once the log has failed. A call is not atomic:
+   * its records may span frames, so a crash can keep only a prefix of them.
    */
   append(records: readonly LogRecord[]): Promise<void>;
   /** Settles as the newest append does. Absent where nothing outlives the process. */
   whenDurable?(): Promise<void>;
   /**
    * Number of the newest durable frame; grows over all processes that write the log, so that a stale copy of it is
-   * known by a lower one. Absent where nothing outlives the process.
+   * known by a lower one. Absent where nothing outlives the process. A store does not report frames of boots that have
+   * not participated in raft, since they would make a stale disk look current (`noteFoundFrame`).
    */
   durableFrame?(): number;
   /** Returns the present statistics. */

@@ -19,6 +19,7 @@ export const MAX_FRAME_BYTES = 1024 * 1024;
 /** Version of frames and segment headers. */
 export const FORMAT_VERSION = 1;
 
+/** `mayHoldFrames` in recovery.ts repeats this text, the header's length and the salt's offset. */
 const MAGIC = Buffer.from("RHFR", "latin1");
 const LIST_ITEM_BYTES = 12;
 const LIST_TAIL_BYTES = 20;

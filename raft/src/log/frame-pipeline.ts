@@ -84,7 +84,11 @@ export class FramePipeline {
     options.segments.frameSequence = this.durableSequence;
   }
 
-  /** Returns the frame that the next `bytes` of records belong in. It is written soon, without another call. */
+  /**
+   * Returns the frame that the next `bytes` of records belong in. It is written soon, without another call. Encode the
+   * record in the same synchronous step. Change the group's state only after this call, which may plan a segment whose
+   * header must not include the record yet.
+   */
   frameFor(bytes: number): Frame {
     const open = this.#open;
     if (open !== undefined && (open.isEmpty || open.sizeWith(bytes) <= MAX_FRAME_BYTES)) return open;

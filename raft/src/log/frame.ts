@@ -90,7 +90,10 @@ export class Frame {
     return this.out.slice();
   }
 
-  /** Copies bytes by their place in the segment; the range lies within the frame. */
+  /**
+   * Copies bytes by their place in the segment; the range lies within the frame. A view would not do, because the
+   * pipeline reuses `out` while decoded entries still refer to the result.
+   */
   read(offset: number, length: number): Buffer {
     const start = offset - this.offset;
     return Buffer.from(this.out.slice(start, start + length));

@@ -12,7 +12,10 @@ import type { GroupSummary } from "./segment-header.js";
 /** Ids and terms are stored in 48 bits. */
 const MAX_U48 = 2 ** 48 - 1;
 
-/** All groups of a log, by id, and the one place where records change them: when appended and when replayed. */
+/**
+ * All groups of a log, by id, and the one place where records change them: when appended and when replayed.
+ * memory-log.ts repeats these transitions, and must be kept in agreement.
+ */
 export class GroupTable {
   readonly #groups = new Map<number, GroupState>();
   readonly #context: GroupContext;
@@ -118,7 +121,10 @@ function destroy(group: GroupState, record: Extract<LogRecord, { kind: "destroye
 /** What a record is checked against. */
 type GroupBounds = Pick<GroupLog, "lifecycle" | "truncatedIndex" | "lastIndex">;
 
-/** Throws InvariantError unless `record` makes sense for its group as it is now. */
+/**
+ * Throws InvariantError unless `record` makes sense for its group as it is now. Replay runs it on stored records other
+ * than entries too, and marks the group corrupt if it throws, so it must accept whatever earlier versions wrote.
+ */
 export function checkRecord(group: GroupBounds | undefined, record: LogRecord): void {
   const state = group?.lifecycle.state ?? "absent";
   const { groupId } = record;

@@ -22,7 +22,10 @@ export interface PurgerOptions {
   readonly table: GroupTable;
   readonly pipeline: FramePipeline;
   readonly segmentBytes: number;
-  /** Appends live entries again, at their indexes, without waiting. */
+  /**
+   * Appends live entries again, at their indexes, without waiting. It must be synchronous: replay lets a rewritten
+   * entry overwrite its index, so a delayed one could bring back an entry that was replaced meanwhile.
+   */
   rewrite(group: GroupState, entries: readonly Entry[]): void;
 }
 

@@ -67,7 +67,8 @@ type ValidSegment = LoadedSegment & { readonly reading: { readonly head: Segment
 
 /**
  * Reads all segments, in order, into `segments` and `table`; truncates a torn end and sets a torn newest segment aside,
- * keeping copies.
+ * keeping copies. `inspectLog` runs this on a disk that ignores writes, so it must not read back what it wrote. That
+ * dry run reports logged warnings as repairs, and logged errors as damage.
  * @throws RheaError CORRUPTION (file and offset) when damage cannot be confined to groups; VERSION_UNSUPPORTED;
  *   DISK_FAILED when a file cannot be read.
  */

@@ -28,7 +28,7 @@ const COOLDOWN_RATIO = 9;
 
 /**
  * `query` is what follows the `?`, as it came: anybody may send one, and `URLSearchParams` takes 90 ms for 32 KiB of
- * bad escapes.
+ * bad escapes. The routes of `/metrics` and `/debug/` always get an empty query, because requests share their results.
  */
 type Route = (query: string) => Promise<StatusPage> | StatusPage;
 

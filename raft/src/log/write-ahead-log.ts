@@ -62,6 +62,10 @@ export class WriteAheadLog implements RaftLog {
     return this.#deps.table.get(groupId);
   }
 
+  /**
+   * Not atomic: the records may span frames, so a crash can keep only a prefix, and an invalid record leaves the
+   * earlier ones in effect. Callers order them so that every prefix is safe (`storage-appends.ts`).
+   */
   append(records: readonly LogRecord[]): Promise<void> {
     const { pipeline } = this.#deps;
     if (pipeline.failure !== undefined) return Promise.reject(pipeline.failure);

@@ -30,7 +30,10 @@ export class AppendPipeline<T> {
     return this.#newest === undefined;
   }
 
-  /** Writes `records` and delivers `awaited` once these, and all before them, are durable. */
+  /**
+   * Writes `records` and delivers `awaited` once these, and all before them, are durable. The records must reach the
+   * log within this call: the Ready cycle applies next, which may destroy their group.
+   */
   append(records: readonly LogRecord[], awaited: T[]): void {
     if (records.length === 0) {
       if (awaited.length === 0) return;

@@ -35,6 +35,7 @@ export interface SnapshotToLoad {
 
 /** A task that runs between two batches, such as capturing a snapshot. */
 export interface ApplyBarrier {
+  /** Must capture the state before it returns, because the next batch may be applied right afterwards. */
   begin(position: SnapshotPosition): void;
   /** Called instead when applying has ended permanently. */
   cancel(): void;

@@ -54,7 +54,10 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
     return this.#nodes.values();
   }
 
-  /** Implements `RaftHost.createGroup`. */
+  /**
+   * Implements `RaftHost.createGroup`. It must stay synchronous, because `MessageRouter` looks the group up right after
+   * `onUnknownPeer`.
+   */
   create(given: GroupOptions, start?: { readonly index: number; readonly term: number }): RaftNode {
     const { options, loop, quiescer, failover, staleDisk, appends, groups, host } = this.#deps;
     const { groupId, peerId, campaignAtOnce = false } = given;

@@ -108,7 +108,10 @@ export interface AdmissionSettings {
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
   /** Whether the placement driver is currently not receiving this store's log position. Default: false. */
   readonly isPdAway?: (() => boolean) | undefined;
-  /** The durable log frame that is reported to other stores. Default: the log's own. */
+  /**
+   * The durable log frame that is reported to other stores. Default: the log's own. A store freezes it until
+   * `noteTakingPart`, so that frames written before that cannot make a stale disk look current.
+   */
   readonly durableFrame?: () => number | undefined;
 }
 
@@ -196,7 +199,10 @@ export interface RaftHostOptions {
    * be destroyed.
    */
   onRemoved?(groupId: number): void;
-  /** Epoch and range of a group for its initial messages; default: none. */
+  /**
+   * Epoch and range of a group for its initial messages; default: none. `confVer` must rise with every membership
+   * change, because the stale-disk check uses it to decide which store knows the newer members.
+   */
   describeGroup?(groupId: number): GroupDescription | undefined;
   /** A failure that must stop the process (the log failed, an invariant broke). */
   onFatal(error: RheaError): void;

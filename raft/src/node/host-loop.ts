@@ -61,7 +61,10 @@ export class HostLoop {
     });
   }
 
-  /** Refreshes `nowMs`. */
+  /**
+   * Refreshes `nowMs`. Call it before stepping incoming messages: after a process pause, its `onOverdue` voids leader
+   * leases before they can confirm a read.
+   */
   readTime(): void {
     this.nowMs = this.#options.clock.monotonicMs();
     if (this.#ticks.isOverdue(this.nowMs)) this.#options.onOverdue();

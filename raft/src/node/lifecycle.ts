@@ -14,7 +14,8 @@ export interface LogStart {
 
 /**
  * The log of a group's initial peers starts after this position. Later peers start at 0, and so get a snapshot, which
- * also carries the membership. In a group without snapshots, all peers start at 0.
+ * also carries the membership. In a group without snapshots, all peers start at 0. `StatePersistence` also assumes
+ * index 1 when it decides that a log was never truncated.
  */
 const DEFAULT_START: LogStart = { index: 1, term: 1 };
 

@@ -3,6 +3,7 @@
 import { RheaError } from "@rhea/common";
 import type { HostLimits } from "./api.js";
 
+/** The three timing defaults are repeated in `store/src/process/config.ts` and `operator/src/api/resolve.ts`. */
 const DEFAULTS: HostLimits = {
   tickMs: 75,
   electionTicks: 8,

@@ -38,7 +38,7 @@ export interface GroupOptions {
   readonly stateMachine: StateMachine;
   /** The applied index from the state machine's own storage; default 0. Not with `snapshots`. */
   readonly applied?: number;
-  /** The term of the entry at `applied`; default 0. */
+  /** Ignored: the host reads the term of the entry at `applied` from the log. */
   readonly appliedTerm?: number;
   /**
    * The configuration at `applied`; empty for a peer that learns it from its leader. With `snapshots`: the group's
@@ -67,7 +67,10 @@ export interface PeerStatus extends PeerInfo {
   readonly state: "probe" | "replicate" | "snapshot";
   /** Bytes that it has of a snapshot from this leader; 0 without one, and some time after it has caught up. */
   readonly snapshotBytes: number;
-  /** Ms since it was last heard from; 0 for the leader itself. */
+  /**
+   * Ms since it was last heard from; 0 for the leader itself. `Number.MAX_SAFE_INTEGER` if there has been no contact,
+   * so cap it by the time observed before declaring a peer down.
+   */
   readonly lastActiveMs: number;
   /** Whether it replicates and is at most a few entries behind the commit index. */
   readonly isCaughtUp: boolean;

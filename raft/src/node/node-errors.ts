@@ -1,4 +1,9 @@
-/** The errors a node responds with; messages name the group and what to do. */
+/**
+ * The errors a node responds with; messages name the group and what to do.
+ *
+ * An error for a proposal that may still commit must set `maybeApplied`. Without it, callers conclude that the write
+ * was not applied and is safe to repeat.
+ */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../core/types.js";
 import type { PeerLocation } from "./group-host.js";

@@ -79,13 +79,17 @@ export interface StateMachine {
   onApply(entries: readonly CommittedEntry[]): void | Promise<void>;
   /**
    * Validates a committed change at its log position. False rejects it. The result must be the same on every replica.
+   * The entry never reaches `onApply`, so a state machine that rejects it must advance its own applied index here.
    */
   onConfChange?(change: CommittedConfChange): boolean;
-  /** Called after the change took effect. */
+  /**
+   * Called after the change took effect. It follows an accepting `onConfChange` synchronously. It is also called after
+   * a snapshot was loaded, with the snapshot's index and no `onConfChange`.
+   */
   onConfigurationCommitted?(confState: ConfState, peers: readonly PeerInfo[], index: number): void;
   /**
    * A proposal made here that will not be applied with its context: overwritten, or leadership was lost
-   * (`maybeApplied`).
+   * (`maybeApplied`). Must not throw: an exception can stop the whole host, not only this group.
    */
   onDropped?(context: unknown, error: RheaError): void;
   /**

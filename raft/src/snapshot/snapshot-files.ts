@@ -3,7 +3,8 @@ import { readWholeFile, RheaError, type Disk } from "@rhea/common";
 import type { SnapshotFiles, SnapshotPosition, SnapshotWriter } from "./api.js";
 
 /**
- * Checks a file's name: it is sent to other machines, so it must not lead out of its directory.
+ * Checks a file's name: it is sent to other machines, so it must not lead out of its directory. Refusing a leading dot
+ * also protects the `.manifest` that `file-snapshots.ts` keeps in the same directory.
  * @throws RheaError INVALID_ARGUMENT
  */
 export function checkSnapshotFileName(name: string): void {

@@ -186,7 +186,10 @@ export class StaleDiskCheck {
     return this.#isRecorded;
   }
 
-  /** Whether the check has finished for all groups. */
+  /**
+   * Whether the check has finished for all groups. `LogPositionGossip` then clears the disk's confirmation
+   * requirements, so this must stay false until the vote floors, which a restart would lose, are reached.
+   */
   get isSettled(): boolean {
     if (this.#waiting.size > 0 || !this.floors.areReached()) return false;
     return this.#state === "open" || !this.#requirements.isCopy || this.#isConfirmedByPd;

@@ -21,7 +21,11 @@ export interface LocalIdentity {
   readonly featureLevel: number;
   /** `host:port` at which this process is reached; empty: it does not say. */
   readonly address: string;
-  /** Newest durable frame of the log; undefined: unspecified. */
+  /**
+   * The log position that other stores record for this one; undefined: unspecified. It is usually the newest durable
+   * frame. A store freezes it until this boot takes part in raft (`open-engine.ts`), because the frames written before
+   * that would make a stale disk look current.
+   */
   readonly durableFrame: () => number | undefined;
 }
 

@@ -11,7 +11,10 @@ import type {
   RaftMessageInit,
 } from "@rhea/proto";
 
-/** Messages of one batch at most; a single larger message is sent alone. */
+/**
+ * Messages of one batch at most; a single larger message is sent alone. With its heartbeats, a batch must fit the 16
+ * MiB message limit of the RPC layer.
+ */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 /** What a message costs beside its entries, roughly. */
 const MESSAGE_OVERHEAD_BYTES = 64;

@@ -28,7 +28,10 @@ export interface DataDocument {
   readonly clusterNamespace: string | undefined;
   /** The keyspace's name in the cluster; undefined for the native store. */
   readonly keyspace: string | undefined;
-  /** In the order of `spec.sources`; undefined where the files lack one. */
+  /**
+   * In the order of `spec.sources`; undefined where the files lack one. These are the manifests' own values, not
+   * copies: callers compare them by identity to find the unused objects.
+   */
   readonly sources: readonly (SourceObject | undefined)[];
 }
 
@@ -48,7 +51,10 @@ export function isData(value: unknown): value is RheaData {
   return textAt(value, "kind") === DATA_KIND;
 }
 
-/** Throws INVALID_CONFIG with file, line and column. */
+/**
+ * Throws INVALID_CONFIG with file, line and column. The manifests must come from `readManifests`, because their schema
+ * is not checked here.
+ */
 export function dataDocuments(manifests: readonly Manifest[]): DataDocument[] {
   const seen = new Set<string>();
   return manifests.flatMap((manifest) => {

@@ -30,7 +30,8 @@ export function isCrossNamespace(keyspace: Keyspace): boolean {
 /**
  * Returns the name of its keyspace: the object's name in the cluster's namespace, and `NAMESPACE-NAME--ns-HASH`
  * elsewhere. Keyspace names have no spare character for a separator, so only the hash distinguishes `a-b/c` from
- * `a/b-c`. Stored data is found by this name: never change it.
+ * `a/b-c`. Stored data is found by this name: never change it. It does not check access: a RheaKeyspace must also pass
+ * `reservedNameProblem` and `namespaceProblem`.
  */
 export function keyspaceNameOf(keyspace: Keyspace): string {
   const { namespace = "", name = "" } = keyspace.metadata ?? {};

@@ -97,6 +97,7 @@ export const storeSchemaIssues = checkOf(
   strictSchema(RHEA_STORE_SCHEMA, STORE_KIND, { pattern: NAME_PATTERN, maxLength: 63 }),
 );
 export const keyspaceSchemaIssues = checkOf(strictSchema(RHEA_KEYSPACE_SCHEMA, KEYSPACE_KIND, { maxLength: 63 }));
+/** The name pattern must exclude `@` and `/`, because the name ends the key of an ownership record (`records.ts`). */
 export const dataSchemaIssues = checkOf(strictSchema(RHEA_DATA_SCHEMA, DATA_KIND, SUBDOMAIN));
 /** Checks only what every Kubernetes object has. */
 export const manifestSchemaIssues = checkOf({

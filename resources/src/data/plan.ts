@@ -92,7 +92,10 @@ function dataKeys({ prefix }: DataRef, desired: DesiredData, inventory: Inventor
   return [...new Set([...entriesOf(desired).keys(), ...(inventory?.keys ?? []).map((key) => prefix + key)])].sort();
 }
 
-/** Lists every key that the transaction may touch, given the stored inventory. */
+/**
+ * Lists every key that the transaction may touch, given the stored inventory. Read them in one call: a keyspace reports
+ * no limit on keys, and enforces its maxTxnOps on that read instead.
+ */
 export function keysInvolved(ref: DataRef, desired: DesiredData, inventory: Buffer | undefined): string[] {
   const keys = dataKeys(ref, desired, decodeInventory(inventoryKey(ref), inventory));
   return [inventoryKey(ref), ...recordsOf(keys), ...keys];

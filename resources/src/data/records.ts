@@ -43,6 +43,10 @@ export interface Claim extends DataRef {
   readonly keys: readonly string[];
 }
 
+/**
+ * The name must contain neither `@` nor `/`, which holds for a RheaData's Kubernetes name. `owners.ts` relies on that
+ * to split the key, since a prefix may contain both, and to tell it from a directory's record.
+ */
 export function inventoryKey({ prefix, name }: DataRef): string {
   return `${RECORD_PREFIX}${prefix}@${name}`;
 }
@@ -53,6 +57,10 @@ export function claimPath(key: string): { readonly record: string; readonly leaf
   return { record: RECORD_PREFIX + key.slice(0, end), leaf: key.slice(end) };
 }
 
+/**
+ * `plan.ts` compares the result with the stored bytes. Another encoding or field order would make every object look
+ * changed, and overwrite even the drift that should only be reported.
+ */
 export function encodeRecord(record: Inventory | readonly Claim[]): Buffer {
   return Buffer.from(JSON.stringify(record));
 }

@@ -16,7 +16,10 @@ export interface DataStore {
   readonly limits: TransactionLimits;
   /** Linearizable for each key. May reject with BATCH_TOO_LARGE if the keys would not fit into one transaction. */
   read(keys: readonly string[]): Promise<Values>;
-  /** Writes atomically. Returns false, having written nothing, if a check fails. */
+  /**
+   * Writes atomically. Returns false, having written nothing, if a check fails. A keyspace retries after a lost
+   * response, so false can also mean that the first attempt was applied: read and plan again.
+   */
   commit(transaction: Transaction): Promise<boolean>;
   /** Resolves once no later change can be missed, with the keys that change. */
   watch(prefix: string, signal: AbortSignal): Promise<AsyncIterable<string>>;

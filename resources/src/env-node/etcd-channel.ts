@@ -37,7 +37,8 @@ export class EtcdChannel {
 
   /**
    * Sends one request and yields the responses. With a signal, the call is a stream that stays open until it aborts.
-   * The timeout then covers only its first response.
+   * The timeout then covers only its first response. Errors must keep the server's text, by which `keyspace-store.ts`
+   * recognizes a needed login and too many operations.
    */
   async *call(method: string, request: Uint8Array, signal?: AbortSignal): AsyncGenerator<Buffer, void> {
     const { name, timeoutMs = TIMEOUT_MS } = this.#target;

@@ -149,6 +149,10 @@ class GrpcChannel implements RpcChannel {
     this.#security.abandon();
   }
 
+  /**
+   * The message of a refused connection must keep `ECONNREFUSED`. Raft's `PeerLink` takes that text as evidence that a
+   * process has died, and fails over without waiting for an election timeout.
+   */
   #toError(error: grpc.ServiceError, what: string): RheaError {
     if (error.code !== grpc.status.UNAVAILABLE) return fromStatus(error, what);
     const where = this.#dialled === this.address ? "" : ` (dialled as ${this.#dialled})`;

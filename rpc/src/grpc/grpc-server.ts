@@ -283,6 +283,7 @@ export class GrpcServer implements RpcServer {
     this.#options.audit?.record({ api: "native", ...actor, operation, outcome: "denied", code });
   }
 
+  /** `limitCalls` has removed all headers but those in its `HEADERS`, so a new credential must be listed there. */
   #authenticate(call: Call): Caller | RheaError | undefined {
     const { source, key } = this.#options;
     return source === undefined

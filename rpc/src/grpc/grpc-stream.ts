@@ -20,7 +20,10 @@ import {
 import { nodeScheduler } from "@rhea/common/env-node";
 import type { CallFlow } from "../limits/call-flow.js";
 
-/** Largest message, each way. */
+/**
+ * Largest message, each way. It must exceed raft's largest entry (15 MiB), or such an entry would block replication
+ * permanently.
+ */
 export const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
 /** Above this many queued bytes, `send` returns false. */
 const HIGH_WATER_BYTES = 4 * 1024 * 1024;
@@ -50,7 +53,10 @@ export function detailsOf(error: grpc.ServiceError): string {
     .replace(/ \(\d{4}-\d\d-\d\dT[\d:.]+Z\)$/, "");
 }
 
-/** The error that a status stands for. `what`: the call, for the message. */
+/**
+ * The error that a status stands for. `what`: the call, for the message. Callers match two texts: `UNKNOWN_CALL` must
+ * end its message, and `ECONNREFUSED` in the details must be kept for raft's fast failover.
+ */
 export function fromStatus(error: grpc.ServiceError, what: string, details = detailsOf(error)): RheaError {
   const packed = error.metadata.get(ERROR_KEY)[0];
   if (packed !== undefined) return errorFromJson(packed.toString());

@@ -98,7 +98,10 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     return this.#closeReason;
   }
 
-  /** Whether one side has refused the other's certificate since the last established connection. */
+  /**
+   * Whether one side has refused the other's certificate since the last established connection. A client's watch
+   * reports this as PERMISSION_DENIED instead of an outage (`refusal-probe.ts`).
+   */
   get isCertificateRefused(): boolean {
     return this.#isCertificateRefused;
   }

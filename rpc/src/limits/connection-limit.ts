@@ -56,6 +56,7 @@ export class ConnectionLimit {
     this.#authenticated = new Pool(max - maxUnauthenticated);
   }
 
+  /** On a TLS server, call it after `throttleTlsReads`, which gives earlier listeners a wrapper without an address. */
   watch(server: Server): void {
     server.prependListener("connection", (socket) => this.#add(socket));
   }

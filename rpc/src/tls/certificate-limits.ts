@@ -62,7 +62,10 @@ function checkShape(der: Buffer): void {
     checkExtension(extensions.der(DER.sequence));
 }
 
-/** Throws if the chain (DER) is too long, or a certificate exceeds the limits. */
+/**
+ * Throws if the chain (DER) is too long, or a certificate exceeds the limits. The etcd port also applies it to the
+ * client CAs that keyspaces have stored, so a lower limit can refuse CAs that are in use.
+ */
 export function checkChainLimits(chain: readonly Buffer[]): void {
   if (chain.length > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
   for (const der of chain) checkShape(der);

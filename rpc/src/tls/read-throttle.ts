@@ -208,14 +208,21 @@ const meteredUnder = (socket: TLSSocket) => transportOf(socket) as MeteredSocket
 interface ReadRules {
   /** The current trust settings, read for each new connection. */
   readonly trusted: (socket: Socket) => Trust;
-  /** The owner to charge after the handshake, or undefined for no limit. All handshakes share one account. */
+  /**
+   * The owner to charge after the handshake, or undefined for no limit. All handshakes share one account. Accounts are
+   * never removed, so owners must come from a bounded set.
+   */
   readonly ownerOf: (socket: TLSSocket) => string | undefined;
   readonly onRefused: (remote: string | undefined, why: string) => void;
   /** Called when a connection is closed to free memory. */
   readonly onEnded?: (owner: string, why: string) => void;
 }
 
-/** Call before adding "connection" listeners. Returns a function that reassigns an open connection to another owner. */
+/**
+ * Call before adding "connection" listeners. Returns a function that reassigns an open connection to another owner.
+ * Every secure context of the server must use `FILTERED_TLS` or `FILTERED_TLS_1_2`, or the handshake filter cannot read
+ * what OpenSSL reads.
+ */
 export function throttleTlsReads(
   server: Server,
   { trusted, ownerOf, onRefused, onEnded }: ReadRules,

@@ -24,7 +24,9 @@ const RELOAD_MS = 1_000;
 
 /** The validated contents of the files. */
 interface TlsMaterial {
-  /** For servers. Includes the minimum protocol version. */
+  /**
+   * For servers. They must include `FILTERED_TLS`, which the handshake filter needs to decrypt a client's certificates.
+   */
   readonly options: SecureContextOptions;
   /** For outgoing connections. */
   readonly context: SecureContext;

@@ -30,7 +30,10 @@ export class ClientHistory {
     this.#events.set(key, events);
   }
 
-  /** The value to write with a TTL: the earliest time at which it may expire. */
+  /**
+   * The value to write with a TTL: the earliest time at which it may expire. Every write with a TTL must use it,
+   * because `check` reads the value of any expiring row as that time.
+   */
   expiringValue(ttlMs: number): string {
     return String(Math.floor(this.#now() + ttlMs));
   }

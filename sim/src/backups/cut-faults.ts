@@ -66,6 +66,7 @@ export class CutFaults {
     return { address, unary, stream: (method) => channel.stream(method), close: () => channel.close() };
   }
 
+  /** `writers` is the process name of the clients in `writers.ts`, which are cut off from the store too. */
   #isolate(store: SimStore): void {
     const { partitions, stores, queue } = this.#cluster;
     store.pause(DELAY_MS);

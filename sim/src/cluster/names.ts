@@ -7,7 +7,7 @@ export const NAMESPACE = "ns";
 export const CLUSTER = { namespace: NAMESPACE, name: "demo" } as const satisfies ObjectKey;
 /** Namespace of the operators' lease. */
 export const SYSTEM = "rhea-system";
-/** Field manager of the operator. */
+/** Field manager of the operator. `Invariants` checks only the writes made under this name. */
 export const MANAGER = "rhea-operator";
 /** Who writes for users. */
 export const KUBECTL = { manager: "kubectl" } as const;

@@ -86,7 +86,10 @@ export class OperatorProcess {
     this.client.endWatches("silent");
   }
 
-  /** Writes are counted among the client's calls, as `write` and `change of PD`. */
+  /**
+   * Writes are counted among the client's calls, as `write` and `change of PD`. `checkIdle` looks them up by these
+   * names, and would pass on any other.
+   */
   #onWrite(kind: string, what: string, stage: "before" | "after"): void {
     const { killIn, client } = this;
     if (stage === "after") {

@@ -6,6 +6,7 @@ import { evictPods, type Fault } from "./faults.js";
 import { CLUSTER, KUBECTL } from "./names.js";
 import type { ClusterSimulation } from "./simulation.js";
 
+/** Matches Kubernetes' quota error, and the operator's wording in `pending.ts` and `volume-nodes.ts`. */
 const CAUSES = /exceeded quota|cannot be scheduled|its volume ties it to/;
 
 /** By name; a report counts them. */

@@ -4,7 +4,10 @@ import { LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
 import { keyOf, KUBECTL } from "./names.js";
 import type { ClusterSimulation } from "./simulation.js";
 
-/** The operator moves a store to a node that has been back for five minutes. */
+/**
+ * The operator moves a store to a node that has been back for five minutes. This must exceed its `STABLE_MS`
+ * (`plan/spread.ts`).
+ */
 export const NODE_BACK_MS = 320_000;
 
 function storeNodes({ pods }: ClusterSimulation): string[] {

@@ -93,7 +93,11 @@ export class KeyspaceHistory {
     return isDeleted ? { incarnation: incarnation + 1, revision: 0 } : { incarnation, revision: newest };
   }
 
-  /** Records a response header. Whichever replica it is from, its revision is committed. */
+  /**
+   * Records a response header. Whichever replica it is from, its revision is committed. `id` is the keyspace's id,
+   * which headers carry as `clusterId`. Incarnations are numbered in the order of their first observation, so each
+   * creation must be recorded too.
+   */
   observe(id: number, revision: number, nowMs: number): IncarnationHistory {
     const recorded = this.incarnations.get(id) ?? new IncarnationHistory(this.incarnations.size);
     this.incarnations.set(id, recorded);

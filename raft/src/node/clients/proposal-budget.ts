@@ -44,7 +44,10 @@ export class ProposalBudget {
     for (const wake of waiting) wake();
   }
 
-  /** Calls `wake` once, at the next release. */
+  /**
+   * Calls `wake` once, at the next release. Waiters are compared by identity, so a group must pass the same function
+   * each time, and to `cancelWait`.
+   */
   wait(wake: () => void): void {
     this.#waiting.add(wake);
   }

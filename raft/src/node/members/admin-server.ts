@@ -1,6 +1,9 @@
 /**
  * The server side of JRaft's CliService: RPCs for membership changes, leader transfers and snapshots. Most must be sent
  * to the group's leader.
+ *
+ * Methods for the leader must be idempotent, because `LeaderCalls` repeats them after a lost response. That is why
+ * removing a non-member succeeds.
  */
 import { RheaError, type RpcServer } from "@rhea/common";
 import { CliMethods, type CliPeer, type CliRequest, type CliResponseInit } from "@rhea/proto";

@@ -187,6 +187,10 @@ export class GroupAdmin {
 const ACCEPT = { kind: "accept" } as const;
 const DROP = { kind: "drop" } as const;
 
+/**
+ * `isOnlyCopy` makes the store retain the data as forked when the peer is removed (`peer-destroyer.ts`). The recovery
+ * simulation recognizes this error by the words "two histories".
+ */
 function forkError(groupId: number, index: number, { from, term }: Message): RheaError {
   return new RheaError(
     "CORRUPTION",

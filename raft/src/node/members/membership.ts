@@ -41,7 +41,10 @@ export class MemberList {
     return this.#byId.get(peerId);
   }
 
-  /** Election priorities of the members that have one; another map after each change. */
+  /**
+   * Election priorities of the members that have one. Never modify the map in place: `CampaignPolicy` detects a change
+   * by its identity.
+   */
   get priorities(): ReadonlyMap<PeerId, number> {
     return this.#priorities;
   }

@@ -132,7 +132,10 @@ export class Links {
     return this.#links.get(storeId)?.isUp ?? false;
   }
 
-  /** Sends an empty heartbeat, which opens the connection if necessary. */
+  /**
+   * Sends an empty heartbeat, which opens the connection if necessary. It replaces a queued digest, so digests must be
+   * queued only just before `flush`.
+   */
   ping(storeId: number): void {
     this.outboxOf(storeId).setDigest(NO_GROUPS, []);
   }

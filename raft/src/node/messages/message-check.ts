@@ -17,7 +17,10 @@ const GENERATION = 2 ** 32;
 /** The wire types that a follower forwards under the original sender's id: `prop`, `transferLeader` and `readIndex`. */
 const FORWARDED_TYPES = new Set([2, 13, 15]);
 
-/** Throws RangeError for an impossible group ID or term. */
+/**
+ * Throws RangeError for an impossible group ID or term. `MessageRouter` drops the rest of the batch for that class of
+ * error, whereas any other stops the process.
+ */
 export function requireValidIds({ groupId, term }: RaftMessage | HeartbeatItem | HeartbeatAckItem): void {
   if (!(groupId >= 1 && groupId <= MAX_U48)) throw new RangeError(`there can be no group ${groupId}`);
   if (!(term <= MAX_U48 && term % GENERATION <= MAX_ELECTIONS))

@@ -64,7 +64,10 @@ export class PeerActivity {
     return this.#time.nowMs - Math.max(this.lastContactMs(peerId), this.#sinceMs) >= ms;
   }
 
-  /** Preserves the contact times that digests provided. */
+  /**
+   * Preserves the contact times that digests provided. Call it before the group's quiesced state is cleared, because
+   * they are read from there.
+   */
   onUnquiesce(): void {
     for (const [peerId, contact] of this.#byPeer) contact.lastContactMs = this.lastContactMs(peerId);
   }

@@ -43,7 +43,10 @@ export class CallbackQueue {
     }
   }
 
-  /** Calls `onDropped` for each dropped proposal. */
+  /**
+   * Calls `onDropped` for each dropped proposal. Unlike `flush`, it catches nothing, so an exception in a Ready cycle
+   * stops the whole host.
+   */
   flushDropped(): void {
     if (this.#dropped.length === 0) return;
     const dropped = this.#dropped;

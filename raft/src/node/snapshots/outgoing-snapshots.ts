@@ -27,7 +27,10 @@ export class OutgoingSnapshots {
   /** Created on first use, because most groups never send a snapshot. */
   #byPeer: Map<PeerId, OutgoingSnapshot> | undefined;
 
-  /** Takes the place of an earlier one for that peer. */
+  /**
+   * Takes the place of an earlier one for that peer. Pass the returned object on without copying it: the transfer
+   * updates its progress in place, and `isAwaited` compares it by identity.
+   */
   begin(to: PeerId, term: number, index: number): OutgoingSnapshot {
     const delivery = { to, term, index, totalBytes: undefined, writtenBytes: 0, isSent: false };
     (this.#byPeer ??= new Map()).set(to, delivery);

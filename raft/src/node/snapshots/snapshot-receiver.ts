@@ -122,6 +122,10 @@ export class SnapshotReceiver {
     return { key, mayResume: transfer > 0, handshake, header, saved, sizes };
   }
 
+  /**
+   * The sender acts on the error's code: it reconnects with the same snapshot after SERVER_BUSY, and gives that
+   * snapshot up after any other refusal.
+   */
   #admit(request: TransferRequest): IncomingSnapshot {
     const { maxSnapshots } = this.#options;
     const known = this.#incoming.get(request.key);

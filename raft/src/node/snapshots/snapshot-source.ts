@@ -18,7 +18,10 @@ export interface SnapshotSource {
   close(): Promise<void>;
 }
 
-/** Has the state machine save a snapshot into a staging directory of its own. */
+/**
+ * Has the state machine save a snapshot into a staging directory of its own. Applying continues meanwhile, so
+ * `position` may be outdated by then, and the state machine must return the position that it really saved.
+ */
 export async function saveForSending(
   staging: SnapshotStaging,
   stateMachine: StateMachine,

@@ -124,6 +124,10 @@ export class SnapshotStaging {
     throw new RheaError("DISK_FULL", `${what}: ${freeBytes} bytes are free, ${why}`);
   }
 
+  /**
+   * The log's `install` record stores the name, and a pending install needs that directory after a restart. The
+   * incarnation keeps the next start from reusing the name, which would erase those files.
+   */
   #nextName(purpose: "send" | "receive"): string {
     return `${purpose}-${this.#incarnation}-${++this.#lastNumber}`;
   }

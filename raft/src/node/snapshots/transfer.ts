@@ -11,7 +11,8 @@ import { senderTimeoutMs } from "./timeouts.js";
 const CHUNK_BYTES = 256 * 1024;
 /**
  * The window of unacknowledged bytes. A broken connection loses them, so the window grows with what the connection has
- * carried. Even short-lived connections then resend little.
+ * carried. Even short-lived connections then resend little. `MAX_QUEUED_BYTES` in `incoming-snapshot.ts` must stay
+ * above `maxBytes`, or the receiver pauses healthy streams.
  */
 const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, maxBytes: 4 * 1024 * 1024 };
 /** A connection counts as broken if a reply takes this long. */

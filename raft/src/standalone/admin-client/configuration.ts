@@ -73,7 +73,8 @@ export function formatConfiguration(configuration: Configuration): string {
 
 /**
  * Returns the store id of the process at an address: 48 bits of its SHA-256. Two of a hundred addresses share one with
- * a probability of about 2 in 10^11; {@link parseConfiguration} refuses a list in which that happens.
+ * a probability of about 2 in 10^11; {@link parseConfiguration} refuses a list in which that happens. The ids are
+ * stored in identity files and memberships, and recomputed at every start, so this function must never change.
  */
 export function storeIdOf(address: string): number {
   return createHash("sha256").update(address.trim().toLowerCase()).digest().readUIntBE(0, 6) || 1;

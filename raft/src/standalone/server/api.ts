@@ -18,7 +18,10 @@ export type RaftServerEnvironment = Environment;
 export interface RaftServerGroup {
   /** The group's number, the same in all its processes. A whole number above 0. */
   readonly groupId: number;
-  /** What the group replicates: an own instance for every group and process. It begins empty at every start. */
+  /**
+   * What the group replicates: an own instance for every group and process. It begins empty at every start. A peer that
+   * is removed and added again reuses the instance after its `onShutdown`.
+   */
   readonly stateMachine: StateMachine;
   /** Its first members, if they are not the server's {@link RaftServerOptions.peers}. */
   readonly peers?: string | readonly PeerInfo[];

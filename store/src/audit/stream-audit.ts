@@ -20,7 +20,10 @@ export class StreamAudit {
     this.#actor = auditActorOf(stream);
   }
 
-  /** Returns a sink for this operation alone, which records the response and passes it on. */
+  /**
+   * Returns a sink for this operation alone, which records the response and passes it on. `sink` is copied by
+   * spreading, so its methods must be own properties, not those of a class.
+   */
   observe<Sink extends ReplySink>(operation: Operation, sink: Sink): Sink {
     // RequestTimes keeps its newest sinks, which must not keep their whole messages.
     let open: Operation | undefined = operation;

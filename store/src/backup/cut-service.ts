@@ -106,6 +106,7 @@ export class CutService {
   #release(cutId: string): ReleaseCutResponseInit {
     const { env, overlay, host, storeId } = this.#context;
     // Manifests record the boot, and must not reveal the nonce by which other stores recognize this one.
+    // The value must change with each restart and only then: the agent continues a chain only if two cuts share a boot.
     const boot = `${storeId}-${createHash("sha256").update(this.#options.bootNonce).digest().toString("hex", 0, 16)}`;
     const replicas = reportReplicas(this.#regions.values(), host);
     const cut = this.#touch(cutId);

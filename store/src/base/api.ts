@@ -100,7 +100,8 @@ export interface StoreEngineOptions {
   readonly isPdAway?: () => boolean;
   /**
    * Gets the log's last frame, and returns the last frame from before any starts that never joined a group. Peers
-   * receive that one until this process joins.
+   * receive that one until this process joins. It needs `staleDiskCheck` and `noteTakingPart`, or the reported frame
+   * never advances.
    */
   readonly noteFoundFrame?: (frame: number) => Promise<number>;
   /** Open; the caller closes it after the engine. */
@@ -124,7 +125,10 @@ export interface StoreEngineOptions {
   /** The interval between consistency checks of each region led here. Default 0: only on request. */
   readonly compareIntervalMs?: number;
   readonly raft?: Partial<HostLimits> | undefined;
-  /** `host:port` of a store's raft port. Asked at every (re)connect. */
+  /**
+   * `host:port` of a store's raft port. Asked at every (re)connect and before most calls to a store, so it must be
+   * cheap.
+   */
   resolveStore(storeId: number): string | undefined;
   /** Where clients reach a store. Default: at its raft port. */
   clientAddress?(storeId: number): string | undefined;

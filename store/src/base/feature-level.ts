@@ -45,7 +45,8 @@ export class ActiveFeatureLevel {
 
   /**
    * Adopts a level that the cluster is known to have reached, and resolves when it is durable. Lower levels are
-   * ignored.
+   * ignored. It is written through the overlay, so earlier puts are durable no later; `requireUpgradeComparisons`
+   * relies on that.
    */
   raise(level: number): Promise<void> {
     if (level > this.#raising.level) this.#raising = { level, done: this.#persist(level) };

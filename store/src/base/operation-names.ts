@@ -1,4 +1,8 @@
-/** What metrics call the operations of clients. */
+/**
+ * What metrics call the operations of clients.
+ *
+ * The chart's alerts and the dashboard select by these names, so renaming a kind in the proto files affects them.
+ */
 import { CommandKind, ReadKind } from "@rhea/proto";
 
 const lower = (name: string): string => name.replace(/^[A-Z]+_/, "").toLowerCase();

@@ -2,7 +2,10 @@
 import { RheaError } from "@rhea/common";
 import type { StoreEngineOptions } from "./api.js";
 
-/** The version of the client stream protocol. */
+/**
+ * The version of the client stream protocol. The client has its own copy (`store-connection.ts`), and a store refuses
+ * any other version, so raising it locks out all existing clients.
+ */
 export const PROTOCOL_VERSION = 1;
 
 /**

@@ -28,7 +28,8 @@ export class StoreCalls {
 
   /**
    * Throws UNAVAILABLE if the store's address is unknown. A channel outlives a failed call: it reconnects by itself,
-   * and closing it would fail all other calls in flight.
+   * and closing it would fail all other calls in flight. `StepRouter` compares channels by identity, and reopens its
+   * stream when it gets another.
    */
   channelTo(storeId: number): RpcChannel {
     const address = this.#options.resolveStore(storeId);

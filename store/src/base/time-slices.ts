@@ -23,7 +23,8 @@ export function nextTurn(scheduler: Scheduler): Promise<void> {
 /**
  * Calls `step` for each item, synchronously for one time slice. If that is not enough, it yields between slices and
  * returns a promise. Meant for point reads, whose cost is unpredictable: a tiny value may share a LevelDB block with
- * one of 6 MiB. `onPause` gets the duration of each interrupted slice.
+ * one of 6 MiB. `onPause` gets the duration of each interrupted slice. It must run before the yield, because a
+ * multi-get pins its state there.
  */
 export function eachInSlices<T>(
   env: { readonly clock: Clock; readonly scheduler: Scheduler },

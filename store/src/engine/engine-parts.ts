@@ -17,7 +17,10 @@ export interface EngineParts {
   readonly options: StoreEngineOptions & { readonly kv: FilteredKv };
   readonly limits: StoreLimits;
   readonly log: RaftLog;
-  /** The last log frame that is reported to other stores as durable. */
+  /**
+   * The last log frame that is reported to other stores as durable. With `noteFoundFrame` it stays fixed until this
+   * process takes part in raft, or a stale disk would look current.
+   */
   readonly durableFrame: () => number | undefined;
   readonly overlay: Overlay;
   readonly sample: KeySample;

@@ -108,6 +108,7 @@ export class StoreEngineCore implements StoreEngine {
       featureLevel: () => this.featureLevel,
       slowCause: () => this.slowCause,
     });
+    // The context copies `changeLogs`, `hotRanges`, `pins` and `keyspaces`, so they must be set by now.
     this.#context = createRegionContext(parts, this.#table, this.#tasks, this);
     this.lifecycle = new PeerLifecycle(parts, this.#table, this.#tasks, this.#context, isClosing);
     this.#cuts = new CutService(options, this.#context, this.#table.regions, this.restoreGate);
@@ -266,6 +267,10 @@ export class StoreEngineCore implements StoreEngine {
     return this.lifecycle.destroyPeer(regionId, peerId, proof);
   }
 
+  /**
+   * The frame to report to PD. It stays fixed until this process takes part in raft, or a stale disk would look
+   * current.
+   */
   durableFrame(): number {
     return this.#parts.durableFrame() ?? 0;
   }

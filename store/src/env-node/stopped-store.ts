@@ -5,7 +5,10 @@ import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { ClassicLevel } from "classic-level";
 
-/** Where a store's engine keeps the lock of its directory, below the store's directory. */
+/**
+ * Where a store's engine keeps the lock of its directory, below the store's directory. These paths must match
+ * `start-store.ts` and `open-kv.ts`, or a running store would be taken for a stopped one.
+ */
 const LOCKS = ["data/leveldb/LOCK", "data/memory-lock/LOCK"];
 
 export interface HeldLock {

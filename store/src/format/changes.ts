@@ -1,6 +1,8 @@
 /**
  * The on-disk format of a changelog, the event history that watches read: chunks of changes and one metadata record
  * (docs/internals/watch.md).
+ *
+ * Snapshots send chunks to other stores in this encoding, so a new flag needs a feature level.
  */
 import { ChangeKind } from "@rhea/proto";
 import { withChecksum, encodeJsonRecord, verifyChecksum, decodeJsonRecord } from "./region-record.js";

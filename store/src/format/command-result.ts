@@ -1,6 +1,8 @@
 /**
  * Encodes results of commands. Most are `{applied, revision}`: those bytes are written by hand, at a tenth of the
  * general encoder's cost.
+ *
+ * Sessions store these bytes, and replica comparisons hash them, so all releases must encode a result identically.
  */
 import { CommandResult, toBytes, type CommandResultInit } from "@rhea/proto";
 

@@ -12,7 +12,11 @@ export interface Epoch {
   readonly version: number;
 }
 
-/** Added to `confVer` by a forced membership reset, to exceed anything that the discarded history can have reached. */
+/**
+ * Added to `confVer` by a forced membership reset, to exceed anything that the discarded history can have reached.
+ * Every replica must add the same amount, and merges and data retention recognize a reset by a jump of this size, so it
+ * must not change.
+ */
 export const FORCED_CONF_VERSIONS = 1_000;
 
 /** A member of a region. */
@@ -22,7 +26,10 @@ export interface PeerDescriptor {
   readonly role: PeerRole;
 }
 
-/** A region's range, epoch and members. Immutable: a change makes a new one. */
+/**
+ * A region's range, epoch and members. Immutable: a change makes a new one. Merge states and merge tombstones store it
+ * as plain JSON, so its field names, including nested ones, are part of the stored format.
+ */
 export interface RegionDescriptor extends KeyRange {
   readonly regionId: number;
   readonly epoch: Epoch;

@@ -16,7 +16,11 @@ export const KEYSPACES = "e";
 export const INTENTS = "t";
 /** The records of committed transactions that still have intents, each under its primary key. */
 export const TXN_RECORDS = "x";
-/** The namespaces that hold a region's replicated state by user key. */
+/**
+ * The namespaces that hold a region's replicated state by user key. Replica digests hash them in this order. Snapshots
+ * and backups contain the prefixes, and snapshots reserve "S" and "W" for other rows. Backups list their namespaces
+ * separately, in `backup/read-blocks.ts`.
+ */
 export const USER_NAMESPACES = [DATA, KEYSPACES, LOCKS, SEQUENCES, INTENTS, TXN_RECORDS] as const;
 
 const REGION = `${LOCAL}r`;

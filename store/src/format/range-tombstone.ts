@@ -4,6 +4,7 @@ import { decodeJsonRecord, encodeJsonRecord } from "./region-record.js";
 
 /** Deletes the values in a range of engine keys that were written at or before `revision`. `end` is never empty. */
 export interface TombstoneRecord extends KeyRange {
+  /** -1 if it hides nothing any more, and its range only awaits compaction. */
   readonly revision: number;
 }
 

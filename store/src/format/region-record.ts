@@ -77,7 +77,10 @@ export type SizeState = (typeof SIZE_STATES)[number];
 /** Follows a size state. Feature levels 6 to 9 stored an error bound in these two numbers, which is never negative. */
 const SAMPLED = -1;
 
-/** How far a region has applied, and its counters at that point. */
+/**
+ * How far a region has applied, and its counters at that point. Snapshot manifests and the records of retained data
+ * hold it as JSON, so all its field names are part of the stored format.
+ */
 export interface ApplyState {
   readonly index: number;
   readonly term: number;

@@ -2,6 +2,9 @@
  * One client's session as stored, after a checksum header:
  * `floor | newest issuedAt | [oldest issuedAt | usedAt | lruRank | user] | (seq | length u32 | result)*`, all f64.
  * Version 1 lacks what is in brackets; it stays the form of sessions that were last used below feature level 3.
+ *
+ * Replica comparisons hash these bytes, so all releases must encode a session identically. `sessions/` also stores its
+ * watermarks and the parts of a merged region in this form, with other meanings for the fields.
  */
 import { withChecksum, verifyChecksum } from "./region-record.js";
 

@@ -2,6 +2,9 @@
  * The envelope of every user value and sequence in the engine (docs/internals/formats.md):
  * `version u8 | crc u32 | flags u8 | revision u64 | [expiry u64 | [expiry group, 8 bytes]] | value`, little-endian.
  * The CRC covers the key and all after itself.
+ *
+ * Snapshots copy envelopes unchanged, and replica comparisons hash them, so any change to the bytes needs a feature
+ * level.
  */
 import { RheaError, crc32, crc32OfLatin1 } from "@rhea/common";
 
@@ -69,7 +72,10 @@ export function expiryGroupOf(envelope: Buffer): string {
     : envelope.toString("hex", GROUP_AT, GROUP_AT + GROUP_BYTES);
 }
 
-/** The revision that wrote the value. Only for an envelope that {@link decodeEnvelope} has taken. */
+/**
+ * The revision that wrote the value. It is unchecked, so trust it only once {@link decodeEnvelope} has taken the
+ * envelope. Range tombstones hide rows by this number.
+ */
 export function revisionOf(envelope: Buffer): number {
   return envelope.readUInt32LE(REVISION_AT) + envelope.readUInt32LE(REVISION_AT + 4) * TWO_32;
 }

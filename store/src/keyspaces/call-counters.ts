@@ -1,6 +1,8 @@
 /**
  * Latency and errors of etcd calls, for metrics. The series are fixed, and exist from the start so that `rate` sees the
  * first event.
+ *
+ * The chart's alerts (prometheusrule.yaml) select by these operation and error labels.
  */
 import { Durations } from "@rhea/common";
 

@@ -153,6 +153,10 @@ export class RegionGroup implements Group, Rows {
     this.#pending.put(key, value && encodeEnvelope(key, value, this.#region.revision + 1));
   }
 
+  /**
+   * Scans the rows that are published at the time of this call, not of the first `next`. An etcd snapshot opens two
+   * scans together and relies on both showing one revision.
+   */
   scan(prefix: string): RowIterator {
     const start = this.#prefix + prefix;
     const iterator = this.#region.context.overlay.iterate({ start, end: `${start}\xff` });
@@ -177,6 +181,8 @@ export class RegionGroup implements Group, Rows {
 
   /**
    * Gives the engine the rows of an entry, as the region's next revision. `size` is the keyspace's size including them.
+   * Call it in the same synchronous step as `region.advance`, so that a crash keeps both the rows and the applied
+   * index, or neither.
    */
   publish(size: { readonly bytes: number; readonly rowCount: number }): void {
     const { context, load } = this.#region;

@@ -8,7 +8,10 @@ export interface PrefetcherOptions {
   readonly concurrency: number;
   readonly read: (keys: readonly string[]) => Promise<readonly (Buffer | undefined)[]>;
   readonly isCached: (key: string) => boolean;
-  /** Gets each loaded row that was not written meanwhile. Undefined: the key is absent. */
+  /**
+   * Gets each loaded row that was not written meanwhile. Undefined: the key is absent. A batch that is still being
+   * written is unknown here, so the owner must not cache the rows of its keys.
+   */
   readonly onLoaded: (key: string, value: Buffer | undefined) => void;
 }
 

@@ -6,7 +6,10 @@ export const byStart = (a: KeyRange, b: KeyRange): number => (a.start < b.start 
 
 /** The union of key ranges. */
 export class RangeSet {
-  /** In order, with gaps between them. */
+  /**
+   * In order, with gaps between them. Ranges that only touch are joined too, which `Permissions` requires of a user's
+   * grants.
+   */
   readonly ranges: readonly KeyRange[];
 
   constructor(ranges: readonly KeyRange[]) {

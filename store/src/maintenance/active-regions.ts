@@ -18,7 +18,10 @@ export class ActiveRegions {
     this.#regions.add(region);
   }
 
-  /** The regions to examine now. */
+  /**
+   * The regions to examine now. TTL expiry, intent resolution and merge retries are ticked only for these, so any new
+   * periodic work on an idle region needs a condition here.
+   */
   take(): Region[] {
     const taken = [...this.#regions].filter(({ state }) => state !== "destroyed");
     this.#regions.clear();

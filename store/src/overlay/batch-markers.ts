@@ -62,7 +62,10 @@ export class BatchMarkers {
     this.#countedFrom = this.#sequence;
   }
 
-  /** Records that the next batch makes `child` out of a part of `parent`. */
+  /**
+   * Records that the next batch makes `child` out of a part of `parent`. A merge uses it too, with its target as
+   * `child` and its source as `parent`.
+   */
   markSplit(child: number, parent: number): void {
     this.#splits.push([child, parent]);
   }
@@ -82,7 +85,10 @@ export class BatchMarkers {
     return () => this.#onDurable(sequence, first, bytes);
   }
 
-  /** Records with the next batch that the gap was handled, so that a later startup does not report it again. */
+  /**
+   * Records with the next batch that the gap was handled, so that a later startup does not report it again. Call it
+   * only once the affected peers are durably marked corrupt, or a crash could hide the loss.
+   */
   settle(check: MarkerCheck): void {
     if (check.kind !== "whole") this.#beginAt(check.sequence + 1);
   }

@@ -71,7 +71,10 @@ export class KeySample {
     }
   }
 
-  /** The size of a row if it is selected, and otherwise 0. */
+  /**
+   * The size of a row if it is selected, and otherwise 0. Write admission relies on every row above 128 KiB being
+   * selected (`SMALL_ROW_BYTES` in `renew.ts`), and so does the prefetcher (`LARGE_ROW_BYTES`).
+   */
   bytesOf(key: string): number {
     return this.#sizes.get(key) ?? 0;
   }

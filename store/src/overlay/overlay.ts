@@ -29,7 +29,10 @@ import { mergeIterator } from "./merged-iterator.js";
 import type { BatchMarkers } from "./batch-markers.js";
 import { INTENTS, TXN_RECORDS } from "../format/keys.js";
 
-/** A record's bytes, or a function that encodes them while the batch is built. Undefined deletes the record. */
+/**
+ * A record's bytes, or a function that encodes them while the batch is built. Undefined deletes the record. The
+ * function may run after later entries have been applied, so it must encode state that was captured in `collect`.
+ */
 export type LocalRecord = Buffer | (() => Buffer) | undefined;
 
 /** A region or changelog whose metadata is flushed atomically with its writes. */
@@ -175,7 +178,11 @@ export class Overlay {
     return this.#kv.prefetch?.(keys.filter(isInEngine), priority);
   }
 
-  /** Writes (undefined: deletes) a key. It becomes durable with the next batch; see {@link Overlay.scheduleFlush}. */
+  /**
+   * Writes (undefined: deletes) a key. It becomes durable with the next batch; see {@link Overlay.scheduleFlush}. A
+   * batch can start during any await, so writes that must be atomic, such as an entry's rows and its applied index,
+   * need one synchronous step. The value is not copied and must not change.
+   */
   put(key: string, value: Buffer | undefined): void {
     this.#current.put(key, value);
   }
@@ -202,7 +209,7 @@ export class Overlay {
 
   /**
    * Records that the next batch makes `child` out of a part of `parent`, so that an earlier lost batch of the parent
-   * marks both as corrupt.
+   * marks both as corrupt. A merge passes its target as `child` and its source as `parent`.
    */
   markSplit(child: number, parent: number): void {
     this.#markers.markSplit(child, parent);
@@ -234,7 +241,10 @@ export class Overlay {
     return cleared;
   }
 
-  /** Forgets a participant that is gone: its records are not written any more. */
+  /**
+   * Forgets a participant that is gone: its records are not written any more. Call it when deleting those records,
+   * because collected records override puts in the same batch.
+   */
   forget(participant: OverlayParticipant): void {
     this.#dirty.delete(participant);
   }

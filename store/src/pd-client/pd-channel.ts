@@ -38,7 +38,7 @@ export class PdChannel {
 
   /**
    * Retries until PD's leader responds or `timeoutMs` passes. Throws PD's own errors at once; on timeout, UNAVAILABLE
-   * or a foreign endpoint's error.
+   * or a foreign endpoint's error. An attempt without a response is sent again, so the request must be safe to repeat.
    */
   async call<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,

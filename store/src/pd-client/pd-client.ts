@@ -321,8 +321,8 @@ export class PdClient {
   }
 
   /**
-   * Sends regions in chunks. The first carries the full-report flag, which resets PD's view. The last carries the step
-   * results, which PD checks against the regions.
+   * Sends regions in chunks. The first carries the full-report flag, which makes a PD that is rebuilding its metadata
+   * forget the regions led here. The last carries the step results, which PD checks against the regions.
    */
   #send({ regions = [], stepResults = [], ...more }: Heartbeat): void {
     const header = { clusterId: this.#options.clusterId };

@@ -10,7 +10,10 @@ function messageOf(error: unknown): string {
   return error.cause instanceof Error ? `${error.message}: ${error.cause.message}` : error.message;
 }
 
-/** The error for files that cannot be opened because they are damaged or missing. */
+/**
+ * The error for files that cannot be opened because they are damaged or missing. Offline checks drop the advice by
+ * cutting the message at its first "; " (`reasonOf`).
+ */
 export function damagedError(file: string, problem: string, cause?: unknown): RheaError {
   return new RheaError("CORRUPTION", `${file}: ${problem}; replace this store, do not repair the files`, {
     cause,
@@ -32,6 +35,10 @@ export function openError(directory: string, error: unknown): RheaError {
   return new RheaError("DISK_FAILED", `${directory}: could not open: ${messageOf(error)}`, { cause: error });
 }
 
+/**
+ * The code decides what fails: when a region reports it, CORRUPTION ends only that peer, and DISK_FAILED stops the
+ * process.
+ */
 export function readError(directory: string, error: unknown): RheaError {
   const code = codeOf(error) === "LEVEL_CORRUPTION" ? "CORRUPTION" : "DISK_FAILED";
   return new RheaError(code, `${directory}: could not read: ${messageOf(error)}`, {

@@ -6,6 +6,7 @@ import { iterateTree } from "../tree-iterator.js";
 /** Rows to put, or with undefined to delete. */
 export type ScratchWrites = ReadonlyMap<string, Buffer | undefined>;
 
+/** `iterate` must show the rows as of the call, because the undo log keeps writing while a snapshot is scanned. */
 export interface ScratchStore extends KvView {
   /** Applies the writes atomically. */
   write(writes: ScratchWrites): Promise<void>;

@@ -1,6 +1,8 @@
 /**
  * A pure reference model of etcd's KV service, as far as the simulations use it. All changes of one request share the
  * next revision, and a read or delete sees the earlier steps of its request. A request must not write a key twice.
+ *
+ * The checker compares results as JSON text, so fields must be created in the same order as in `wire.ts`.
  */
 
 /** A key at one revision. A deletion has only `key` and `modRevision`; the rest is 0 or empty. */

@@ -14,7 +14,10 @@ import { CODE, type ClientCall, type SimEtcdPort } from "./etcd-port.js";
 import { keysOf, kvOf } from "./wire.js";
 
 const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
-/** Legitimate reasons for a stream to end: its client disconnected, or read too slowly. */
+/**
+ * Legitimate reasons for a stream to end: its client disconnected, or read too slowly. The texts come from
+ * `etcd-port.ts` and `etcd/src/status.ts`.
+ */
 const EXPECTED_ERRORS = /the connection is lost|compaction has overtaken/;
 
 /** It starts when constructed. */

@@ -75,6 +75,7 @@ export class RaftProcess extends SimProcess<Running> {
   #hasIdentity = false;
 
   constructor(context: RaftProcessOptions, storeId: number) {
+    // Faults and addresses derive this network name from a peer's store ID.
     super(context, `s${storeId}`, context.params.driftRatio, SECTOR_BYTES);
     this.#context = context;
     this.storeId = storeId;

@@ -2,6 +2,8 @@
  * The replicated state of raft simulations: lists that only grow, and a hash of everything applied. It keeps its own
  * storage (one file per group, replaced as a whole, some time behind), so that restarts replay the log and snapshots
  * carry the state.
+ *
+ * An entry is `key item` in Latin-1, and neither part may contain a space. The owner must create `/data` first.
  */
 import { crc32, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import type {

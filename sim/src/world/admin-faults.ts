@@ -83,7 +83,10 @@ export const ADMIN_FAULTS = {
   },
 } satisfies Record<string, Fault>;
 
-/** A refused call is not a violation: leaders move, epochs differ, PD is unreachable. */
+/**
+ * A refused call is not a violation: leaders move, epochs differ, PD is unreachable. Only an accepted call counts as
+ * `name`. The nemesis runs until `move` and `transfer` have been counted.
+ */
 export function attempt({ count }: SimCluster, name: string, call: Promise<unknown>): void {
   call.then(
     () => count(name),

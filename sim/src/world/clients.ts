@@ -63,7 +63,10 @@ interface Caller {
   pauseTimer?: TimerHandle | undefined;
 }
 
-/** The name of a key of the workload, drawn. */
+/**
+ * The name of a key of the workload, drawn. Random splits use these keys too, and other workloads rely on their form,
+ * `k00` to `k23`: they place keys among them to be split apart, or under one (`k03/a`) to stay in one region.
+ */
 export function randomKey(random: SimRandom): string {
   return keyOf(random.int(KEYS));
 }

@@ -1,6 +1,6 @@
 /**
- * Checks raft's safety properties as events happen. One checker serves a whole simulation, across all peers and
- * crashes.
+ * Checks raft's safety properties as events happen. One checker serves a whole cluster, across all peers and crashes.
+ * Clusters must not share one, because their group IDs overlap.
  */
 import { crc32, InvariantError } from "@rhea/common";
 import type { Entry } from "@rhea/raft";

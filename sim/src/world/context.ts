@@ -20,7 +20,10 @@ export interface SimContext {
   /** Bugs and broken invariants, never planned faults. The first one ends the simulation. */
   readonly violations: Error[];
   readonly onViolation: (error: Error) => void;
-  /** How often each fault was done and each rare case seen. */
+  /**
+   * How often each fault was done and each rare case seen. Simulations and tests wait for or require some of these
+   * names, such as those in `Nemesis.missingFaults`, so rename them together.
+   */
   readonly counts: Record<string, number>;
   readonly count: (name: string) => void;
   /** Plans something for a moment drawn from this range. */

@@ -55,9 +55,9 @@ export function checkRegionInvariants(stores: readonly SeenStore[]): void {
 }
 
 /**
- * Whether every region is led, has all its replicas, and together they tile the keyspace: empty if so, else what is
- * missing. "still": also whether all stores are up and have applied what their leaders have, and none has a replica
- * left of a region that was merged away.
+ * Whether all stores are up, every region is led and has all its replicas, and the regions tile the keyspace: empty if
+ * so, else what is missing. "still": also whether all stores have applied what their leaders have, and none has a
+ * replica left of a region that was merged away.
  */
 export function isConverged(
   stores: readonly SeenStore[],

@@ -36,7 +36,10 @@ export interface SimStoreOptions extends SimContext {
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */
   onCommitted?(store: SimStore, groupId: number, term: number): void;
-  /** The same with the entries, before they are applied. */
+  /**
+   * The same with the entries, before they are applied. It runs inside the store's apply loop, so a fault must be
+   * planned as an event of its own.
+   */
   readonly onEntries?: ((store: SimStore, groupId: number, entries: readonly Entry[]) => void) | undefined;
 }
 
@@ -95,6 +98,7 @@ export class SimStore extends SimProcess<RunningStore> {
   }
 
   protected onFailure(error: RheaError): void {
+    // The text is PD's, from `identity-rules.ts`.
     const isDecommissioned = this.hasPendingDrain && error.message.includes("removed from the cluster");
     if ((this.mayBeLost || isDecommissioned) && FINAL.has(error.code)) {
       this.isLost = true;

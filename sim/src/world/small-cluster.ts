@@ -31,7 +31,10 @@ export interface SmallCluster extends SimCluster {
   readonly pd: readonly string[];
   /** Advances virtual time until `missing` answers "". If it never does, `what` is the simulation's violation. */
   readonly until: (what: string, missing: () => string | Promise<string>) => Promise<void>;
-  /** Ends all faults. */
+  /**
+   * Ends message loss, partitions and the stores' disk faults, and starts the stores that are down. Pauses and PD
+   * outages must end by themselves.
+   */
   readonly heal: () => void;
   /** Closes the clients, kills all processes and reports. */
   readonly end: (

@@ -2,6 +2,8 @@
  * Faults of single stores, their disks and the links between them. Each schedules its own end, if it needs one. A fault
  * stops a store only while all are up (`mayTakeDown`), but pauses and partitions may overlap and cost a quorum for a
  * while. None destroys synced data.
+ *
+ * The nemesis runs until `crash` and `partition` have been counted under those names.
  */
 import { randomLeader, mayTakeDown, type Fault } from "./sim-cluster.js";
 

@@ -274,6 +274,7 @@ export class ApiServer {
     const number = ++this.#uids;
     const metadata = {
       ...asFields(fields["metadata"]),
+      // `addressOf` derives a pod's IP address from the last 12 digits.
       uid: `00000000-0000-4000-8000-${String(number).padStart(12, "0")}`,
       creationTimestamp: this.#timestamp(),
       resourceVersion: String(this.version + 1),

@@ -3,7 +3,10 @@ import { asFields, isFields, isSame, type Fields, type StoredObject } from "./js
 
 type Draft = Record<string, unknown>;
 
-/** Fills in what is absent. `number` makes addresses unique. */
+/**
+ * Fills in what is absent. `number` makes addresses unique. It also runs on every update, with `number` 0, so it must
+ * be idempotent, or a write that changes nothing would count as a change.
+ */
 export function withDefaults(kind: string, object: Fields, number: number): Fields {
   switch (kind) {
     case "Service":

@@ -1,4 +1,8 @@
-/** ResourceQuota admission, with the API server's message. */
+/**
+ * ResourceQuota admission, with the API server's message.
+ *
+ * The operator recognizes a refusal by the words "exceeded quota" (`isQuotaRefusal`).
+ */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";
 import type { ApiServer } from "./api-server.js";

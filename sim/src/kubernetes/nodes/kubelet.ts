@@ -85,7 +85,10 @@ export class Kubelets {
     for (const pod of this.#options.server.list(RESOURCES.pods)) if (pod.spec?.nodeName === node) this.#onPod(pod);
   }
 
-  /** A node loses power. Its processes start again when it is back. */
+  /**
+   * A node loses power. Call `machines.lose` first to keep its processes down until `nodeReturns`; otherwise they
+   * restart as after a crash.
+   */
   powerOff(node: string): void {
     for (const run of this.runs.values()) if (run.node === node) this.#exited(run, 255, "powerLoss");
   }

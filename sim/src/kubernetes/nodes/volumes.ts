@@ -161,7 +161,10 @@ export class Volumes {
     return this.#contents.get(this.#server.find(RESOURCES.persistentVolumeClaims, claim)?.spec?.volumeName ?? "");
   }
 
-  /** The disk of a claim is gone for ever. Returns whether it had one. */
+  /**
+   * The disk of a claim is gone for ever. Returns whether it had one. The caller must end the process that uses it,
+   * which would otherwise keep its data.
+   */
   lose({ namespace = "", name }: ObjectKey): boolean {
     const volume = this.#server.find(RESOURCES.persistentVolumeClaims, { namespace, name })?.spec?.volumeName;
     if (volume === undefined || !this.#contents.delete(volume)) return false;

@@ -270,6 +270,7 @@ class Drive {
 
   #rename(from: string, to: string): void {
     const inode = this.#lookup(from) ?? absent(from);
+    // A store therefore cannot set stale data aside here. The recovery simulation recognizes that by this error code.
     if (parentOf(from) !== parentOf(to)) throw new DiskError("EXDEV", "renames stay in one directory here");
     this.#change(from, (names) => {
       names.delete(nameOf(from));

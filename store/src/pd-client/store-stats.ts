@@ -66,6 +66,7 @@ export function createStoreMeasure(options: {
         .map(({ regionId, peerId, error }) => ({ regionId, peerId, code: error.code, message: error.message })),
       disputes: engine.comparisons.disputes(),
       logFrame: engine.durableFrame(),
+      // Retained data counts, because PD takes this as proof that no unreported range has its last copy here.
       isEmpty: engine.peerCount === 0 && engine.retained.list().length === 0,
       peers: { count: engine.peerCount },
       ...measurePressure(growth("atMs")),

@@ -48,7 +48,10 @@ export function peerFault(regionId: number, reason: string): RheaError {
   });
 }
 
-/** Plans every group that appears in the records or in the log. */
+/**
+ * Plans every group that appears in the records or in the log. The source of a committed merge must already appear
+ * destroyed in `groups` (`finishMerges`), or it would look like a log that has lost its data.
+ */
 export function planStartup(
   stored: readonly StoredRegion[],
   groups: Iterable<GroupLog>,

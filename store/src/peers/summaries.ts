@@ -20,7 +20,7 @@ export function sumLoads(base: LoadCounts, regions: Iterable<Region | undefined>
 
 /**
  * Why a store is busy: it is short of disk space, its log's disk does not answer, or its key-value engine cannot keep
- * up.
+ * up. Heartbeats carry these strings, and PD compares them by name.
  */
 export const BUSY_REASONS = ["disk_space", "disk_stalled", "engine_behind"] as const;
 export type BusyReason = (typeof BUSY_REASONS)[number];

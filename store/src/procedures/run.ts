@@ -158,8 +158,8 @@ function messageOf(thrown: unknown): string {
 let runner: Runner | undefined;
 
 /**
- * Runs compiled code on rows; without `args`, only the top level of its module. Errors in the code are returned as an
- * outcome, not thrown.
+ * Runs compiled code on rows; without `args`, only the top level of its module. Errors in the running code are returned
+ * as an outcome. Code that does not parse throws, which `compile.ts` uses to reject it before it can enter a log.
  */
 export function runProcedure(code: string, rows: readonly Row[], args: Uint8Array | undefined): Outcome {
   return (runner ??= new Runner()).run(code, rows, args);

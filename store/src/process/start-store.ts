@@ -70,7 +70,10 @@ export interface StoreDependencies {
   readonly statusAddress: string;
   /** The level that the cluster wants logged, "" for the process's own. */
   readonly onLogLevel?: (level: string) => void;
-  /** Called with the startup phase, for the status pages. */
+  /**
+   * Called with the startup phase, for the status pages. The local operator matches these texts to recognize a store
+   * that is still starting (`starting-stores.ts`).
+   */
   readonly onPhase?: (phase: string) => void;
   /** The process must stop with this error's exit code, at once. */
   readonly onFatal: (error: RheaError) => void;

@@ -14,6 +14,7 @@ export function describeReplicas(engine: StoreEngineCore): ReplicaReportInit[] {
   const orphans = engine.faults().filter(({ regionId }) => engine.internal(regionId) === undefined);
   return [
     ...regions.map((region) => report(region, log.group(region.regionId))),
+    // The planner reads epoch version 0 as an unknown range, rather than as all keys.
     ...orphans.map(({ regionId, peerId }) => ({ region: { regionId, epoch: {} }, peerId, isBroken: true })),
   ];
 }

@@ -60,7 +60,10 @@ export class Batcher {
     if (this.#timer === undefined) this.#runSoon();
   }
 
-  /** Starts no batch until the returned function is called. Pauses may overlap, and resuming twice does no harm. */
+  /**
+   * Starts no batch until the returned function is called. Pauses may overlap, and resuming twice does no harm. A
+   * backup's cut relies on this to hold back all of a store's writes (`write-pause.ts`).
+   */
   pause(): () => void {
     const resume = (): void => {
       if (this.#pauses.delete(resume)) this.#release();

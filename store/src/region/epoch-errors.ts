@@ -64,7 +64,8 @@ export function notLeaderError(region: RegionView): RheaError {
 
 /**
  * Turns a failure of this peer into a retryable error, because another replica may be able to serve. Errors that
- * clients already handle pass through.
+ * clients already handle pass through. `maybeApplied` must be kept, or a write that may still commit would look
+ * rejected.
  */
 export function peerError(region: RegionView, failure: RheaError): RheaError {
   if (failure.code === "NOT_LEADER") return withHint(region, failure);

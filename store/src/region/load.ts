@@ -33,7 +33,10 @@ export class RegionLoad {
     return keysRead > this.#taken.keysRead || keysWritten > this.#taken.keysWritten;
   }
 
-  /** Takes the counts since the last call. */
+  /**
+   * Takes the counts since the last call. Only the region heartbeat may call it, or PD would miss load. Other readers
+   * use `total`.
+   */
   take(): LoadCounts {
     const total = this.#total;
     const counts = {

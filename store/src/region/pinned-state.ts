@@ -73,7 +73,10 @@ export async function pinState({ context, regionId }: PinnedRegion): Promise<Pin
   }
 }
 
-/** Scans all replicated rows, by namespace and then by key. The caller should yield between slices. */
+/**
+ * Scans all replicated rows, by namespace and then by key. The caller should yield between slices. Replica digests hash
+ * the rows in this order, so changing it needs a new digest format (`verify/digest.ts`).
+ */
 export async function* slicesOf(
   snapshot: KvSnapshot,
   { descriptor: { start, end }, sessions }: Pick<ReplicatedState, "descriptor" | "sessions">,

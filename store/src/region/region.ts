@@ -217,6 +217,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.membersSinceMs = context.env.clock.monotonicMs();
   }
 
+  /** Replaced on a change, never mutated: sweep cursors and the proposal queue compare it or its epoch by identity. */
   get descriptor(): RegionDescriptor {
     return this.#descriptor;
   }
@@ -257,7 +258,10 @@ export class Region implements RegionView, OverlayParticipant {
     return this.unfinished !== undefined;
   }
 
-  /** Whether range, epoch and members are on disk as they are here. */
+  /**
+   * Whether range, epoch, members and merge state are on disk as they are here. Other stores rely on it to commit
+   * merges and delete data.
+   */
   get isRecordDurable(): boolean {
     return this.#isRecordDurable;
   }
@@ -287,7 +291,10 @@ export class Region implements RegionView, OverlayParticipant {
     return this.#clockAdvance.run({ kind: CommandKind.CMD_NOOP });
   }
 
-  /** Counts an entry as applied. Throws InvariantError if it is not the next one. */
+  /**
+   * Counts an entry as applied. Throws InvariantError if it is not the next one. Call it in the same synchronous step
+   * as `writeRevision`, so that a crash keeps both the rows and the index, or neither.
+   */
   advance(index: number, term: number): void {
     if (index !== this.#appliedIndex + 1) {
       throw new InvariantError(`region ${this.regionId}: entry ${index} after applied ${this.#appliedIndex}`);

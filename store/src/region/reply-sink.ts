@@ -9,9 +9,13 @@ import type { Epoch } from "../format/descriptor.js";
 
 /** Receives exactly one response per operation. The caller chooses `id`. */
 export interface ReplySink {
-  /** `result`: an encoded CommandResult. */
+  /**
+   * `result`: an encoded CommandResult. Apply calls it before the next command runs, because a transaction's
+   * coordinator reads the region's state in it. It must not throw, which would fail the replica.
+   */
   readonly command: (id: number, result: Uint8Array) => void;
   readonly read: (id: number, result: ReadResultInit) => void;
+  /** If the command may still take effect, the error must have `maybeApplied`. Otherwise it counts as rejected. */
   readonly error: (id: number, error: RheaError) => void;
   /** Charges the operation for the value bytes that it read. Called before the response. */
   onValuesRead?(bytes: number): void;

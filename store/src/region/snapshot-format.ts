@@ -1,6 +1,9 @@
 /**
  * A region's snapshot: `manifest` (checksummed JSON) and `data` (frames of the journal's form: engine keys with their
  * values, then sessions under `S` + client id, then the changelog's chunks under `W`). See docs/internals/formats.md.
+ *
+ * Retained data is stored in this format too, and may outlast any number of upgrades, so old snapshots must stay
+ * readable.
  */
 import { RheaError } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";

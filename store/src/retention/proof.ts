@@ -6,7 +6,10 @@ import type { KeyRange } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import { FORCED_CONF_VERSIONS, subtractRanges, type RegionDescriptor } from "../format/descriptor.js";
 
-/** Regions that stores hold live, by store. */
+/**
+ * Regions that stores hold live, by store. Callers must leave out replicas that are damaged or await the stale-disk
+ * check, because each one listed counts towards a quorum.
+ */
 export type RegionsByStore = ReadonlyMap<number, readonly RegionDescriptor[]>;
 
 /**

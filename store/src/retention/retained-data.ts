@@ -129,7 +129,10 @@ export class RetainedData {
     );
   }
 
-  /** Frees a range for new data: moves retained rows to files, and finishes pending clears. */
+  /**
+   * Frees a range for new data: moves retained rows to files, and finishes pending clears. Calls may overlap: one
+   * starts when a peer is created, and another when its snapshot arrives.
+   */
   async evacuateRange(range: KeyRange): Promise<void> {
     for (const retained of [...this.#retained.values()]) {
       if (retained.record.place === "engine" && overlaps(retained.record.descriptor, range))

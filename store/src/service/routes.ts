@@ -1,4 +1,9 @@
-/** Routes as this store knows them: its own regions, for clients that reach no PD. */
+/**
+ * Routes as this store knows them: its own regions, for clients that reach no PD.
+ *
+ * Other stores also take the response as proof before they delete a replica or its data (`retention/other-stores.ts`).
+ * A failed replica must therefore be left out, and a truncated list must set `more`.
+ */
 import { toLatin1, overlaps } from "@rhea/common";
 import { PeerRole, type StoreRoutesRequest, type StoreRoutesResponseInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../base/api.js";

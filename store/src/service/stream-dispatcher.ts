@@ -28,7 +28,10 @@ export interface Store {
   readonly users: Users;
 }
 
-/** Where the operations of a message are answered. `count` learns of each that begins (1) and ends (-1). */
+/**
+ * Where the operations of a message are answered. `count` learns of each that begins (1) and ends (-1). The sink must
+ * be a plain object, because `admitCopy` and the audit copy it with a spread.
+ */
 export interface CountingSink extends Required<ReplySink> {
   count(change: 1 | -1): void;
 }

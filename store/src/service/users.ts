@@ -9,7 +9,10 @@ const LARGE_MESSAGES_BYTES = 1.5 * 2 ** 20;
 const LONG_READS = 8;
 
 export class User {
-  /** Identifies the user in the log. Administrators have 0. */
+  /**
+   * Identifies the user in the log. Administrators have 0. Sessions store their watermarks under it, so every store and
+   * version must derive the same ID, or a late retry could be applied twice.
+   */
   readonly id: number;
   readonly tenant: Tenant;
   readonly largeMessages = new Semaphore(LARGE_MESSAGES_BYTES);

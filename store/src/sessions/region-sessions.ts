@@ -66,7 +66,10 @@ export class RegionSessions {
     return this.#parts.length;
   }
 
-  /** The estimated memory of all tables. */
+  /**
+   * The estimated memory of all tables. It stays above 0 while there are boundaries, which keeps the region due for the
+   * expiry that merges its tables.
+   */
   get bytes(): number {
     return this.#plain?.bytes ?? this.#sum(({ bytes }) => bytes + BOUNDARY_BYTES) - BOUNDARY_BYTES;
   }

@@ -50,7 +50,10 @@ export class CutCoordinator {
     });
   }
 
-  /** Returns a stamp for each part, or none if a leader or range has changed. */
+  /**
+   * Returns a stamp for each part, or none if a leader or range has changed. The caller must have checked that the
+   * parts are disjoint, in key order and within the user's grants.
+   */
   take(cut: ReadCut, user: number): Promise<ReadStampInit[]> {
     const id = `${user} ${toLatin1(toBytes(ReadCut, cut))}`;
     const close = (): number => {

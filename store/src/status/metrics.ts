@@ -59,7 +59,7 @@ function perTenant(
   return metric(`tenant_${name}`, help, readAll, "kind", "tenant");
 }
 
-/** Every metric of a store. */
+/** Every metric of a store. The dashboard and the Helm chart's alerts and graphs select them by name and label. */
 export const STORE_METRICS = [
   gauge("regions", "Peers on this store by state", ({ engine }) => peersByState(engine), "state"),
   counter(

@@ -89,7 +89,10 @@ export class IntentResolver {
     return this.#resolve(attempt, entries);
   }
 
-  /** Called once a second. Takes up the intents and records that the previous tick saw too. */
+  /**
+   * Called once a second. Takes up the intents and records that the previous tick saw too. `regions` must include every
+   * region led here that has any, or their age starts again.
+   */
   tick(regions: readonly Region[]): void {
     const previous = this.#firstSeenMs;
     this.#firstSeenMs = new Map();

@@ -101,7 +101,10 @@ export class StepRouter {
     });
   }
 
-  /** Applies a step to entries in key order, one region after the other, and yields each region's result. */
+  /**
+   * Applies a step to entries in key order, one region after the other, and yields each region's result. It must not
+   * send ahead of its consumer, which may stop to insert the rest of a range and keep the lock order.
+   */
   async *inOrder(step: TxnStepInit, entries: readonly StepEntry[]): AsyncGenerator<CommandResult> {
     for (let rest = entries; rest[0] !== undefined;) {
       const { result, count } = await this.#sendToRegionOf(rest[0].key, step, rest);
@@ -110,7 +113,10 @@ export class StepRouter {
     }
   }
 
-  /** Applies a step to entries in key order, in all regions at once as far as their routes are known. */
+  /**
+   * Applies a step to entries in key order, in all regions at once as far as their routes are known. It resolves only
+   * if every region has applied it, because the resolver then deletes the transaction's record.
+   */
   async inParallel(step: TxnStepInit, entries: readonly StepEntry[]): Promise<CommandResult[]> {
     const groups: StepEntry[][] = [];
     let route: Route | undefined;

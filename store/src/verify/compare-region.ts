@@ -47,7 +47,10 @@ export interface ComparingStore {
 /** What a comparison found and did. */
 export interface Comparison {
   readonly regionId: number;
-  /** `replaced`: the divergent replicas are quarantined. See {@link Classification} for the others. */
+  /**
+   * `replaced`: the divergent replicas are quarantined. See {@link Classification} for the others. These names are sent
+   * to clients as they are.
+   */
   readonly verdict: "equal" | "replaced" | "disputed";
   readonly position: PinnedPosition;
   /** The row count of a correct replica. */

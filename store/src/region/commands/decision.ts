@@ -71,7 +71,8 @@ export function applied(changes: readonly Change[]): Decision {
 
 /**
  * Sorts items for reading. A small value may share its LevelDB block with a 6 MiB one, and such a block is not cached.
- * In key order, most blocks are decompressed only once.
+ * In key order, most blocks are decompressed only once. Transactions also rely on a stable sort that returns the same
+ * objects, because logged steps refer to operations by their position in this order.
  */
 export function inKeyOrder<T extends { readonly key: Uint8Array }>(items: readonly T[]): T[] {
   const keyed = items.map((item) => ({ item, key: toLatin1(item.key) }));
@@ -83,6 +84,7 @@ export function decodeSequence(value: Buffer | undefined, floor = 0): number {
   return value === undefined ? floor : value.readDoubleLE(0);
 }
 
+/** This is both the stored format and that of the entries of CMD_RAISE_SEQUENCES. */
 export function encodeSequence(next: number): Buffer {
   const value = Buffer.alloc(8);
   value.writeDoubleLE(next, 0);

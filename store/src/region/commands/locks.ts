@@ -32,6 +32,7 @@ const isOwn = (held: LockRecord, requested: LockCommand): boolean =>
 const take: Outcome = (held, requested, { timestamp, revision }) => {
   if (held !== undefined && !(isOwn(held, requested) && held.claim < requested.claim)) return "refused";
   const { acquirer, claim, context, leaseMs } = requested;
+  // The response has no field for the token: the client takes the result's revision, so the two must be equal.
   return { acquirer, claim, context, fencingToken: revision, endsAt: timestamp + leaseMs };
 };
 

@@ -70,7 +70,10 @@ export interface CommandRule {
   readonly blindly?: "puts" | "deletes";
   /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
   readonly check: (command: Command) => void;
-  /** The engine keys that `decide` reads. */
+  /**
+   * The engine keys that `decide` reads. They count against the entry's read limit (`entry-view.ts`), which decides the
+   * commands that take effect, so changing them needs a feature level.
+   */
   readonly readSet: (command: Command) => readonly string[];
   /** `decide` reads its keys in order, and stops after this many bytes. Default: the size of its raft entry. */
   readonly viewedBytes?: number;

@@ -6,7 +6,10 @@ import { createHash } from "node:crypto";
 import { SNAPSHOT_LIMITS } from "@rhea/proto";
 import { expiryGroupOf, expiryOf } from "../../format/value-envelope.js";
 
-/** Returns the group for each TTL of a write. `writeId` is unique, and the same in all regions of a transaction. */
+/**
+ * Returns the group for each TTL of a write. `writeId` is unique, and the same in all regions of a transaction. Groups
+ * are stored in the rows and compared across regions, so changing the hash needs a feature level.
+ */
 export function expiryGroupsOf(writeId: string): (ttlMs: number) => string {
   let last = { ttlMs: NaN, group: "" };
   return (ttlMs) => {

@@ -1,6 +1,8 @@
 /**
- * A lower bound on the earliest TTL expiry in a region. It only schedules the background sweep, and never affects what
- * a read or command sees.
+ * A lower bound on the earliest TTL expiry in a region. It schedules the background sweep.
+ *
+ * It must never be too high: a merge shifts only the TTLs that it finds from the hint on, and snapshot reads use it to
+ * tell how long a pinned state is free of expiry.
  */
 import type { Sweep } from "@rhea/proto";
 

@@ -13,7 +13,8 @@ export const STEP_BYTES = 2 << 20;
 
 /**
  * Which of `rows` (engine keys) are expired at `timestamp`: they may have been written again since the leader saw them,
- * and be much larger now. `isTruncated`: some were not examined. Throws CORRUPTION.
+ * and be much larger now. `isTruncated`: some were not examined. Throws CORRUPTION. The keys are not checked against
+ * the region's range, so the sweep must be proposed under the epoch in which it listed them.
  */
 export async function findExpired(
   env: StoreEnvironment,

@@ -7,8 +7,8 @@ import type { RangeIndex } from "../../base/range-index.js";
 import type { Region } from "../region.js";
 
 /**
- * Cached by the sorted region list, which is rebuilt after each change. Thousands of messages for unknown peers may
- * arrive at once.
+ * Cached by the sorted region list, because thousands of messages for unknown peers may arrive at once. A change of
+ * merge state must therefore call `RangeIndex.touch`, which has that list rebuilt.
  */
 const reserving = new WeakMap<readonly Region[], readonly Region[]>();
 

@@ -88,7 +88,8 @@ export type NextStep =
 
 /**
  * `responses` has every store of the source, with undefined for no response. `isLate` means that the attempt has timed
- * out.
+ * out. A store may report `reserved` or `frozen` only once that is durable, because it must be able to apply the commit
+ * after a crash.
  */
 export function nextStep(
   state: MergeState["state"],

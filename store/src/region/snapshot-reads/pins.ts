@@ -55,7 +55,10 @@ export class Pins {
     return [...this.#users.values()].reduce((sum, { pins }) => sum + pins.size, 0);
   }
 
-  /** Pins the values of a range as they are applied now, and returns the pin's ID. Throws SERVER_BUSY. */
+  /**
+   * Pins the values of a range as they are applied now, and returns the pin's ID. Throws SERVER_BUSY. An ID is never 0,
+   * which callers use for no pin.
+   */
   add(region: RegionView, range: KeyRange, user: number): number {
     const own: UserPins = this.#users.get(user) ?? { pins: new Map(), evictable: new Map(), bytes: 0 };
     this.#users.set(user, own);

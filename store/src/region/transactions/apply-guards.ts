@@ -18,6 +18,7 @@ export function deferOrReject(
   pending: PendingCommand | undefined,
 ): boolean {
   const { txn } = command;
+  // Another leader may have answered a query with "aborted" meanwhile, and the attempt's intents may be gone.
   if (txn?.kind === TxnStepKind.TXN_COMMIT && txn.term !== entry.term) {
     const { regionId } = region;
     const message = `region ${regionId}: its leader changed during the transaction; retry`;

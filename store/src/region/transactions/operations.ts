@@ -82,6 +82,7 @@ export function checkTransaction(command: Command): void {
     const { key, value, expect, ops, remove, ttlMs, revision } = entry;
     checkKey(key);
     checkValue(value, "atomic");
+    // Clients match this message to recognize a store that lacks a newer operation (`transaction-command.ts`).
     if (ops === 0 || ops > (READS | WRITES) || hasSeveralBits(ops & WRITES) || hasSeveralBits(ops & CHECKS))
       throw new RheaError(
         "INVALID_ARGUMENT",
@@ -139,7 +140,11 @@ export function operationsOf({ kind, entries, ttlMs }: Command): readonly KeyVal
   }));
 }
 
-/** The operations below the committing region, which begins at `startKey`, in the order in which they are prepared. */
+/**
+ * The operations below the committing region, which begins at `startKey`, in the order in which they are prepared. The
+ * coordinator and every replica compute this list separately, and match the commit step's tokens and values to it by
+ * position.
+ */
 export function remoteOperations(command: Command, startKey: Uint8Array): KeyValue[] {
   return inKeyOrder(operationsOf(command).filter(({ key }) => Buffer.compare(key, startKey) < 0)).map((entry) =>
     isRangeCheck(entry) && Buffer.compare(highestKeyOf(entry), startKey) >= 0 ? { ...entry, value: startKey } : entry,

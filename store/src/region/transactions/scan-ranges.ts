@@ -16,7 +16,10 @@ import { checkedRange } from "./range-checks.js";
 
 const SLICE_ROWS = 256;
 
-/** The command must have an entry of its own. Throws CORRUPTION. */
+/**
+ * The command must have an entry of its own. Throws CORRUPTION. `parts` is keyed by the command's own entry objects and
+ * keeps their order, because the coordinator matches a prepare's ranges by position.
+ */
 export async function scanRanges(region: RegionView, command: Command, sink?: ReplySink): Promise<ScannedRanges> {
   const { descriptor, context, time } = region;
   const maybeYield = createYielder(context.env.clock, context.env.scheduler);

@@ -173,7 +173,7 @@ export class IntentWaitQueue {
     });
   }
 
-  /** Called when a read gets its turn. */
+  /** Called when a read gets its turn. Pass the same object as to `holds`, because requests are tracked by identity. */
   onServing(request: Request): void {
     this.#retriedReads.get(request)?.timeout.cancel();
     if (this.#retriedReads.delete(request)) this.wake();

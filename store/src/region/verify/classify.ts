@@ -13,6 +13,7 @@ export interface ReplicaDigest {
 export interface ClassifiedReplica {
   readonly peerId: number;
   readonly storeId: number;
+  /** Sent to clients as it is, so these names are part of the API. */
   readonly state: "equal" | "differs" | "damaged" | "silent";
   /** Empty where it is equal. */
   readonly message: string;

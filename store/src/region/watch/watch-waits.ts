@@ -53,7 +53,7 @@ export class WatchWaits {
 
   /**
    * Called for every change that the region records. Those who wait for it are served in a later event-loop iteration,
-   * as any other read.
+   * as any other read. A sink that parks must have `whenReady`, or the read would run in the middle of this revision.
    */
   onChange(change: LogPosition): void {
     if (this.#waiters === undefined) return;

@@ -67,7 +67,7 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
       logger,
     };
     const openKv = (directory: string) =>
-      openKillableKv(killSwitch, () => openStoreKv(config, directory, undefined, logRepair(logger)));
+      openKillableKv(killSwitch, () => openStoreKv(config, directory, logRepair(logger)));
     store = await unlessFailed(
       startStore(config, { env, openKv, procedures, fakePd: plan.fakePd, statusAddress: "", onFatal }),
     );

@@ -11,12 +11,11 @@ const IDLE_MS = 30_000;
  * Computes one hash at a time. The worker starts on demand, is replaced after a failure, and keeps the process alive
  * only while it works.
  */
-export function bcryptInWorker(onThreadStarted?: () => void): Bcrypt {
+export function bcryptInWorker(): Bcrypt {
   let idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout } | undefined;
   let previous: Promise<unknown> = Promise.resolve();
   const compute: Bcrypt = async (password, salt) => {
     const worker = idle?.worker ?? new Worker(WORKER, { execArgv: [] });
-    if (idle === undefined) onThreadStarted?.();
     clearTimeout(idle?.timer);
     idle = undefined;
     worker.ref();

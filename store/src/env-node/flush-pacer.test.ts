@@ -13,8 +13,7 @@ const VALUE = "v".repeat(5 << 20);
   /** Returns the MiB in LevelDB's first log before and after a flush. */
   async function logSizes(prepare: (log: string) => void): Promise<number[]> {
     const directory = inFolder();
-    let flushes = 0;
-    const [db, pacer] = [new ClassicLevel(directory), new FlushPacer(directory, () => flushes++)];
+    const [db, pacer] = [new ClassicLevel(directory), new FlushPacer(directory)];
     await db.put("k", VALUE, { sync: true });
     const log = join(
       directory,
@@ -27,7 +26,6 @@ const VALUE = "v".repeat(5 << 20);
       const before = statSync(log).size;
       await db.compactRange("a", "z");
       await pacer.check();
-      assert.equal(flushes, 1);
       await db.close();
       await db.open();
       assert.ok((await db.get("k")) === VALUE);

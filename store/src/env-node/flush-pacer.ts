@@ -38,15 +38,13 @@ async function syncInSteps(table: FileHandle, steps: number): Promise<void> {
 
 export class FlushPacer {
   readonly #directory: string;
-  readonly #onFlush: (() => void) | undefined;
   readonly #tables = new HeldTables();
   #log: Log | undefined;
   #running: Promise<void> | undefined;
   #isEnabled = process.platform === "linux";
 
-  constructor(directory: string, onFlush?: () => void) {
+  constructor(directory: string) {
     this.#directory = directory;
-    this.#onFlush = onFlush;
   }
 
   /** Call it after each write. Never rejects. */
@@ -84,7 +82,6 @@ export class FlushPacer {
       this.#log = { name, file: await open(join(this.#directory, name), "r+"), bytes: 0 };
       return;
     }
-    this.#onFlush?.();
     await this.#syncTableUntilDeleted(log);
     // LevelDB deletes a log after its manifest has durably dropped it, so no recovery reads it.
     await freeGradually(log.file);

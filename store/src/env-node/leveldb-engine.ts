@@ -47,8 +47,6 @@ export interface LevelKvOptions {
   readonly undoMinFreeBytes?: number;
   /** Default true (snappy). */
   readonly compression?: boolean;
-  /** Called soon after a memtable flush has started; only on Linux. */
-  readonly onFlush?: (() => void) | undefined;
   /** Gets the progress of the repair, if release 0.1.0 was the last to open the directory. */
   readonly onRepair?: RepairListener | undefined;
 }
@@ -142,7 +140,7 @@ class LevelKv implements KvEngine {
       openSpill,
       createYielder: () => createYielder(nodeClock, nodeScheduler),
     });
-    this.#pacer = new FlushPacer(options.directory, options.onFlush);
+    this.#pacer = new FlushPacer(options.directory);
     this.#writeBufferBytes = options.writeBufferBytes ?? WRITE_BUFFER_BYTES;
     this.#prefetcher = new Prefetcher({
       concurrency: GET_THREADS,

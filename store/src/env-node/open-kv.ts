@@ -19,7 +19,6 @@ const withJitter = (bytes: number): number => bytes - nodeRng.int(Math.floor(byt
 export async function openStoreKv(
   config: StoreConfig,
   directory: string,
-  onFlush?: () => void,
   onRepair?: RepairListener,
 ): Promise<KvEngine> {
   if (config.engine === "leveldb") {
@@ -35,7 +34,6 @@ export async function openStoreKv(
       compression: config["leveldb.compression"],
       // Snapshots give way before the store refuses writes.
       undoMinFreeBytes: 1.25 * config["disk.reserveBytes"],
-      onFlush,
       onRepair,
     });
   }

@@ -24,18 +24,14 @@ import type { OpenEtcdPort } from "../process/etcd-port.js";
 import { parseFakePd } from "../process/fake-pd.js";
 import type { RunningStore } from "../process/start-store.js";
 import { superviseStore } from "../process/supervise.js";
-import { warmUp } from "../process/warm-up.js";
 import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
-import { watchBackgroundThreads } from "./background-threads.js";
 import { keepHeapSmall } from "./gc-tuning.js";
 import { logRepair } from "./leveldb/repair-log.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
-import { optimizeSooner } from "./jit-tuning.js";
 import { readProcedures } from "./read-procedures.js";
 
-const THREAD_POLL_MS = 2_000;
 const AUDIT_MARGIN_BYTES = 256 << 20;
 
 /** Runs a store until a signal; throws what stops it. Prints one line on standard output when it serves. */
@@ -45,9 +41,7 @@ export async function storeMain(context: MainContext): Promise<void> {
 }
 
 function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): void {
-  const servesKeyspaces = config["etcd.address"] !== undefined;
-  keepHeapSmall({ servesKeyspaces });
-  if (servesKeyspaces) optimizeSooner(nodeScheduler, () => storeNow()?.engine.counters.entriesApplied);
+  keepHeapSmall({ servesKeyspaces: config["etcd.address"] !== undefined });
   // Needed even without an etcd port, because other stores forward calls here.
   Buffer.poolSize = SLAB_BYTES;
   watchLiveMemory((live) => storeNow()?.engine.keyspaces.all.onMeasured(live));
@@ -55,6 +49,7 @@ function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): 
 
 async function runStore(config: StoreConfig, procedures: readonly Procedure[], context: MainContext): Promise<void> {
   const logger = createLogger({ name: `rhea-store ${config.name}`, level: config.logLevel as "error" });
+  if (config.warmUpEntries > 0) logger.log("warn", "warmUpEntries no longer has an effect: remove it", {});
   const audit = auditLogOf(config, logger);
   const { net: unaudited, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger, audit);
   const net = auditedNet(unaudited, audit);
@@ -68,8 +63,6 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const routes = createPages(storeNow, env, phaseNow, { ...processStats, audit: audit?.counts });
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   tuneV8(config, storeNow);
-  const threads = await watchBackgroundThreads();
-  setInterval(() => void threads.lowerNew(), THREAD_POLL_MS).unref();
   const onPhase = (next: string): void => void (phase = next);
   // Dumps the raft state for debugging, without stopping the process.
   process.on("SIGUSR2", () => process.stdout.write(served.store?.engine.host.describe() ?? `${phase}\n`));
@@ -79,11 +72,10 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     procedures,
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     activeMs: () => performance.eventLoopUtilization().active,
-    bcrypt: bcryptInWorker(threads.exemptNew),
+    bcrypt: bcryptInWorker(),
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,
-    openKv: (directory) =>
-      ballast.during(() => openStoreKv(config, directory, () => void threads.lowerNew(), logRepair(logger, onPhase))),
+    openKv: (directory) => ballast.during(() => openStoreKv(config, directory, logRepair(logger, onPhase))),
     openEtcdPort: etcdPortOf(config, logger, audit),
     onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
     onPhase,
@@ -94,9 +86,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     shutdown: context.shutdown,
     onRunning: (store) => {
       served.store = store;
-      if (store === undefined) return;
-      printReady(config, store, status.address);
-      void warmUp(store.engine, nodeScheduler, config.warmUpEntries);
+      if (store !== undefined) printReady(config, store, status.address);
     },
   }).finally(() => audit?.flush());
   await ballast.close();

@@ -149,7 +149,7 @@ export const STORE_CONFIG = {
     default: 0,
     min: 0,
     max: 100_000,
-    doc: "after a start, propose no-op entries until this many entries are applied, to speed up the first writes; try 2000",
+    doc: "deprecated: has no effect, and logs a warning if set",
   },
   "shutdown.transferMs": {
     type: "integer",

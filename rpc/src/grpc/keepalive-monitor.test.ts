@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { folderPerTest } from "@rhea/testkit";
 import { textMethod } from "../testing/text-method.js";
 import { grpcNet } from "./grpc-net.js";
 import { KeepaliveMonitor } from "./keepalive-monitor.js";
@@ -14,6 +15,22 @@ const endOf = (socket: Socket): Promise<string | undefined> =>
     () => "closed",
     (error: unknown) => (error as NodeJS.ErrnoException).code,
   );
+
+describe("a watched Unix socket", () => {
+  const inFolder = folderPerTest();
+
+  it("is closed when it stays silent", async () => {
+    const server = createServer();
+    await once(server.listen(inFolder("s")), "listening");
+    const socket = connect(inFolder("s"));
+    const [[peer]] = await Promise.all([once(server, "connection"), once(socket, "connect")]);
+    server.close();
+    const watch = new KeepaliveMonitor();
+    watch.add({ socket });
+    for (let i = 0; i < 20; i++) watch.tick();
+    assert.equal(await endOf(peer as Socket), "closed");
+  });
+});
 
 describe("a watched connection", () => {
   const watch = new KeepaliveMonitor();

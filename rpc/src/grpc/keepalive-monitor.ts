@@ -14,7 +14,7 @@ const TICK_MS = 500;
 const TIMEOUT_TICKS = { ping: 3, silent: 7, beforeFirstByte: 20 } as const;
 
 interface Watched {
-  /** The TCP socket. */
+  /** The TCP or Unix socket. */
   readonly socket: Socket;
   /** The TLS socket on top of it, if any. */
   readonly secured?: Writable;
@@ -79,6 +79,8 @@ function sample(socket: Socket, seen: Activity): void {
 
 function reset({ socket, secured = socket }: Watched): void {
   // In the middle of a shutdown libuv refuses a reset, and Node would leave the descriptor open.
-  if (secured.writableEnded && !secured.writableFinished) socket.destroy();
+  const isShuttingDown = secured.writableEnded && !secured.writableFinished;
+  // Node throws at a reset of a Unix socket, which has no port.
+  if (isShuttingDown || socket.localPort === undefined) socket.destroy();
   else socket.resetAndDestroy();
 }

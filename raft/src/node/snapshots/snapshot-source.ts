@@ -19,18 +19,18 @@ export interface SnapshotSource {
 }
 
 /**
- * Has the state machine save a snapshot into a staging directory of its own. Applying continues meanwhile, so
- * `position` may be outdated by then, and the state machine must return the position that it really saved.
+ * Has the state machine save a snapshot into a staging directory of its own. Applying continues while that is
+ * created, so the position is read in the same step in which the state machine captures its state.
  */
 export async function saveForSending(
   staging: SnapshotStaging,
   stateMachine: StateMachine,
-  position: SnapshotPosition,
+  position: () => SnapshotPosition,
 ): Promise<SnapshotSource> {
   const name = await staging.send();
   const directory = staging.filesOf(name);
   try {
-    const saved = await stateMachine.onSnapshotSave?.(directory, snapshotWriter(staging.disk, directory, position));
+    const saved = await stateMachine.onSnapshotSave?.(directory, snapshotWriter(staging.disk, directory, position()));
     if (saved === undefined) throw new RheaError("INTERNAL", "the state machine saves no snapshots");
     return { disk: staging.disk, directory, saved, close: () => staging.remove(name) };
   } catch (error) {

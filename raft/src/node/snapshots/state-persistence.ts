@@ -133,7 +133,7 @@ export class StatePersistence {
   /** Returns the snapshot for a peer that needs entries that were truncated. */
   open(staging: SnapshotStaging, to: PeerId): Promise<SnapshotSource> {
     if (this.#snapshots !== undefined) return pinForSending(this.#snapshots, to);
-    return saveForSending(staging, this.#group.stateMachine, this.#applier.positionNow());
+    return saveForSending(staging, this.#group.stateMachine, () => this.#applier.positionNow());
   }
 
   /** Saves nothing any more. */

@@ -4,7 +4,7 @@ import { nodeClock } from "@rhea/common/env-node";
 import { optionalNumber, printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
-import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
+import { clusterNameOf, openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
 
 interface VerifyFlags extends RepositoryFlags {
   readonly from: string;
@@ -19,7 +19,8 @@ export async function verifyBackup(context: CommandContext, flags: VerifyFlags):
   const atMs = flags.at === undefined ? undefined : await parseAt(repository, flags.at, nodeClock.wallMs());
   const progress = startProgress(context);
   const bar = progressBar(context, progress, "verifying", bytesText);
-  const result = await verifyPoint(repository, { atMs, id: flags.id, clusterId }, bar).finally(() => progress.clear());
+  const selector = { atMs, id: flags.id, clusterId, clusterName: clusterNameOf(context.cli) };
+  const result = await verifyPoint(repository, selector, bar).finally(() => progress.clear());
   for (const warning of result.warnings) progress.warn(warning);
   const { id, time, objects, rows, bytes } = result;
   await printText(

@@ -263,6 +263,13 @@ describe("kubectl rhea", () => {
     assert.match(out, /Warning {2}demo-store-2 {2}Failed: cannot pull/);
   });
 
+  it("explains a store without the actions for one whose name starts alike", async () => {
+    const plan = ["demo-store-2", "demo-store-20"].map((name) => ({ action: `drain ${name}`, reason: "asked" }));
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { ...clusterStatus(), plan } });
+    const { out } = await plugin(["explain", "demo", "demo-store-2"]);
+    assert.deepEqual(out.match(/^next: .*/gm), ["next: drain demo-store-2: asked"]);
+  });
+
   it("names the clusters that there are when one is not found", async () => {
     const { code, err } = await plugin(["status", "other"]);
     assert.equal(code === 0, false);

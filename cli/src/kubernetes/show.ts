@@ -78,7 +78,7 @@ export async function explain(context: PluginContext, name: string, storeName: s
           ),
         ];
   const held = blocked.filter(({ object }) => storeName === undefined || object === storeName);
-  const next = plan.filter(({ action }) => storeName === undefined || action.includes(storeName));
+  const next = plan.filter(({ action }) => storeName === undefined || action.split(" ").includes(storeName));
   const events = await recentEvents(kube, names);
   const lines = [
     ...findings,

@@ -27,6 +27,16 @@ describe("a connection to a PD that is slow to answer", () => {
   });
 });
 
+describe("a closed client", () => {
+  it("opens no connection for a retry at a store", async () => {
+    const { clock, scheduler } = new VirtualTime();
+    const net = { connect: () => assert.fail("connected") } as unknown as Net;
+    const pd = new PdClient({ net, clock, scheduler, rng: createRandom(1) }, ["pd:1"], new KnownCluster(1));
+    pd.close();
+    await assert.rejects(pd.callAt("store:1", PdMethods.GetStores, {}, { timeoutMs: 500 }), { code: "SHUTTING_DOWN" });
+  });
+});
+
 describe("a call to PD whose time runs out", () => {
   for (const [code, said] of [
     ["UNAVAILABLE", "no answer from PD"],

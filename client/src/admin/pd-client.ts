@@ -112,6 +112,7 @@ export class PdClient {
     request: ReqInit,
     { timeoutMs, signal }: CallOptions & { readonly timeoutMs: number },
   ): Promise<Res> {
+    if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
     return this.#channel(address).unary(method, request, { timeoutMs, ...(signal === undefined ? {} : { signal }) });
   }
 

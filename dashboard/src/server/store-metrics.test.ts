@@ -35,7 +35,8 @@ describe("store metrics", () => {
         (le, i) => `request_seconds_bucket{type="read",operation="${operation}",le="${le}"} ${counts[i]!}`,
       );
     const before = scrape(0, buckets("get", 0, 0, 50));
-    const after = scrape(1_000, [...buckets("get", 98, 100, 150), ...buckets("changes", 0, 0, 9)]);
+    const longPolls = ["changes", "watch_lock", "reserve"].flatMap((operation) => buckets(operation, 0, 0, 9));
+    const after = scrape(1_000, [...buckets("get", 98, 100, 150), ...longPolls]);
     assert.deepEqual(aggregateMetrics([{ before, after }]).p99Ms, { reads: 15, writes: null });
   });
 

@@ -18,7 +18,8 @@ export interface StoreMetrics {
 
 const SERIES = /^rhea_store_((?:request_seconds_bucket|tenant_\w+)\{.*\}) (\S+)$/gm;
 /** Long polls, whose duration is not latency. */
-const LONG_POLL = /"read",operation="(?:changes|lock)"|operation="etcd_\w*(?:watch|campaign|observe|(?<!un)lock)"/;
+const LONG_POLL =
+  /"read",operation="(?:changes|lock|watch_lock|reserve)"|operation="etcd_\w*(?:watch|campaign|observe|(?<!un)lock)"/;
 
 /** Extracts the series that the dashboard uses from the text exposition format. */
 export function parseMetrics(text: string): Scrape["series"] {

@@ -219,7 +219,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
    * all of the region on every store, in the background: `timeoutMs` default 900,000. Rejects with NOT_FOUND,
    * OPERATION_REFUSED (a store is too old), LEADER_NOT_AVAILABLE.
    */
-  compareRegion(regionId: number, options?: CallOptions): Promise<RegionComparison>;
+  compareRegion(regionId: number, options?: Pick<CallOptions, "timeoutMs" | "signal">): Promise<RegionComparison>;
   close(): void;
 }
 

@@ -8,7 +8,7 @@ import { createAdmin } from "../client.js";
  * Compares region 5. PD names `leaders` in turn, then the last again; 0: none. Store 1 refuses with `refusal`, store 2
  * answers.
  */
-async function compare(leaders: number[], refusal: RheaError, options = {}) {
+async function compare(leaders: number[], refusal: RheaError, abortAtStore?: AbortController) {
   const time = new VirtualTime();
   const net = new TestNet(time, 0);
   const stores = [1, 2].map((storeId) => ({ storeId, address: `store-${storeId}:1` }));
@@ -17,6 +17,7 @@ async function compare(leaders: number[], refusal: RheaError, options = {}) {
     const server = net.of(address).createServer();
     server.unary(VerifyMethods.Compare, async () => {
       asked.push(storeId);
+      abortAtStore?.abort();
       if (storeId === 1) throw refusal;
       return { verdict: "equal" };
     });
@@ -29,10 +30,17 @@ async function compare(leaders: number[], refusal: RheaError, options = {}) {
   });
   await pd.listen("pd:1");
   const env = { net: net.of("client"), clock: time.clock, scheduler: time.scheduler, rng: createRandom(1) };
-  const end = await time.finish(createAdmin({ pd: ["pd:1"], clusterId: 9 }, env).compareRegion(5, options)).then(
-    ({ verdict }) => verdict,
-    (error: unknown) => RheaError.from(error).code,
-  );
+  const end = await time
+    .finish(
+      createAdmin({ pd: ["pd:1"], clusterId: 9 }, env).compareRegion(
+        5,
+        abortAtStore && { signal: abortAtStore.signal },
+      ),
+    )
+    .then(
+      ({ verdict }) => verdict,
+      (error: unknown) => RheaError.from(error).code,
+    );
   return { end, asked, tookMs: time.nowMs };
 }
 
@@ -44,8 +52,8 @@ describe("a comparison of a region's replicas", () => {
   });
 
   it("is cancelled by its signal", async () => {
-    const { end, asked } = await compare([2], notLeader, { signal: AbortSignal.abort() });
-    assert.deepEqual([end, asked], ["CANCELLED", []]);
+    const { end, asked } = await compare([2], notLeader, new AbortController());
+    assert.deepEqual([end, asked], ["CANCELLED", [2]]);
   });
 
   it("is repeated after any refusal that names a time to wait, and after no other", async () => {

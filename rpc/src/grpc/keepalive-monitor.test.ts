@@ -23,12 +23,12 @@ describe("a watched Unix socket", () => {
     const server = createServer();
     await once(server.listen(inFolder("s")), "listening");
     const socket = connect(inFolder("s"));
-    const [[peer]] = await Promise.all([once(server, "connection"), once(socket, "connect")]);
+    const [[peer]] = (await Promise.all([once(server, "connection"), once(socket, "connect")])) as [[Socket], unknown];
     server.close();
     const watch = new KeepaliveMonitor();
     watch.add({ socket });
     for (let i = 0; i < 20; i++) watch.tick();
-    assert.equal(await endOf(peer as Socket), "closed");
+    assert.equal(await endOf(peer), "closed");
   });
 });
 

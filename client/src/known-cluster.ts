@@ -3,7 +3,8 @@ import { RheaError } from "@rhea/common";
 
 /**
  * The configured cluster id, or else that of the first server to respond. Servers of any other cluster are rejected
- * from then on. The object doubles as the header of every request to PD.
+ * from then on. The object doubles as the header of every request to PD. A request must hold the object and not a
+ * copy, because the id is filled in after the first request is built.
  */
 export class KnownCluster {
   /** 0: not known yet. */

@@ -36,7 +36,8 @@ function parseLine(line: string, where: string): EncryptionKey {
 
 /**
  * Parses one key per line, in hex or base64, or a file of exactly 32 raw bytes. Blank lines and `#` comments are
- * skipped. Throws INVALID_CONFIG, whose message never quotes the contents.
+ * skipped. The keys keep the file's order, because the first one encrypts and any may decrypt.
+ * Throws INVALID_CONFIG, whose message never quotes the contents.
  */
 export function parseEncryptionKeys(contents: Buffer, file: string): EncryptionKey[] {
   if (contents.length === KEY_BYTES && !isUtf8(contents)) return [toKey(contents, file)];

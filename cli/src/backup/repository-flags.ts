@@ -30,6 +30,7 @@ export async function openRepositoryStorage(
   { s3Endpoint, s3Region, s3AddressingStyle, s3Proxy, s3Sse, s3SseKmsKeyId, encryptionKeyFile }: RepositoryFlags,
   signal?: AbortSignal,
 ): Promise<{ store: ObjectStore; codec: ObjectCodec }> {
+  // Loaded late, so that other commands start without it.
   const { nodeObjectCodec, openObjectStore } = await import("@rhea/backup/env-node");
   return {
     store: openObjectStore(location, {

@@ -9,7 +9,10 @@ import { quoteKey } from "../state/load-checks.js";
 
 const BATCH_BYTES = 512 << 10;
 const MAX_IN_FLIGHT = 4;
-/** Independent of the keyspace's own limit, which may have been lowered after the key was written. */
+/**
+ * Holds the largest value, and must fit in one Manage request, which allows 512 KiB more. It is independent of the
+ * keyspace's own limit, which may have been lowered after the key was written.
+ */
 export const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);
 
 /** Throws VALUE_TOO_LARGE. */

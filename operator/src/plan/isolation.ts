@@ -26,7 +26,10 @@ export function isIsolated(store: PdStore, others: readonly PdStore[], config: P
   return store.labels[level] !== undefined && others.every(isInOtherDomain);
 }
 
-/** The stores without which there would be fewer domains than a region has voters. Draining one would never finish. */
+/**
+ * The stores without which there would be fewer domains than a region has voters. Draining one would never finish.
+ * They are the given objects, which callers compare by identity.
+ */
 export function soleInDomain(stores: readonly PdStore[], config: PdConfig): readonly PdStore[] {
   if ((config.isolationLevel ?? "") === "") return [];
   const domains: PdStore[] = [];

@@ -61,7 +61,7 @@ export function descriptorFromProto(region: Region): RegionDescriptor {
   };
 }
 
-/** The form in which JSON records hold it. */
+/** The form in which JSON records hold it, except for a merge's. */
 export function descriptorToBase64(descriptor: RegionDescriptor): string {
   return Buffer.from(Region.encode(descriptorToProto(descriptor)).finish()).toString("base64");
 }

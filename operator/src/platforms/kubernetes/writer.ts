@@ -1,6 +1,6 @@
 /**
- * The Kubernetes writes of one reconcile. Each checks leadership first, and is recorded as an expectation until the
- * caches reflect it.
+ * The Kubernetes writes of one reconcile. Each checks leadership first. If `expectations` is given, the write is
+ * recorded there until the caches reflect it.
  */
 import { RheaError } from "@rhea/common";
 import { keyOf, type CallOptions, type KubeObject, type Resource } from "../../kube/index.js";
@@ -15,7 +15,7 @@ import { failedWrite } from "./refusals.js";
  */
 type Removal = "gone" | "terminating" | "changed";
 
-/** A caller that does not wait for the caches needs no expectations. */
+/** Omit `expectations` for objects that the caches do not hold, or reconciles would wait for them until a relist. */
 type WriterDeps = Pick<PlatformDeps, "kube" | "isLeader"> & Partial<Pick<PlatformDeps, "expectations">>;
 
 /** After this long, the observation behind a write is stale. */

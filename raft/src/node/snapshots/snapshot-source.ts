@@ -7,6 +7,7 @@ import type { PeerId } from "../../core/types.js";
 import type { SavedSnapshot, SnapshotPosition } from "../../snapshot/api.js";
 import { snapshotWriter } from "../../snapshot/snapshot-files.js";
 import type { StateMachine } from "../api.js";
+import type { ApplyBarrier } from "../apply.js";
 import type { PinnedSnapshot, NodeSnapshots } from "../saved-snapshots/node-snapshots.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
@@ -20,17 +21,24 @@ export interface SnapshotSource {
 
 /**
  * Has the state machine save a snapshot into a staging directory of its own. Applying continues while that is
- * created, so the position is read in the same step in which the state machine captures its state.
+ * created, so the state and its position are captured together afterwards, when `schedule` begins the barrier.
  */
 export async function saveForSending(
   staging: SnapshotStaging,
   stateMachine: StateMachine,
-  position: () => SnapshotPosition,
+  schedule: (barrier: ApplyBarrier) => void,
 ): Promise<SnapshotSource> {
   const name = await staging.send();
   const directory = staging.filesOf(name);
+  const save = async (position: SnapshotPosition): Promise<SavedSnapshot | undefined> =>
+    stateMachine.onSnapshotSave?.(directory, snapshotWriter(staging.disk, directory, position));
   try {
-    const saved = await stateMachine.onSnapshotSave?.(directory, snapshotWriter(staging.disk, directory, position()));
+    const saved = await new Promise<SavedSnapshot | undefined>((resolve, reject) =>
+      schedule({
+        begin: (position) => resolve(save(position)),
+        cancel: () => reject(new RheaError("SHUTTING_DOWN", "the group has stopped applying")),
+      }),
+    );
     if (saved === undefined) throw new RheaError("INTERNAL", "the state machine saves no snapshots");
     return { disk: staging.disk, directory, saved, close: () => staging.remove(name) };
   } catch (error) {

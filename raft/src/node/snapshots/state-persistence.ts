@@ -7,7 +7,7 @@ import { RheaError } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { StateMachine } from "../api.js";
-import type { Applier, InstalledSnapshot, SnapshotToLoad } from "../apply.js";
+import type { Applier, InstalledSnapshot, ApplyBarrier, SnapshotToLoad } from "../apply.js";
 import type { GroupHost } from "../group-host.js";
 import { NodeSnapshots, type SnapshotStats } from "../saved-snapshots/node-snapshots.js";
 import type { ResolvedSnapshotOptions } from "../saved-snapshots/snapshot-options.js";
@@ -133,7 +133,18 @@ export class StatePersistence {
   /** Returns the snapshot for a peer that needs entries that were truncated. */
   open(staging: SnapshotStaging, to: PeerId): Promise<SnapshotSource> {
     if (this.#snapshots !== undefined) return pinForSending(this.#snapshots, to);
-    return saveForSending(staging, this.#group.stateMachine, () => this.#applier.positionNow());
+    const { stateMachine } = this.#group;
+    // A state machine with its own storage returns the position that it saved, so it need not wait for a batch to end.
+    return saveForSending(staging, stateMachine, (barrier) =>
+      stateMachine.durableIndex === undefined
+        ? this.#betweenBatches(barrier)
+        : barrier.begin(this.#applier.positionNow()),
+    );
+  }
+
+  #betweenBatches(barrier: ApplyBarrier): void {
+    this.#applier.addBarrier(barrier);
+    this.#group.scheduleMaintenance();
   }
 
   /** Saves nothing any more. */
@@ -215,10 +226,7 @@ export class StatePersistence {
       logger,
       nowMs: () => clock.monotonicMs(),
       progress: this.#applier,
-      betweenBatches: (barrier) => {
-        this.#applier.addBarrier(barrier);
-        this.#group.scheduleMaintenance();
-      },
+      betweenBatches: (barrier) => this.#betweenBatches(barrier),
       onStored: () => this.#group.considerTruncation(),
     });
   }

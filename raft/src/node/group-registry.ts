@@ -148,9 +148,9 @@ export class GroupRegistry implements GroupLifecycleHost<Group> {
   }
 
   forgetStores(storeIds: readonly number[]): void {
-    const { options, handshaker, groups } = this.#deps;
+    const { staleDisk, handshaker, groups } = this.#deps;
     // With the stale-disk check, incarnations are recorded permanently and store ids are never reused.
-    if (options.staleDiskCheck !== undefined) return;
+    if (staleDisk.isEnabled) return;
     for (const storeId of storeIds) {
       const isMember = [...groups.values()].some(({ members }) => members.onStore(storeId) !== undefined);
       if (!isMember) handshaker.forget(storeId);

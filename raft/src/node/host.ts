@@ -36,8 +36,7 @@ import { StoreConditions } from "./store-conditions.js";
 
 /** Creates a raft host, which runs all raft groups of a process. Nothing happens before {@link RaftHost.start}. */
 export function createRaftHost(options: RaftHostOptions): RaftHost {
-  // The former name is resolved only here. All other code must read `staleDiskCheck`.
-  return new Host({ ...options, staleDiskCheck: options.staleDiskCheck ?? options.admission });
+  return new Host(options);
 }
 
 class Host implements RaftHost, GroupHost<Group> {
@@ -74,7 +73,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.saveSemaphore = new SaveSemaphore(this.limits.maxSnapshotSaves);
     this.snapshotSchedule = new SnapshotSchedule({ clock, scheduler, rng });
     const logger = rateLimitedLogger(options.logger, clock); // for what other stores can cause
-    const { address = "", staleDiskCheck } = options;
+    const { address = "", staleDiskCheck = options.admission } = options;
     const durableFrame = (): number | undefined =>
       staleDiskCheck && (staleDiskCheck.durableFrame?.() ?? log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };
@@ -91,7 +90,7 @@ class Host implements RaftHost, GroupHost<Group> {
       groups,
       schedule: () => this.#loop.schedule(),
     });
-    this.#staleDisk = this.#createStaleDiskCheck(logger);
+    this.#staleDisk = this.#createStaleDiskCheck(staleDiskCheck, logger);
     this.#quiescer = new Quiescer({ limits: this.limits, links: this.#links, tick: () => this.tick });
     this.#cycle = this.#createCycle();
     this.#failover = this.#createFailover();
@@ -305,15 +304,15 @@ class Host implements RaftHost, GroupHost<Group> {
       },
       onUp: (id) => this.#quiescer.onReachable(id),
       onStale: (error) => {
-        if (this.options.staleDiskCheck !== undefined) this.#loop.fail(error);
+        if (this.#staleDisk.isEnabled) this.#loop.fail(error);
       },
     });
   }
 
-  #createStaleDiskCheck(logger: Logger): StaleDiskCheck {
-    const { staleDiskCheck, net, scheduler } = this.options;
+  #createStaleDiskCheck(settings: RaftHostOptions["staleDiskCheck"], logger: Logger): StaleDiskCheck {
+    const { net, scheduler } = this.options;
     return new StaleDiskCheck({
-      settings: staleDiskCheck,
+      settings,
       handshaker: this.#handshaker,
       net,
       scheduler,

@@ -128,6 +128,10 @@ export class StaleDiskCheck {
     this.#isRecorded = options.settings?.noteTakingPart === undefined;
   }
 
+  get isEnabled(): boolean {
+    return this.#options.settings !== undefined;
+  }
+
   /** Whether a group's peer may participate now. */
   mayStart(groupId: number): boolean {
     return this.#isRecorded && (this.#state === "open" || this.#decide(groupId).kind === "admitted");

@@ -6,6 +6,20 @@ import { keyspaceCalls } from "./keyspaces.js";
 import type { PdClient } from "./pd-client.js";
 
 describe("calls that manage keyspaces", () => {
+  it("are not retried once the client is closed", async () => {
+    const time = new VirtualTime();
+    let attempts = 0;
+    const pd = {
+      header: { clusterId: 1 },
+      isClosed: true,
+      call: async () => ({ stores: [{ store: { address: "a" } }] }),
+      callAt: () => Promise.reject(new RheaError("SHUTTING_DOWN", `attempt ${++attempts}`)),
+    } as unknown as PdClient;
+    const dependencies = { clock: time.clock, scheduler: time.scheduler, rng: createRandom(1) };
+    const calls = keyspaceCalls(pd, () => ({ timeoutMs: 10_000 }), dependencies);
+    await assert.rejects(time.finish(calls.describe("k")), { message: "attempt 1" });
+  });
+
   it("get past two frozen stores in time, and stay with the one that answers", async () => {
     const [time, asked] = [new VirtualTime(), [] as string[]];
     const stores = ["a", "b", "c"].map((address) => ({ store: { address, state: StoreState.STORE_UP } }));

@@ -248,7 +248,7 @@ async function callAnyStore(
       last.address = "";
       const error = RheaError.from(thrown);
       const isRetryable = error.retryable || error.code === "DEADLINE_EXCEEDED";
-      if (!isRetryable || clock.monotonicMs() + PAUSE_MS >= endMs) throw error;
+      if (!isRetryable || pd.isClosed || clock.monotonicMs() + PAUSE_MS >= endMs) throw error;
     }
     await sleep(scheduler, PAUSE_MS);
   }

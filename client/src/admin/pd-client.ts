@@ -123,6 +123,10 @@ export class PdClient {
     }
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** Closes all channels; calls that wait reject. */
   close(): void {
     this.#isClosed = true;

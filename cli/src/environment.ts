@@ -42,7 +42,7 @@ export interface CliEnvironment {
   readonly stdin: Readable;
   readonly stdout: Writable;
   readonly stderr: Writable;
-  /** Whether a user is at a terminal. It enables progress, and the prompts of `restore` and `kubectl rhea`. */
+  /** Whether a user is at a terminal. Without one, commands show no progress, and some do not prompt. */
   readonly isTerminal: boolean;
   /** Takes the terminal over; `onQuit` is called when the user presses q. Absent: standard output is no terminal. */
   readonly openScreen?: ((onQuit: () => void) => Screen) | undefined;

@@ -29,6 +29,13 @@ describe("a kill switch", () => {
     assert.deepEqual(thrown, []);
   });
 
+  it("passes on the option to free a file in steps", async () => {
+    const [disk, calls] = [new TestDisk(), [] as unknown[]];
+    disk.remove = async (...args) => void calls.push(args);
+    await killableDisk(make().killSwitch, disk).remove("log", { gradually: true });
+    assert.deepEqual(calls, [["log", { gradually: true }]]);
+  });
+
   it("begins no write, reports none that was under way, and closes files only after it", async () => {
     const { time, killSwitch } = make();
     const disk = new TestDisk();

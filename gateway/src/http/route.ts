@@ -57,7 +57,7 @@ export interface Route<Query = unknown, Body = unknown> {
   readonly responses: Readonly<Record<number, RouteResponse>>;
   /** The keys and ranges that the call names. */
   keys(call: Call<Query, Body>): readonly (Buffer | KeyRange)[];
-  /** Those that a write changes, if not all. Without any, the audit log treats the call as a read. */
+  /** Those that a write changes, if not all. If it returns none, the audit log treats the call as a read. */
   writtenKeys?(call: Call<Query, Body>): readonly Buffer[];
   /** Resolves with the response's body. */
   handle(call: Call<Query, Body>, exchange: Exchange): Promise<unknown>;

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { silentLogger, type Disk } from "@rhea/common";
 import { nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { createIdentity } from "@rhea/raft";
-import { folderPerTest } from "@rhea/testkit";
+import { VirtualTime, folderPerTest } from "@rhea/testkit";
 import { deleteStaleDataLater, finishSettingAside, removeProgressFile, setAside } from "./stale-data.js";
 
 describe("data that an older disk has brought", () => {
@@ -64,6 +64,23 @@ describe("data that an older disk has brought", () => {
       await deleteStaleDataLater({ directories: places(), scheduler: nodeScheduler, logger: silentLogger, ...now })
     ).close();
     assert.deepEqual(names("data"), ["begins-anew.json", "older-5-pinned"]);
+  });
+
+  it("are not polled again if the store closes during a poll", async () => {
+    await fill();
+    await setAside(places(), identity, false);
+    const time = new VirtualTime();
+    let [calls, onPoll] = [0, (): void => undefined];
+    const space = async () => {
+      calls++;
+      onPoll();
+      return { freeBytes: 1, totalBytes: 1 };
+    };
+    const options = { scheduler: time.scheduler, logger: silentLogger, keepMs: 3_600_000, reserveBytes: 0 };
+    const deletion = await deleteStaleDataLater({ ...options, directories: placesOn({ ...nodeDisk, space }) });
+    [calls, onPoll] = [0, () => deletion.close()];
+    await time.advance(1_800_000);
+    assert.equal(calls, 2); // one poll of both directories
   });
 
   it("are deleted after the delay, and at once where the disk is short of space", async () => {

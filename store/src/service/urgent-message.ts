@@ -10,13 +10,13 @@ import { isRenewal } from "../region/commands/renew.js";
 /** Bounds the decoding that is done outside the fair queue. Clients split their renewals to fit. */
 const MAX_BYTES = 4 << 10;
 
-/** Says whether a message is only a hello, or only renewals of locks and keys. */
+/** Says whether a message is only a hello, or renewals of locks and keys, which a hello may precede. */
 export function urgentKindOf(bytes: Uint8Array): "hello" | "renewals" | undefined {
   if (bytes.length > MAX_BYTES) return undefined;
   let kind: "hello" | "renewals" | undefined;
   try {
     for (const part of requestParts(bytes)) {
-      if (part.kind === "hello") kind ??= "hello";
+      if (part.kind === "hello") kind = "hello";
       else if (part.kind !== "operation" || part.operation.read !== null) return undefined;
       else if (isRenewal(decodeCommand(part.operation.command))) kind = "renewals";
       else return undefined;

@@ -1,6 +1,6 @@
 /** Runs one cluster simulation: start, inject faults, heal, converge, stay idle, and check the clients' history. */
 import { RheaError } from "@rhea/common";
-import type { RheaClusterSpec } from "@rhea/operator";
+import type { RheaClusterSpec, RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
 import { isSame } from "../kubernetes/api-server/json.js";
 import { Clients } from "../world/clients.js";
@@ -11,7 +11,7 @@ import { powerOffNode, drainBesidePd, isSkewed, NODE_BACK_MS, onePerNode, threeS
 import { FAULTS } from "./faults.js";
 import { OperatorDeployment } from "./operator-deployment.js";
 import { Invariants } from "./invariants.js";
-import { IMAGES, keyOf, KUBECTL } from "./names.js";
+import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { RESTRICTIONS, liftRestrictions, unexplainedWait } from "./restrictions.js";
 import { differences, normalizedObjects } from "./settled.js";
@@ -279,7 +279,15 @@ async function loseTwoVolumes({ sim, until }: ClusterRun): Promise<void> {
     sim.volumes.lose(keyOf(`data-${name}`));
     sim.kubelets.crash(name, 8);
   }
-  await until(SETTLE_MS, "not replaced", () => names.filter((name) => !sim.groundTruth.hasLeft(name)).join());
+  // Even without the limit, the two replacements seldom overlap, so the invariant on running operations is not enough.
+  const reasons = new Set<string>();
+  await until(SETTLE_MS, "not replaced", () => {
+    const status = sim.server.find(RESOURCES.rheaClusters, CLUSTER)?.status as RheaClusterStatus | undefined;
+    for (const { reason } of status?.blocked ?? []) reasons.add(reason);
+    return names.filter((name) => !sim.groundTruth.hasLeft(name)).join();
+  });
+  if (![...reasons].some((reason) => reason.includes("failover.maxReplacements is 1")))
+    throw new Error("neither replacement waited for the other");
 }
 
 async function loseNodeForLong(run: ClusterRun): Promise<void> {

@@ -30,14 +30,6 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
     test: KEYSPACE_WORLDS,
   },
   {
-    name: "keyspaceRepeatsWrites",
-    file: "etcd/src/routing/routed-call.ts",
-    find: "code === CODE.unavailable && this.method.isIdempotent",
-    replace: "code === CODE.unavailable",
-    breaks: "a store sends a keyspace's write again that may have been applied",
-    test: KEYSPACE_WORLDS,
-  },
-  {
     name: "keyspaceWatchStaysCutOff",
     file: "etcd/src/resume/watch-call.ts",
     find: "this.#registry.rewind(this.#responses.torn);",

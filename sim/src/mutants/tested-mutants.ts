@@ -14,6 +14,14 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     test: ["store/src/region/transactions/conflicts.test.ts", "on a range block inserts"],
   },
   {
+    name: "keyspaceRepeatsWrites",
+    file: "etcd/src/routing/routed-call.ts",
+    find: "code === CODE.unavailable && this.method.isIdempotent",
+    replace: "code === CODE.unavailable",
+    breaks: "a store sends a keyspace's write again that may have been applied",
+    test: ["etcd/src/routing/routed-call.test.ts", "is never sent twice if it writes"],
+  },
+  {
     name: "engineAheadOfLog",
     file: "store/src/overlay/overlay.ts",
     find: "await this.#whenLogDurable();",

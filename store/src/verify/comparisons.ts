@@ -111,6 +111,7 @@ export class Comparisons {
         .run(() => compareRegion(this.#store, regionId))
         .then((comparison) => {
           this.#note(comparison);
+          this.#requireNotSuperseded(comparison);
           return comparison;
         })
         .finally(() => this.#running.delete(regionId));
@@ -122,6 +123,16 @@ export class Comparisons {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+  }
+
+  /**
+   * A new leader's comparison replaces the states that were pinned for this one, which makes healthy replicas look
+   * silent. The caller should ask that leader instead of reporting them.
+   */
+  #requireNotSuperseded({ regionId, verdict, replicas }: Comparison): void {
+    const isIncomplete = verdict === "equal" && replicas.some(({ state }) => state === "silent");
+    if (isIncomplete && this.#options.region(regionId)?.isLeader !== true)
+      throw new RheaError("UNAVAILABLE", `region ${regionId}: its leader changed during the comparison: retry`);
   }
 
   #poll(): void {

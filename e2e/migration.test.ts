@@ -102,7 +102,10 @@ describe("a live migration from etcd", function () {
       const move = await start(1);
       const following = await move.follow();
       await move.etcd.restart();
-      for (const line of ["put a 2", "put a 3", "compact 3"]) await move.etcdctl(line);
+      for (const line of ["put a 2", "put a 3"]) await move.etcdctl(line);
+      // An import that has not reconnected yet would miss the compacted revision.
+      await untilRevision(3);
+      await move.etcdctl("compact 3");
       await until("the compaction", async () => (await describeMoved())?.compactedRevision === 3, WAIT_MS);
       const members = [...cluster.pids.keys()];
       await cluster.stop(members, "SIGKILL");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { InvariantError } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
@@ -96,6 +96,29 @@ describe("local cluster", () => {
     });
     assert.match(cluster.status().problems.join(), /demo-pd-0: DISK_FULL: /);
     await cluster.stop();
+  });
+
+  it("applies an edit of the file even if saving the state fails just then", async () => {
+    const write = (replicas: number) => {
+      const object = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", ...DEMO, spec: { stores: { replicas } } };
+      writeFileSync(at("cluster.yaml"), JSON.stringify(object));
+    };
+    const stateFile = `${layoutOf(at("data")).operatorDir}/state.json`;
+    let [hasFailed, generation] = [false, 0];
+    write(3);
+    const cluster = await start({
+      source: { file: at("cluster.yaml") },
+      onEvent: (line) => (hasFailed ||= line.startsWith("reconcile failed")),
+      decide: (observed, desired, now) => {
+        generation = desired.generation;
+        return { ...plan(observed, desired, now), actions: [] };
+      },
+    });
+    rmSync(stateFile);
+    mkdirSync(stateFile);
+    write(4);
+    await cluster.until("a reconcile follows the failure", 60_000, () => hasFailed).finally(() => cluster.stop());
+    assert.equal(generation, 2);
   });
 
   it("takes no store for lost when the whole data directory is moved while it runs", async () => {

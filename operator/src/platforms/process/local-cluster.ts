@@ -284,26 +284,33 @@ class Operator implements LocalCluster {
     const reading = this.#reader(accepted);
     if (reading.kind === "unchanged") return;
     const refusal = reading.kind === "refused" ? reading.message : renameProblem(reading.cluster, platform.state);
-    if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
     if (refusal !== undefined || reading.kind === "refused") {
-      this.#emit(`the cluster file was rejected: ${refusal ?? ""}`);
+      await platform
+        .update({ refusedFile: refusal })
+        .finally(() => this.#emit(`the cluster file was rejected: ${refusal ?? ""}`));
       return;
     }
-    if (!isSame(accepted, reading.cluster)) {
-      await platform.update({ accepted: reading.cluster, generation: generation + 1 });
-      this.#emit(`the cluster file has changed: generation ${generation + 1}`);
-      this.#reportIgnoredFields(reading.cluster);
-      this.#desired = resolveLocalCluster(reading.cluster, generation + 1);
+    const hasChanged = !isSame(accepted, reading.cluster);
+    const change = hasChanged ? { accepted: reading.cluster, generation: generation + 1 } : {};
+    try {
+      await platform.update({ ...change, refusedFile: undefined });
+    } finally {
+      // The reader reports an edit only once, so it takes effect even on a full disk. The next save includes it.
+      if (hasChanged) {
+        this.#emit(`the cluster file has changed: generation ${generation + 1}`);
+        this.#reportIgnoredFields(reading.cluster);
+        this.#desired = resolveLocalCluster(reading.cluster, generation + 1);
+      }
+      await this.#acceptOtherDocuments(reading);
     }
-    await this.#acceptOtherDocuments(reading);
   }
 
   async #acceptOtherDocuments(manifests: ClusterManifests): Promise<void> {
     const { keyspaces, unused } = manifests;
     await this.#backups.accept(manifests);
     if (unused.length > 0) this.#emit(`not used by a local cluster: ${unused.join(", ")}`);
-    await this.#keyspaces.accept(keyspaces);
     this.#data.accept(manifests.data ?? []);
+    await this.#keyspaces.accept(keyspaces); // last, because it saves the state, which can fail
   }
 
   async #executeAll({ actions }: Plan): Promise<void> {

@@ -37,6 +37,24 @@ describe("raft host: snapshots and truncation", () => {
     }
   });
 
+  it("sends in-memory state only after an asynchronous batch has ended, so no entry is applied twice", async () => {
+    const { leader, behind } = await leaveBehind();
+    const machine = leader.machine();
+    Object.assign(machine, { durableIndex: undefined });
+    const [apply, gate] = [machine.onApply.bind(machine), deferred()];
+    machine.onApply = async (entries) => {
+      await apply(entries);
+      await gate.promise;
+    };
+    await cluster.write("in the batch", [leader]);
+    await behind.open(LIMITS);
+    await cluster.time.advance(3_000);
+    gate.resolve();
+    await cluster.write("last");
+    ok(hasLoaded(behind));
+    deepEqual(behind.texts(), leader.texts());
+  });
+
   it("keeps what a live follower lacks, up to the limit", async () => {
     await cluster.write("one");
     const [leader, slow] = await cluster.leaderFirst();

@@ -1,6 +1,6 @@
 /**
  * Tunes garbage collection to limit memory. V8 collects on allocation, so a store that goes idle after a burst would
- * keep its buffers for minutes. Under the `soak` benchmark on Node 24, the tuning saves about a quarter of the memory.
+ * keep its buffers for minutes.
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";

@@ -7,7 +7,8 @@ const LOCATION = "a directory or s3://BUCKET/PREFIX";
 
 /**
  * The operator starts `backup run` with these flags (operator/src/backup/jobs.ts), also in images of other versions, so
- * they must not be renamed.
+ * they must not be renamed. Defaults are only named in the help: `runOnce` would take a commander default for a given
+ * flag, and refuse it.
  */
 export function addBackupCommands(program: Command, run: Runner): void {
   const backup = program.command("backup").description("back up the cluster to a directory or S3");

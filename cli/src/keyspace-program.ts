@@ -4,6 +4,7 @@
 import type { Command } from "commander";
 import { lazy, type Runner } from "./commands/context.js";
 
+/** These flags must have no commander defaults, which `set` and a resumed import would write over current settings. */
 function withSettings(command: Command, isNew = true): Command {
   const byDefault = (value: string): string => (isNew ? `; default: ${value}` : "");
   return command
@@ -31,6 +32,7 @@ function withAuth(command: Command): Command {
     .option("--without-auth", "copy no users or roles and leave auth off: every client has full access");
 }
 
+/** `import --follow` recognizes an absent `--bump-revision` by its default, the string "1". */
 function withLoading(command: Command): Command {
   return withAuth(withSettings(command))
     .option("--bump-revision <n>", "begin this far above the source's revision; above 1, no history is kept", "1")

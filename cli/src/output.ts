@@ -9,7 +9,10 @@ import type * as Yaml from "yaml";
 export const OUTPUT_FORMATS = ["table", "json", "yaml"] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 
-/** Loaded on first use, because importing the YAML library takes longer than most commands run. */
+/**
+ * Loaded on first use, because importing the YAML library takes longer than most commands run. scripts/setup/bundle.mjs
+ * includes it by matching the exact text of the `createRequire` call.
+ */
 let yaml: typeof Yaml | undefined;
 
 /** Aligns columns; numbers to the right. The last column is not padded. */

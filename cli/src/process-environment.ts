@@ -30,6 +30,7 @@ export function processEnvironment(isTerminal: boolean): CliEnvironment {
     stdin: process.stdin,
     stdout: standardOutput(),
     stderr: process.stderr,
+    // The client is imported on demand, so that commands that do not connect start without gRPC.
     connect: async (target) =>
       (await import("@rhea/client/env-node")).connect({ ...target, cacheDir: cacheDirOf(target) }),
     connectAdmin: async (target) => (await import("@rhea/client/env-node")).connectAdmin(target),

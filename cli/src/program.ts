@@ -86,7 +86,8 @@ async function runCommand(
 
 /**
  * Placeholders have an effect: only `<path>`, `<file>` and `<dir>` get `~` expanded and file names completed. Building
- * must have no side effects, because `kubectl rhea` also does it just to copy the flags of `recover`.
+ * must have no side effects, because `kubectl rhea` also does it just to copy the flags of `recover`. `--progress` and
+ * `--has-data` must be declared before their `--no-` forms, or commander makes them default to true.
  */
 export function buildProgram(cli: CliEnvironment): Command {
   const program = createProgram("rheactl", "Reads, writes and administers a Rhea cluster.")

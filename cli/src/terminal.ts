@@ -10,7 +10,10 @@ const INTERRUPTED_EXIT_CODE = 130;
 const ENTER = "\x1b[?1049h\x1b[?25l\x1b[?7l";
 const LEAVE = "\x1b[?7h\x1b[?25h\x1b[?1049l";
 
-/** The first signal calls `listener`; a second one exits at once. Returns a function that removes the handlers. */
+/**
+ * The first signal calls `listener`; one that comes over `SAME_INTERRUPT_MS` later exits at once. Those in between call
+ * `listener` again, so it must be idempotent. Returns a function that removes the handlers.
+ */
 export function onInterrupt(listener: () => void): () => void {
   let firstMs: number | undefined;
   const onSignal = (): void => {

@@ -36,7 +36,7 @@ import { UploadQueue } from "./upload-queue.js";
  */
 const IDLE_MANIFEST_INTERVAL_MS = 60_000;
 
-/** A chain as of its manifest `last`. */
+/** A chain as of its manifest `last`. Later rounds update `ranges` in place, so only the newest state is valid. */
 export interface ChainState {
   readonly last: Manifest;
   readonly ranges: RangeMap;

@@ -39,7 +39,10 @@ function prefetch(source: AsyncIterable<RowBlock>): AsyncIterable<RowBlock> {
   })();
 }
 
-/** A region that cannot be read becomes a gap. So do all remaining regions once an upload has failed. */
+/**
+ * A region that cannot be read becomes a gap. Once an upload has failed, so do all regions with rows left to read.
+ * `plans` must be in key order, because a manifest with unordered updates or gaps is invalid.
+ */
 export async function copyRegions(
   cut: Cut,
   plans: readonly RegionPlan[],

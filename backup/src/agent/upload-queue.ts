@@ -9,6 +9,7 @@ export class UploadQueue {
   readonly #repository: Repository;
   readonly #running = new Set<Promise<void>>();
   readonly #failed: { name: string; content: Buffer; error: RheaError }[] = [];
+  /** The total of finished uploads, after compression and encryption. */
   storedBytes = 0;
 
   constructor(repository: Repository) {

@@ -4,7 +4,7 @@
  */
 import type { KeyRange } from "@rhea/common";
 
-/** The counters of a region at a cut. */
+/** The counters of a region at a cut. Manifests store them as JSON, so the fields must keep their names. */
 export interface RangeState extends KeyRange {
   /** Rises with every change to the range's rows, across splits and merges. */
   readonly revision: number;

@@ -29,7 +29,10 @@ export class StoreConnections {
     this.#net = net;
   }
 
-  /** Throws PD's error, unless PD is merely unreachable and the stores are known. */
+  /**
+   * Once the stores are known, a failure keeps the last list, unless the call was cancelled, denied or reached another
+   * cluster.
+   */
   async refresh(signal: AbortSignal | undefined): Promise<void> {
     this.isRestoring = false;
     const isKnown = this.#connections.size > 0;

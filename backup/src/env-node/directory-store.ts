@@ -17,6 +17,7 @@ const UNLISTED = [`${PARTIAL}/`, "lost+found/"];
 /** A younger partial file may belong to another running agent. */
 const ABANDONED_AFTER_MS = 3_600_000;
 const RENAME_ATTEMPTS = 5;
+/** Retention and `createObject` treat PERMISSION_DENIED as the refusal of a write-once store (see `isRefusal`). */
 const CODES: Readonly<Record<string, ErrorCode>> = {
   ENOSPC: "DISK_FULL",
   EDQUOT: "DISK_FULL",

@@ -70,6 +70,7 @@ function etcdKeyTracker(name: string, key: Buffer): Tracker<KeyVersion> {
     },
     observe() {
       if (!isServing(keyspace.observe())) return ABSENT;
+      // Version rows sort by revision, and a deletion is a row with version 0.
       let newest = "";
       for (const rowKey of versions.keys()) if (rowKey > newest) newest = rowKey;
       return versions.get(newest) ?? ABSENT;

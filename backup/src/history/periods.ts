@@ -81,7 +81,10 @@ function periodsOf<State extends Comparable>(observations: readonly Observation<
   return periods;
 }
 
-/** Says which point is the last with a wanted state, to follow the message that a point lacks something. */
+/**
+ * Says which point is the last with a wanted state, to follow the message that a point lacks something. The operator
+ * rewrites the exact text `Z (--id ` (operator/src/backup/field-names.ts).
+ */
 export async function describeLastPoint<State extends Comparable>(
   dependencies: Omit<HistoryDependencies, "onDamage">,
   { clusterId, timeMs }: { readonly clusterId: number; readonly timeMs: number },

@@ -28,6 +28,7 @@ export interface Observation<State> {
   readonly states: readonly (State | undefined)[];
 }
 
+/** Covers every engine key, because each begins with a namespace letter. */
 const DELETE_ALL: RowChange = { kind: "deleteRange", start: "", end: "\xff" };
 
 /** Applies a change to a map of rows. `pick` returns what to keep of a row, if anything. */

@@ -79,6 +79,7 @@ function checkedPayload(name: string, stored: Buffer): Buffer {
   throw corruptObject(name, "was altered: its checksum does not match");
 }
 
+/** This derivation, the nonce and the authenticated data are part of the stored format: old backups need them. */
 function deriveKey({ secret }: EncryptionKey, salt: Buffer): Buffer {
   return Buffer.from(hkdfSync("sha256", secret, salt, "rhea backup object", 32));
 }

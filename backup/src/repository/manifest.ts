@@ -1,6 +1,6 @@
 /**
  * A manifest describes one restore point. It is a line of JSON, followed by row blocks too small for an object of their
- * own.
+ * own. `ManifestBody` is stored as it is, so its field names are part of the format.
  */
 import { RheaError, type KeyRange } from "@rhea/common";
 import type { Cut, RangeState } from "../cut/cut.js";

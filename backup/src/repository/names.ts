@@ -1,6 +1,9 @@
 /**
- * Object names. They carry what listing and retention need, and sort by time. A name that does not parse here is never
- * deleted.
+ * Object names. They carry what listing and retention need, and sort by time within a cluster. A name that does not
+ * parse here is never deleted.
+ *
+ * The names are a stored format. Other modules also build listing prefixes from this layout, and `findLastEntry` relies
+ * on the index being zero-padded decimal.
  */
 import type { Rng } from "@rhea/common";
 

@@ -41,7 +41,10 @@ export class RangeMap {
   /** The change blocks of all applied manifests. */
   changeCount = 0;
 
-  /** Without `keepsChanges`, a range remembers only its last change, and memory does not grow with the chain. */
+  /**
+   * Without `keepsChanges`, a range remembers only its last change, and memory does not grow with the chain. That
+   * suffices to plan a backup and to check coverage, but the blocks of `pointRanges` are then incomplete.
+   */
   constructor({ keepsChanges }: { readonly keepsChanges: boolean }) {
     this.#keepsChanges = keepsChanges;
   }

@@ -1,5 +1,6 @@
 /**
  * Yields `load(item)` in order, with up to `limit` units of `weight` loading or waiting. One item is always admitted.
+ * Loads are not cancelled if one fails or the consumer stops.
  */
 export async function* readAhead<T, R>(
   items: Iterable<T>,

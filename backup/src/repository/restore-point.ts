@@ -1,4 +1,7 @@
-/** What readers of a repository work with. */
+/**
+ * What readers of a repository work with. `ClusterMetadata` and `ObjectRef` are also stored in manifests as JSON, so
+ * their fields must keep their names.
+ */
 import type { KeyRange } from "@rhea/common";
 import type { ClusterConfigInit } from "@rhea/proto";
 import type { Cut, RangeState } from "../cut/cut.js";

@@ -47,7 +47,10 @@ interface RetentionResult {
   readonly refusal: RheaError | undefined;
 }
 
-/** A chain's objects other than data, in the order of deletion: nothing is deleted before what refers to it. */
+/**
+ * A chain's objects other than data, in the order of deletion. Markers and heads go before the manifests that they
+ * name, which would otherwise count as lost. The names of one step are deleted concurrently.
+ */
 async function deletionSteps(store: ObjectStore, { name, heads, entries }: Chain): Promise<string[][]> {
   const commits = (await listCommitted(store, `manifests/${name}/`)).map((entry) => commitName(entry.name)).reverse();
   // The newest commit marker and head go first and alone. Their locks end last, so a locked chain stays restorable.

@@ -11,7 +11,7 @@ import { mergeJoin, type Batches } from "./layers.js";
 import { targetPrefix, type RestoreRequest } from "./request.js";
 import type { RestoreSource } from "./source.js";
 
-/** Covers the skew between the old PD's clock and this one. */
+/** Covers the skew between the old PD's clock and this one. The CLI's plan prints it as "+1 min". */
 const TIMESTAMP_MARGIN_MS = 60_000;
 const SEQUENCES_PER_CALL = 1_024;
 

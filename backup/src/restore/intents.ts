@@ -54,6 +54,7 @@ function* writesOf(
     const key = toLatin1(entry.key);
     const intent = intents.get(key);
     if (intent?.id !== id || intent.token !== tokens[at]) continue;
+    // A record's entry has ops only if a procedure wrote the key. Otherwise the write is in the intent.
     const write = entry.ops === 0 ? intent.write : entry;
     if (write === null) continue;
     const value = (write.ops & TxnOp.TXN_PUT) === 0 ? undefined : asBuffer(write.value);

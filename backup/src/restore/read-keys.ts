@@ -1,4 +1,7 @@
-/** Reads the keys that a restore of a point would write, without a cluster. */
+/**
+ * Reads the keys of a restore point, without a cluster. Unlike a restore, it includes a keyspace's keys whose lease was
+ * revoked and that were not deleted yet.
+ */
 import { asBuffer, fromLatin1, isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import type { KeyspaceContents } from "@rhea/etcd/files";
 import { KeyspaceState, keyspaceRange } from "@rhea/proto";
@@ -47,7 +50,10 @@ export async function* readKeys(
   }
 }
 
-/** A keyspace's rows are in revision order. */
+/**
+ * A keyspace's rows are in revision order. Keys get a prefix while they are sorted, because the sorter drops those that
+ * begin with "\xff".
+ */
 async function* sortedKeys(contents: KeyspaceContents, { start, end }: KeyRange, scratch: Scratch) {
   const sorter = new ChangeSorter(scratch);
   try {

@@ -84,6 +84,7 @@ async function planFrom(
   const keyspaces = await planKeyspaces({ dependencies, request, source, target, nowMs, warnings });
   const plan = { ...counters, target, sequenceCount, keyspaces, warnings };
   if (scope.kind !== "cluster") return { ...plan, config: {} };
+  // A cluster that is rolled back in place keeps its own users, which are newer than any in the backup.
   const users =
     isSameCluster && target.conflict !== undefined ? undefined : (newest.metadata ?? point.metadata)?.config.users;
   const settings = planSettings((point.metadata ?? newest.metadata)?.config, users, target.info.config ?? {});

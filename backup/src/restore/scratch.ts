@@ -11,7 +11,7 @@ export interface Scratch {
   createFile(): Promise<ScratchFile>;
 }
 
-/** For tests and the simulator. */
+/** Keeps every block in memory, without copying it. For tests, the simulator and small reads. */
 export function memoryScratch(): Scratch {
   return {
     createFile: async () => ({ append: async (block) => async () => block, close: async () => undefined }),

@@ -19,7 +19,10 @@ export interface SettingsPlan {
   readonly warnings: readonly string[];
 }
 
-/** `users` is the newest list known, or undefined if the target's list is to stay. */
+/**
+ * `users` is the newest list known, or undefined if the target's list is to stay. It is applied only to a target
+ * without users: the two lists are never merged.
+ */
 export function planSettings(
   archived: ClusterConfigInit | undefined,
   users: ClusterConfigInit["users"],

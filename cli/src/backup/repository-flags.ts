@@ -1,4 +1,7 @@
-/** The flags with which every backup and restore command reaches its repository. */
+/**
+ * The flags with which every backup and restore command reaches its repository. The operator passes them to images of
+ * other versions, so they must not be renamed.
+ */
 import type { Command } from "commander";
 import type { ObjectCodec, ObjectStore } from "@rhea/backup";
 import type { CliEnvironment } from "../environment.js";

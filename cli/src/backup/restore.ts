@@ -102,6 +102,7 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
 /** A RheaData's ownership records lie outside its prefix, so only a restore of all keys takes them back too. */
 async function managedKeysWarnings({ client }: RestoreDependencies, scope: RestoreScope): Promise<string[]> {
   if (scope.kind !== "prefix" || scope.from + scope.to === "") return [];
+  // Imported on demand, because only a prefix restore needs it.
   const { dataObjectsAt } = await import("@rhea/resources/data");
   return (await dataObjectsAt(client, fromLatin1(scope.to).toString())).map(
     (name) =>

@@ -158,6 +158,7 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
   logger.log("info", "stopped");
 }
 
+/** `/healthz` is the pod's liveness probe, so it succeeds even while backups fail. Neither route is authenticated. */
 async function serveStatus(
   { cli }: CommandContext,
   listen: string,

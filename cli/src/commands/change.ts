@@ -12,7 +12,7 @@ import { waitUntilDrained } from "./drain-wait.js";
 import { storeIdOf } from "./resolve-store.js";
 
 const POLL_MS = 100;
-/** Keys that PD takes for one split. */
+/** PD refuses more than `MAX_SPLIT_CHILDREN`. */
 const KEYS_PER_SPLIT = 16;
 
 /** `--no-wait` of operations. */

@@ -272,7 +272,7 @@ export function operationJson(operation: Operation): unknown {
   };
 }
 
-/** Headers of {@link operationRow}. */
+/** Headers of {@link operationRow}. `top` relabels the first one, so the id must stay first. */
 export const OPERATION_HEADERS = ["ID", "REGION", "KIND", "ORIGIN", "STATE", "STEP", "AGE", "REASON"];
 
 /** An operation as a table row. */

@@ -1,5 +1,6 @@
 /**
- * The context that every `rheactl` command receives, with shared functions for output, prompts and argument parsing.
+ * The context that `rheactl` commands receive from their `Runner`, with shared functions for output, prompts and
+ * argument parsing.
  */
 import { createInterface } from "node:readline";
 import { RheaError, invisibleHint } from "@rhea/common";

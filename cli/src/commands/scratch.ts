@@ -38,6 +38,7 @@ export async function withScratch<Result>(
   work: (scratch: Scratch) => Promise<Result>,
 ): Promise<ScratchResult<Result>> {
   const stem = `${base}rheactl-${name}-${randomBytes(8).toString("hex")}`;
+  // "0" is the character after "/", so the range holds exactly the keys with the prefix.
   const [prefix, end] = [`${stem}/`, `${stem}0`];
   const client = await context.client();
   const isEmpty = async () => (await client.scan({ start: prefix, end, limit: 1, returnValue: false })).length === 0;

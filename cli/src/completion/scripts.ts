@@ -1,4 +1,8 @@
-/** What `rheactl completion SHELL` prints. Each script runs the program as it was typed, so `./rheactl` works too. */
+/**
+ * What `rheactl completion SHELL` prints. Each script runs the program as it was typed, so `./rheactl` works too. The
+ * answer has a line `word TAB description` for each candidate, and then a directive: `:0` asks the shell to complete
+ * file names (see candidates.ts).
+ */
 import { COMPLETE } from "./candidates.js";
 
 const bash = `# Completion of rheactl. In ~/.bashrc: source <(rheactl completion bash)

@@ -41,7 +41,7 @@ interface WriteQueueOptions {
   readonly isIfAbsent: boolean;
   /** Replaces the client's timeout if the cluster answers at the start. */
   readonly timeoutMs: number;
-  /** Called once for each write; `error` is absent on success. */
+  /** Called once for each write; `error` is absent on success. It must not throw, or the queue never drains. */
   readonly onResult: (write: QueuedWrite, error?: RheaError) => void;
 }
 

@@ -123,7 +123,8 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, options: Cut
 
 /** Its output goes to standard error, which keeps the result parsable. */
 async function runSwitch({ context, signal }: Migration, command: string, timeoutMs: number): Promise<void> {
-  // In its own process group, so that nothing it has started can switch the clients after an undo.
+  // In its own process group, so that a timeout or an interrupt also kills its children, which could otherwise switch
+  // the clients after the undo. If it exits by itself, they keep running.
   const child = spawn(command, { cwd: context.cli.cwd, shell: true, detached: true, stdio: [0, 2, 2] });
   const timeout = AbortSignal.timeout(timeoutMs);
   try {

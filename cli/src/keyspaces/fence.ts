@@ -8,7 +8,10 @@ import { RheaError } from "@rhea/common";
 import { AlarmAction, AlarmRequest, AlarmResponse, AlarmType, HeaderResponse, LeaseRequest } from "@rhea/proto/etcd";
 import type { EtcdClient } from "./etcd-client.js";
 
-/** A cutover's ID has the high bits of its keyspace's ID, and random low bits. */
+/**
+ * A cutover's ID has the high bits of its keyspace's ID, and random low bits. `--undo` finds the alarms of earlier runs
+ * by those high bits, so this number must not change between versions.
+ */
 const IDS_PER_KEYSPACE = 2 ** 24;
 
 const prefixOf = (id: number): number => id - (id % IDS_PER_KEYSPACE);

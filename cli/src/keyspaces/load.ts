@@ -66,7 +66,10 @@ export async function replayLevelProblem(context: CommandContext, what: string):
   return featureLevel < KEYSPACE_REPLAY_LEVEL ? needsLevel(what, KEYSPACE_REPLAY_LEVEL, featureLevel) : undefined;
 }
 
-/** Runs {@link checkFit} with progress, and warns if no client could connect. */
+/**
+ * Runs {@link checkFit} with progress, and warns if no client could connect. Rejects if the keys would not load.
+ * Resolves to the reason why only the history would not, if any.
+ */
 export async function checkSource(
   context: CommandContext,
   progress: Progress,

@@ -1,6 +1,6 @@
 /**
  * `keyspace proxy`: a local TCP proxy to the stores' plaintext etcd port. It starts each connection with a line that
- * selects the keyspace.
+ * selects the keyspace. etcd/src/http2/detect-protocol.ts parses it, and it must precede all bytes of the client.
  */
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";

@@ -17,6 +17,7 @@ export async function restore(context: CommandContext, name: string, file: strin
   };
   // Opening a pipe would wait for its writer.
   const fd = onDisk(() => openSync(resolve(context.cli.cwd, file), constants.O_RDONLY | constants.O_NONBLOCK));
+  // The snapshot is read on demand, so the file must stay open until the load ends.
   const read = (position: number, length: number): Buffer => {
     const bytes = Buffer.allocUnsafe(length);
     const count = onDisk(() => readSync(fd, bytes, 0, length, position));

@@ -5,7 +5,7 @@ import { printText } from "../commands/context.js";
 import { findRheaCluster, findRheaStore } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
 
-/** A new value restarts all pods of the cluster, one by one. */
+/** A new value restarts all pods of the cluster, one by one. Must match the operator's `RESTARTED_AT_ANNOTATION`. */
 const RESTARTED_AT = "rheakv.io/restarted-at";
 
 /** `drain NAME STORE`: empties a store and puts another in its place. */

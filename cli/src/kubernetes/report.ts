@@ -1,5 +1,6 @@
 /**
- * `report NAME`: writes a support bundle with a cluster's objects, events and logs. It has no Secrets or stored data.
+ * `report NAME`: writes a support bundle with a cluster's objects and logs, all events of its namespace, and the nodes.
+ * It has no Secrets or stored data.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

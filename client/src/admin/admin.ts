@@ -1,6 +1,7 @@
 /**
- * Administration through PD: what operators, `rheactl` and tools ask for. Every call is idempotent and follows the
- * leading member.
+ * Administration through PD: what operators, `rheactl` and tools ask for. Calls to PD follow its leader and are
+ * retried, so their requests must be safe to repeat. Calls that take a store's address go there directly, without
+ * retries.
  */
 import { RheaError, fromLatin1, sleep, type Environment, type Scheduler } from "@rhea/common";
 import {

@@ -1,6 +1,7 @@
 /**
- * Admin calls for keyspaces (virtual etcd clusters, one region each). Any store forwards them to the keyspace's leader.
- * All are idempotent.
+ * Admin calls for keyspaces (virtual etcd clusters, one region each). PD lists the names, and any store forwards the
+ * other calls to the keyspace's leader. Requests are retried at other stores, so each must be idempotent. `create`
+ * therefore draws its id once, before the first attempt.
  */
 import { RheaError, randomClusterId, fromLatin1, sleep, toLatin1, type Environment } from "@rhea/common";
 import {

@@ -1,7 +1,7 @@
 /**
  * Checks the names and types of the arguments of `connect` and `connectAdmin`; `resolveOptions` checks their ranges. A
  * string beside a check lists other libraries' names for that option, which are refused with the right one. Unknown
- * options pass, except those listed here, which would change the result if they were ignored.
+ * options pass, except misspellings and those listed here, which would change the result if they were ignored.
  */
 import { callback, flag, iterable, milliseconds, string, unchecked } from "./checks.js";
 import { shape } from "./shape.js";

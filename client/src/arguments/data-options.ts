@@ -3,7 +3,8 @@
  *
  * A field is a check, or a check with its aliases, separated by spaces. An alias is never accepted in place of the
  * field: it is refused with the right name. The second argument of `shape` lists options that are refused because
- * ignoring them would change the result. Other unknown properties pass, so that callers can share one object.
+ * ignoring them would change the result. Misspellings are refused too. Other unknown properties pass, so that callers
+ * can share one object, except in `RANGE_TO_DELETE` and watches.
  */
 import { RheaError } from "@rhea/common";
 import { abortSignal, boolean, bytes, callback, milliseconds, unchecked, unsigned, type Check } from "./checks.js";

@@ -157,6 +157,7 @@ async function evaluateInLog(
   return { ok: false, failed: failedEntry === null ? undefined : entries[failedEntry] };
 }
 
+/** `failed` must be an element of `entries` and not a copy, because its position is found by identity. */
 function refusal(entries: readonly TransactionEntry[], failed: TransactionEntry | undefined): TransactionResult {
   if (failed === undefined) return { ok: false, values: [] };
   const index = entries.filter((entry) => !isWrite(entry) && entry.ops !== TxnOp.TXN_GET).indexOf(failed);

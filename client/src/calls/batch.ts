@@ -90,6 +90,7 @@ function run(
 ): Promise<BatchValue> {
   const ttlMs = "ttlMs" in operation ? operation.ttlMs : undefined;
   const withTtl = ttlMs === undefined ? ofBatch : { ...ofBatch, ttlMs };
+  // `version: undefined` is passed on, so that the write is refused instead of becoming unconditional.
   const options = "version" in operation ? { ...withTtl, version: operation.version } : withTtl;
   switch (operation.type) {
     case "get":

@@ -1,4 +1,7 @@
-/** Turns the SDK's errors into errors that name the cause. The error's code decides whether the request is retried. */
+/**
+ * Turns the SDK's errors into errors that name the cause. The error's code decides whether the request is retried.
+ * Retention and `createObject` treat PERMISSION_DENIED and OPERATION_REFUSED as the refusal of a write-once bucket.
+ */
 import { RheaError, type ErrorCode } from "@rhea/common";
 import type { BufferedResponse } from "./http.js";
 

@@ -78,6 +78,7 @@ function readText(schema: ConfigSchema, name: string, text: string, from: string
   const key = schema[name];
   if (key === undefined) throw new RheaError("INTERNAL", `no configuration key ${name}`);
   return checkValue(name, key, parseText(key, text), (expected) => {
+    // The problem with a size or duration may already name the invisible character.
     const hint = expected.includes("U+") ? "" : invisibleHint(text);
     return refuse(`${from}: "${text}" is not ${expected} (${key.doc})${hint}`);
   });

@@ -36,6 +36,7 @@ export function histogramFamily(
   const values = series.flatMap(([labels, { counts, sumMs }]) => {
     let count = 0;
     const buckets = [...DURATION_BOUNDS_MS.map((ms) => ms / 1_000), "+Inf"].map((le, bucket) => {
+      // `le` must be the last label: the dashboard parses these series with a pattern that depends on it.
       return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: (count += counts[bucket] ?? 0) };
     });
     return [

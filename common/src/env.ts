@@ -33,7 +33,7 @@ export interface TimerHandle {
   cancel(): void;
 }
 
-/** Runs callbacks later. All of Rhea's waiting goes through this. */
+/** Runs callbacks later. Code that runs in simulations must do all its waiting through this. */
 export interface Scheduler {
   /**
    * Calls `run` once after `delayMs` (>= 0). A pending timer does not keep the process alive, except with the client's

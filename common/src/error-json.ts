@@ -1,4 +1,7 @@
-/** RheaError as JSON, for places that carry text: gRPC trailers, CLI output, status pages. */
+/**
+ * RheaError as JSON, for gRPC trailers and debug output. Processes of different releases read each other's trailers, so
+ * the format must stay compatible, and `details` must be present even if it is empty.
+ */
 import { isErrorCode, RheaError, type ErrorDetails, type RegionDetail } from "./errors.js";
 
 interface RegionJson extends Omit<RegionDetail, "startKey" | "endKey"> {

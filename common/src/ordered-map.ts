@@ -7,6 +7,7 @@ export type OrderedMap<V> = InstanceType<typeof sortedBtree.default<string, V>>;
 export function createOrderedMap<V>(): OrderedMap<V> {
   // The package is CommonJS with an `__esModule` mark: an import's default is the class under some loaders and its
   // namespace under others.
+  // Keep the call in this exact form: scripts/setup/bundle.mjs matches its text to include the package.
   const { default: BTree } = createRequire(import.meta.url)("sorted-btree") as typeof sortedBtree;
   return new BTree<string, V>(undefined, (a, b) => (a < b ? -1 : a > b ? 1 : 0));
 }

@@ -21,6 +21,7 @@ const EXPIRY_BYTES = 8;
 
 /** Builds one block row by row. */
 export class RowBlockWriter {
+  // Filling with VERSION writes the block's first byte. Rows overwrite the rest.
   #buffer = Buffer.alloc(256, VERSION);
   #length = 1;
   #rowCount = 0;

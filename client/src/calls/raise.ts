@@ -60,6 +60,7 @@ export function createRaiseCalls(ctx: CallContext): RaiseCalls {
     async raiseSequences(entries, options) {
       const pieces = entries.map(({ key, next }, index) => {
         const entry = { key: encodeKey(key), value: Buffer.alloc(8) };
+        // CMD_RAISE_SEQUENCES defines each value as a little-endian double (proto/rhea/kv.proto).
         entry.value.writeDoubleLE(next);
         return { index, start: toLatin1(entry.key), entry, ttlMs: undefined };
       });

@@ -27,7 +27,7 @@ export interface SequenceCalls {
   sequences(options?: SequencesOptions): AsyncGenerator<SequenceEntry, void, undefined>;
 }
 
-/** In a region with a sequence floor, a reset leaves a row that holds 0. */
+/** Stores send each number as decimal text. In a region with a sequence floor, a reset leaves a row that holds 0. */
 const entriesOf = (rows: readonly KeyValue[]): SequenceEntry[] =>
   rows.map(({ key, value }) => ({ key: detach(key), next: Number(toLatin1(value)) })).filter(({ next }) => next > 0);
 

@@ -1,4 +1,6 @@
-/** The single-key calls (get, put, ...). They are the hot path: each allocates one promise and no timer. */
+/**
+ * The single-key calls (get, put, ...). They are the hot path: a plain get or put allocates one promise and no timer.
+ */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
@@ -151,8 +153,9 @@ function createRead(ctx: CallContext, priority: "normal" | "sheddable"): Read {
 }
 
 /**
- * None of the calls is an async function: that would cost a second promise and three microtasks. Each must copy its
- * keys and values before it returns, because callers, also those of `batch`, may then reuse their buffers.
+ * The calls avoid `async`, which would cost a second promise and three microtasks. Only `getSequence` uses it, so that
+ * an invalid step rejects instead of throwing. Each call must copy its keys and values before it returns, because
+ * callers, also those of `batch`, may then reuse their buffers.
  */
 export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
   // A caller who raises `maxOutstanding` wants a long queue, so its calls are not rejected early under overload.

@@ -1,4 +1,4 @@
-/** The ordered cache of regions: pure, no I/O. Callers are the router (inserts) and the sender (lookups, evictions). */
+/** The ordered cache of regions: pure, no I/O. Only the router uses it. */
 import { createOrderedMap, coversRange } from "@rhea/common";
 import { covers, isNewer, type Route } from "./route.js";
 

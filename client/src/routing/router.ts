@@ -3,7 +3,8 @@
  * PD or the stores.
  *
  * Everything here may be stale. That costs only a retry, because stores check each request's epoch and leadership. A
- * lookup never replaces a route with an older epoch, nor a known leader, since PD learns of elections late.
+ * lookup never replaces a route with an older epoch, nor a known leader, since PD learns of elections late. Repeated
+ * outdated responses evict the cached routes, though, in case the cluster was recreated.
  */
 import { RheaError, fromLatin1, type Clock, type ErrorDetails, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { RegionRoute, Store } from "@rhea/proto";
@@ -147,8 +148,8 @@ export class Router {
   }
 
   /**
-   * Fills the cache at `key`, with up to `count` regions from there on. Rejects with the last source's error; a key
-   * that is known already costs nothing.
+   * Fills the cache at `key`, with up to `count` regions from there on. If all sources fail, it rejects with their
+   * combined error; a key that is known already costs nothing.
    */
   lookup(key: string, count = PREFETCH): Promise<void> {
     if (this.#cache.get(key) !== undefined) return Promise.resolve();

@@ -105,7 +105,7 @@ export class Sender {
 
   /**
    * Throws, with nothing sent, if the client is closed (SHUTTING_DOWN), too much is outstanding (SERVER_BUSY) or the
-   * signal has fired (CANCELLED).
+   * signal has fired (CANCELLED). An urgent operation is exempt from the limit.
    */
   submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined): void {
     const now = this.#env.clock.monotonicMs();

@@ -14,8 +14,9 @@ export const SESSION_WINDOW: number = LIMITS.sessionWindow;
 const STUCK_MS = 1_000;
 
 /**
- * One client id with its sequence numbers. A seq stays outstanding until its write has an answer or was given up;
- * stores forget the results below the lowest outstanding one.
+ * One client id, which stores accept only with 16 bytes, and its sequence numbers. A seq stays outstanding until its
+ * write has an answer or was given up; stores forget the results below the lowest outstanding one.
+ *
  * Invariant: lowest <= every outstanding seq < next, and next - lowest <= {@link SESSION_WINDOW}.
  */
 export class Session {

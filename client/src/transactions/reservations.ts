@@ -90,7 +90,10 @@ export class Reservations {
     await Promise.allSettled(keys.map((key) => this.#send(key, 0, RELEASE)));
   }
 
-  /** Resolves with whether an older transaction is still ahead. */
+  /**
+   * Resolves with whether an older transaction is still ahead. A `leaseMs` of 0 releases the reservation. The read is
+   * `stale` only to skip ReadIndex: it must still go to the leader, so the operation is not `isStale`.
+   */
   #send(key: string, leaseMs: number, options: CallOptions): Promise<boolean> {
     const transactionId = (this.#transactionId ??= this.#rng.bytes(RESERVATION_LIMITS.idBytes));
     const reservation = { transactionId, startedAt: this.#startedAt, leaseMs, shared: this.#held.get(key) === false };

@@ -1,8 +1,8 @@
 /**
  * `transaction`: runs a callback optimistically, and again after each conflict. Writes are buffered until the commit,
- * which checks all reads, so a run that conflicts has written nothing. Any error ends the call, because a failed commit
- * may have been applied. Before a retry, the transaction queues for the contended keys (reservations), so that a slow
- * callback does not always lose to a fast one.
+ * which checks all reads, so a run that conflicts has written nothing. Any error other than a conflict ends the call,
+ * because a failed commit may have been applied. Before a retry, the transaction queues for the contended keys
+ * (reservations), so that a slow callback does not always lose to a fast one.
  */
 import { fromLatin1, type Rng } from "@rhea/common";
 import type { CallContext } from "../calls/call-context.js";

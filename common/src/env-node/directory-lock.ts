@@ -8,6 +8,7 @@ import { open, readdir, rm, stat } from "node:fs/promises";
 import { connect, createServer, type Server } from "node:net";
 import { RheaError } from "../errors.js";
 
+/** Holders find each other by these names, so changing them would let two releases use one directory at once. */
 const PREFIX = "lock.";
 const SUFFIX = ".sock";
 /** Longest path of a Unix socket, in bytes: 107 on Linux, 103 on macOS. */
@@ -75,6 +76,7 @@ async function tryLock(directory: string): Promise<DirectoryLock | undefined> {
 
 async function listen(server: Server, path: string, directory: string): Promise<void> {
   if (Buffer.byteLength(path) > MAX_PATH_BYTES) {
+    // 17: the slash and the name's 16 hex digits.
     const limit = `a path of ${MAX_PATH_BYTES - PREFIX.length - SUFFIX.length - 17} bytes at most can be locked here`;
     throw new RheaError("INVALID_CONFIG", `${directory} is too long: ${limit}`);
   }

@@ -18,10 +18,13 @@ export function createLogger(options: {
   readonly file?: string;
 }): ProcessLogger {
   // Loaded when the first logger is made: command line tools make none and start faster.
+  // Keep the call in this exact form: scripts/setup/bundle.mjs matches its text to include the package.
   const winston = createRequire(import.meta.url)("winston") as typeof Winston;
   const level = options.level ?? "info";
   const line = winston.format.printf(({ timestamp, level: at, message, ...fields }) => {
     const extra = Object.keys(fields).length === 0 ? "" : ` ${JSON.stringify(fields)}`;
+    // Fields must come last. They can name users and keys, so the operator drops lines that end in `}` before it copies
+    // a failed gateway's output into the cluster's status.
     return `${String(timestamp)} ${at.padEnd(5)} ${options.name} ${String(message)}${extra}`;
   });
   /* oxlint-disable typescript/no-unsafe-class-instance-assignment -- winston declares its transports twice */

@@ -1,5 +1,6 @@
 /**
- * The configuration of a store or PD process, from its arguments, its environment and the file that `--config` names.
+ * The configuration of a store, PD or gateway process, from its arguments, its environment and the file that `--config`
+ * names.
  */
 import { isIPv6 } from "node:net";
 import { describeFlags, loadConfig, type ConfigOf, type ConfigSchema } from "../config.js";

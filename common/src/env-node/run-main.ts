@@ -1,4 +1,4 @@
-/** The entry-point wrapper of every Rhea process: signals, exit codes and fatal errors. */
+/** The entry-point wrapper of Rhea's servers and the operator's programs: signals, exit codes and fatal errors. */
 import { errorToJson } from "../error-json.js";
 import { ERROR_CODES, type RheaError } from "../errors.js";
 import { VERSION } from "../version.js";

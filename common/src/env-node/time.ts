@@ -29,7 +29,7 @@ export const nodeScheduler: Scheduler = {
   },
 };
 
-/** The system's random source. */
+/** The system's random source. It must be cryptographically secure: token secrets and encryption salts come from it. */
 export const nodeRng: Rng = {
   int: (bound) => randomInt(bound),
   bytes: (length) => randomBytes(length),

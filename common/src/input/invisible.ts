@@ -20,7 +20,7 @@ const NAMES: Readonly<Record<string, string>> = {
 
 /**
  * Finds the first invisible character other than space, tab, CR and LF. Its name reads like "a no-break space
- * (U+00A0)".
+ * (U+00A0)". config.ts looks for the "U+" to avoid naming a character twice.
  */
 export function findInvisible(text: string): { readonly index: number; readonly name: string } | undefined {
   const match = INVISIBLE.exec(text);

@@ -36,6 +36,7 @@ let library: typeof Yaml | undefined;
 
 /** Loaded on first use: most commands read no YAML, and start faster without it. */
 function yaml(): typeof Yaml {
+  // Keep the call in this exact form: scripts/setup/bundle.mjs matches its text to include the package.
   return (library ??= createRequire(import.meta.url)("yaml") as typeof Yaml);
 }
 

@@ -42,7 +42,10 @@ export async function scanRegions(admin: Admin, signal?: AbortSignal): Promise<R
   return { routes: pages.flatMap(({ routes }) => routes), health: pages.flatMap(({ health }) => health) };
 }
 
-/** Classifies a region. A missing learner counts as under-replication. */
+/**
+ * Classifies a region. A missing learner counts as under-replication. `rheactl` prints these strings in its JSON
+ * output, so they are public.
+ */
 export function healthText(health: RegionHealth | undefined, region: RegionRoute["region"]): RegionState {
   if (health === undefined) return "unknown";
   if (!health.hasQuorum) return "no quorum";

@@ -37,7 +37,10 @@ export class Cached<T> {
     return this.error === undefined && this.ageMs <= this.#intervalMs + GRACE_MS;
   }
 
-  /** Reloads the value if it is older than `intervalMs`. Resolves when no load is running, and never rejects. */
+  /**
+   * Reloads the value if it is older than `intervalMs`, or `RETRY_MS` after a failed load. Resolves when no load is
+   * running, and never rejects.
+   */
   async refresh(intervalMs: number): Promise<void> {
     this.#intervalMs = intervalMs;
     const isDue = Math.abs(this.#now() - this.#settledAtMs) >= (this.error === undefined ? intervalMs : RETRY_MS);

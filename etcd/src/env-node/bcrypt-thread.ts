@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { BCRYPT, type Bcrypt } from "../password-hash.js";
 
+/** The worker is a bundle of its own (scripts/setup/bundle.mjs). This path reaches it from both src and dist. */
 const WORKER = new URL("../../dist/bin/bcrypt-worker.js", import.meta.url);
 /** An idle worker ends after this time, to free its memory. */
 const IDLE_MS = 30_000;

@@ -1,5 +1,6 @@
 /**
- * Reads the buckets of an untrusted bbolt file. A scan reads no byte twice, so its work is bounded by the file's size.
+ * Reads the buckets of an untrusted bbolt file. A scan refuses a page that it reaches twice, so its work is bounded by
+ * the file's size.
  */
 import { RheaError } from "@rhea/common";
 import {

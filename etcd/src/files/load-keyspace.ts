@@ -1,4 +1,7 @@
-/** Fills a new keyspace from a source. The keyspace serves only once it is complete, and is removed after a failure. */
+/**
+ * Fills a new keyspace from a source. The keyspace serves only once it is complete, and is removed after a failure,
+ * unless it may already have opened.
+ */
 import { RheaError } from "@rhea/common";
 import {
   KEYSPACE_LOAD_LIMITS,

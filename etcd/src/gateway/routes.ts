@@ -86,6 +86,7 @@ for (const [method, row] of Object.entries<Row>({ ...CORE, ...CONCURRENCY, ...UN
   const grpcPath = method.startsWith("/") ? method : `/etcdserverpb.${method}`;
   const route = { grpcPath, request: resolve(request), response: resolve(response), streams };
   ROUTES.set(url, route);
+  // etcd also serves these three under kv/.
   if (/^lease\/(?:revoke|timetolive|leases)$/.test(url)) ROUTES.set(`kv/${url}`, route);
 }
 

@@ -41,6 +41,7 @@ const NESTED_TYPES: Readonly<Record<string, MessageName>> = { requestTxn: "TxnRe
 const FIRST_INTERNAL_FIELD = 1_000;
 
 function jsonName(message: MessageName, field: string): string {
+  // etcd declares this message's fields in camelCase.
   if (message === "StatusResponse") return field;
   return SPELLINGS[`${message}.${field}`] ?? SPELLINGS[field] ?? field.replace(/[A-Z]/g, "_$&").toLowerCase();
 }

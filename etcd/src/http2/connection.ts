@@ -48,6 +48,7 @@ type State =
   | "destroyed";
 
 const PING = { alive: Buffer.from("alive?  "), draining: Buffer.from("goodbye?") } as const;
+/** Must equal `ERRORS.tooManyRequests`, because etcd's clients recognize errors by their text. */
 const TOO_MANY: Status = { code: CODE.resourceExhausted, message: "etcdserver: too many requests" };
 const STALLED_SECONDS = (PER_CONNECTION.stalledTicks * TICK_MS) / 1_000;
 

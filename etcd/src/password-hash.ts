@@ -27,7 +27,10 @@ export function bcryptHashProblem(hash: Uint8Array, maxCost: number = BCRYPT.max
   return `has bcrypt cost ${cost} (allowed: ${BCRYPT.minCost} to ${maxCost})`;
 }
 
-/** Blocks the calling thread, so it is for command-line tools and simulations. */
+/**
+ * Blocks the calling thread, so it is for command-line tools and simulations. The import is dynamic because a store
+ * hashes in bin/bcrypt-worker.ts, and its main thread need not load the library.
+ */
 export const blockingBcrypt: Bcrypt = async (password, salt) => (await import("bcryptjs")).hashSync(password, salt);
 
 /** Hashes a password that {@link fitsBcrypt} with a new salt. */

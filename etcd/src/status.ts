@@ -113,7 +113,8 @@ export const ERRORS = {
   ),
   foreignCertificate: new EtcdError(UNTRUSTED_CA.code, UNTRUSTED_CA.message),
   /**
-   * Internal, never sent to a client. The call had no effect, and the store with the connection tries another replica.
+   * The call had no effect, and the store with the connection tries another replica. A client sees it only if a watch
+   * that has begun cannot fail over.
    */
   misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
   absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),

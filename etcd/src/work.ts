@@ -74,7 +74,10 @@ interface PerformOptions {
   readonly isWanted?: () => boolean;
 }
 
-/** Runs work to completion on its tenant's queues. */
+/**
+ * Runs work to completion on its tenant's queues. It may finish, or call `onError`, before this returns. `onError` runs
+ * within a tenant's step, so it must not throw.
+ */
 export function perform(
   tenant: Tenant,
   work: Work<void>,

@@ -45,7 +45,7 @@ export interface History<Op, Result> {
   complete(id: number, result: Result): void;
   /** Records that an operation certainly had no effect. Never call it for a timeout: leave such an operation open. */
   fail(id: number): void;
-  /** Returns all operations in order of invocation, as they stand now. */
+  /** Returns all operations in order of invocation, as a live array in which an id is the index. */
   operations(): readonly Operation<Op, Result>[];
 }
 

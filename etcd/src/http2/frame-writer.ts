@@ -43,6 +43,7 @@ export class FrameWriter {
   #lastTaken = 0;
   readonly #onFrame: () => void;
 
+  /** `onFrame` runs before the frame's payload is appended, so it may schedule a `take` but must not call it. */
   constructor(onFrame: () => void) {
     this.#onFrame = onFrame;
   }

@@ -3,7 +3,10 @@ import type { PortMemory } from "../call.js";
 import { ByteSemaphore } from "./byte-semaphore.js";
 import { PER_KEYSPACE } from "./limits.js";
 
-/** A group of connections, or a single one, which must report 0 bytes when it is destroyed. */
+/**
+ * A group of connections, or a single one, which must report 0 bytes before `destroy` returns, or `shrinkTo` would loop
+ * forever.
+ */
 type Holder = MemoryAccount | { destroy(why: string): void };
 
 /** A memory total with a limit. Above it, the largest connection of the largest group is closed. */

@@ -102,6 +102,10 @@ export class RequestReader {
     }
   }
 
+  /**
+   * Stops new window updates. A request that has its reservation may still finish; one that waits for it leaves the
+   * queue. Call `replenishWindow` to resume.
+   */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld;
     if (isHeld && !this.#hasReservation) this.#releaseReservation();

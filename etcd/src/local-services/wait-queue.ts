@@ -26,7 +26,8 @@ export const ownerQuery = (name: Uint8Array): RangeRequestInit => ({
 });
 
 /**
- * Joins the queue, and calls `onAcquired` as its owner. If the wait fails or `onAcquired` throws, the key is removed.
+ * Joins the queue, and calls `onAcquired` as its owner. If the wait fails or `onAcquired` throws, the key is removed,
+ * unless it was already the owner before this call, or a later call has rewritten it.
  */
 export async function acquire(
   client: KeyspaceClient,

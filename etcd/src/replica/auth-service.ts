@@ -44,8 +44,9 @@ const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
 /**
- * Proposes an auth command, whose permissions are checked at apply. `request` enters the raft log, so it must hold no
- * password: pass the hash as `secret`. Random bytes go there too, because apply must be deterministic.
+ * Proposes an auth command, whose permissions are checked at apply (`addBcryptHash` needs none). `request` enters the
+ * raft log, so it must hold no password: pass the hash as `secret`. Random bytes go there too, because apply must be
+ * deterministic.
  */
 export function* change(context: CallContext, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
   const { caller } = context.outbox.call;

@@ -25,7 +25,7 @@ export interface Method {
   readonly isIdempotent: boolean;
   /** Once a replica has accepted it, only the client's deadline applies, not the server's request timeout. */
   readonly hasNoServerTimeout: boolean;
-  /** Undefined: a watch stream. */
+  /** Undefined: a watch stream. The router also recognizes a watch by this. */
   readonly service: Service | undefined;
 }
 

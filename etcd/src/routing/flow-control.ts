@@ -5,6 +5,10 @@
 import type { RpcStream, Scheduler } from "@rhea/common";
 import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 
+/**
+ * Not negotiated. The receiver sends an update only after half of its own value, so a sender with a window below that
+ * would stall, as could happen during an upgrade.
+ */
 const WINDOW_BYTES = 128 << 10;
 /** The overhead that each frame adds to the window. */
 const FRAME_BYTES = 64;
@@ -50,7 +54,10 @@ export class FrameSender {
     this.#bytes += bytesToOpen(open);
   }
 
-  /** Adds to the next message. gRPC writes one message at a time, so a separate one would delay the frames. */
+  /**
+   * Adds to the next message. gRPC writes one message at a time, so a separate one would delay the frames. It replaces
+   * a report that is still unsent.
+   */
   report(reports: Reports): void {
     this.#reports = reports;
     if (this.#frames.length === 0) this.#scheduler.nextTurn(this.flush);

@@ -54,6 +54,7 @@ class Link {
       this.#onMessage(message);
     };
     this.#stream.listen({ onMessage, onClose: () => this.close() });
+    // In the handshake, `isMark` announces that this store echoes flow-control pings.
     this.#stream.send({ clusterId: host.clusterId, isMark: true });
   }
 
@@ -69,6 +70,7 @@ class Link {
     const flow = new FlowWindow(++this.#lastCall, this.#sender);
     const { keyspace, path, caller, requiresLeader } = call;
     this.#calls.set(flow.call, { call, flow });
+    // The wire field is a uint32 in which 0 means no deadline, so an overdue call must send 1.
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - this.#clock.monotonicMs()));
     const timeoutMs = leftMs < 2 ** 32 ? leftMs : 0;
     this.#sender.open(flow.call, { keyspace, path, caller, requiresLeader, timeoutMs });

@@ -19,6 +19,7 @@ const PLACING = { limitMs: 20_000, pauseMs: 50 } as const;
 /** Unauthenticated peers can name any keyspace, so lookups are limited in number and cached. */
 const LOOKUPS = { maxConcurrent: 1_024, cacheMs: 500 } as const;
 
+/** `internal` is etcd's code for a malformed request. A code that is not listed becomes UNAVAILABLE. */
 const RHEA_CODES: Readonly<Record<number, ErrorCode>> = {
   [CODE.invalidArgument]: "INVALID_ARGUMENT",
   [CODE.internal]: "INVALID_ARGUMENT",

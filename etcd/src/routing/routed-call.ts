@@ -1,6 +1,7 @@
 /**
- * Routes one etcd call on the store that holds the client's connection, trying replicas until one serves it. A write is
- * retried only if it is known not to have been applied, and no call is retried once its response has started.
+ * Routes one etcd call on the store that holds the client's connection, trying replicas until one serves it. A call
+ * that is not idempotent is retried only if it is known not to have been applied, and no call is retried once its
+ * response has started.
  */
 import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
@@ -222,8 +223,8 @@ export class RoutedCall implements CallListener {
   }
 
   /**
-   * Redirects the call if the leader has changed. A write stays, since it may have been applied, and only the hint is
-   * updated.
+   * Redirects the call if the leader has changed. A call that needs the leader, other than a renewal, stays, since it
+   * may have been applied, and only the hint is updated.
    */
   async #followLeader(nowMs: number): Promise<void> {
     const attempt = this.#attempt;

@@ -9,6 +9,7 @@ export interface ApplyContext {
   readonly request: Uint8Array;
   /** Null: the store itself, or an administrator of the cluster. */
   readonly caller: KeyspaceCaller | null;
+  /** A password hash or random bytes. The proposer puts them in the log, so that all replicas use the same. */
   readonly secret: Uint8Array;
   /** The entry's timestamp on the group's replicated clock, in milliseconds. */
   readonly timestamp: number;

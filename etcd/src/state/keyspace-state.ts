@@ -45,7 +45,10 @@ export const heapBytesOfKey = (length: number): number => HEAP_BYTES.key + 2 * H
 
 const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
 
-/** Identifies a client CA in forwarded calls and log entries. */
+/**
+ * Identifies a client CA in forwarded calls and log entries. Apply compares it, so with another format a replica would
+ * refuse writes that others have applied.
+ */
 export const digestOf = (certificate: Uint8Array): string =>
   createHash("sha256").update(certificate).digest("base64url").slice(0, 22);
 

@@ -1,6 +1,7 @@
 /**
  * Lease commands. Unlike in etcd, expiry times are replicated, on the group's clock. A renewal is therefore a write,
- * and leader changes do not reset leases.
+ * and leader changes do not reset leases. Every replica applies these commands, so changing the TTL bounds or how an ID
+ * is derived needs a feature level.
  */
 import { asBuffer } from "@rhea/common";
 import { toBytes } from "@rhea/proto";

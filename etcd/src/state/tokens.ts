@@ -1,6 +1,7 @@
 /**
  * Login tokens: `USER.SIGNATURE`, or `USER.EXPIRY.SIGNATURE` in a keyspace with a token lifetime. Apply must not read a
- * clock, so replicas check only the signature, and the store that has the connection checks the expiry.
+ * clock, so replicas check only the signature, and the store that has the connection checks the expiry. Tokens enter
+ * the log with their writes, so changing the format or the signed bytes needs a feature level.
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { Clock } from "@rhea/common";

@@ -1,6 +1,7 @@
 /**
  * Executes etcd's Range, Put, DeleteRange and Txn. Nothing is written until all comparisons are evaluated and the
- * chosen operations are validated.
+ * chosen operations are validated. Writes run at apply on every replica, so changing what they accept or store needs a
+ * feature level.
  */
 import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
 import type { PrefetchPriority } from "../host.js";

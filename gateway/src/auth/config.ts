@@ -1,6 +1,9 @@
 import { MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
 
-/** The gateway's settings for TLS and logins. */
+/**
+ * The gateway's settings for TLS and logins. No key may have a default: a value for any of them turns TLS on
+ * (create-authenticator.ts).
+ */
 export const AUTH_CONFIG = {
   "tls.caFile": {
     type: "string",

@@ -66,6 +66,7 @@ export class TokenVerifier {
       return account;
     } catch (error) {
       const isOutage = error instanceof Problem && error.code === "UNAVAILABLE";
+      // This result is cached for ACCEPTED_MS, which must also fit in the grace period.
       if (isOutage && last && clock.monotonicMs() + ACCEPTED_MS - last.atMs <= OUTAGE_GRACE_MS) return last.account;
       this.#accepted.delete(key);
       throw error;

@@ -14,6 +14,7 @@ runMain("rhea-gateway", async (context) => {
   if (config === undefined) return;
   const logger = createLogger({ name: config.name, level: config.logLevel as LogLevel });
   const gateway = await startGateway(config, logger);
+  // The end-to-end tests wait for this line, and parse the URL from it.
   console.log(`rhea-gateway ${config.name} ready: url ${gateway.url}, status ${gateway.statusAddress}`);
   const reason = await context.shutdown;
   logger.log("info", "stops", { reason });

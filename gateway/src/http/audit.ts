@@ -28,7 +28,10 @@ export function auditedRoutes(routes: readonly Route[], log: AuditLog): Route[] 
   });
 }
 
-/** Records refusals and failed writes. A problem's text is left out, because it can quote the request. */
+/**
+ * Records refusals, failed writes and optionally failed reads, but no overload response (429). A problem's text is left
+ * out, because it can quote the request.
+ */
 export function auditProblems(log: AuditLog): onSendHookHandler {
   return (request, _reply, _payload, done) => {
     const { problem } = request;

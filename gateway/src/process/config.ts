@@ -42,6 +42,8 @@ export const GATEWAY_CONFIG = {
     max: 600_000,
     doc: "time for a caller to send a request, and how long it may stop reading a response",
   },
+  // The maximum must not exceed CLOSE_DELAY_MS in auth/users.ts, or a removed user's client could close before its
+  // watches have checked their login.
   heartbeatMs: {
     type: "integer",
     default: 10_000,

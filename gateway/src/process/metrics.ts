@@ -1,4 +1,7 @@
-/** The Prometheus metrics of `rhea-gateway`. */
+/**
+ * The Prometheus metrics of `rhea-gateway`. An alert in the Helm chart refers to the dropped audit lines by the
+ * metric's name.
+ */
 import { DURATION_BOUNDS_MS, type AuditCounts } from "@rhea/common";
 import type { onResponseHookHandler } from "fastify";
 import { Counter, Gauge, Histogram, Registry } from "prom-client";

@@ -56,7 +56,10 @@ export function bytesToJson(name: string, bytes: Buffer | undefined): Record<str
   return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString("base64") };
 }
 
-/** Never throws; see {@link requireExactBytes}. */
+/**
+ * Never throws. A handler must call {@link requireExactBytes} first, or malformed text would silently become another
+ * key or value.
+ */
 export function bytesFromJson<Name extends string>(
   name: Name,
   object: NoInfer<Partial<Record<BytesName<Name>, string>>>,

@@ -79,6 +79,7 @@ export const KEY_ROUTES = [
   defineRoute({
     ...ON_KEY,
     operation: "renew",
+    // Makes the audit log treat a renewal as a read.
     writtenKeys: () => [],
     method: "POST",
     path: "/v1/renew/{key}",

@@ -58,6 +58,7 @@ export const LIST = defineRoute({
   },
   keys: ({ query }) => [rangeOf(query)],
   async handle({ kv, query: { keysOnly = false, ...query } }) {
+    // The query is passed through, so its parameters must keep the names of the client's options.
     const { entries, cursor, position, rangeToken } = await kv.scanPage({
       ...query,
       ...rangeOf(query),

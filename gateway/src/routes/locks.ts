@@ -79,6 +79,7 @@ export const LOCK_ROUTES = [
   }),
   defineRoute({
     ...ON_LOCK,
+    // With this name and no written keys, the audit log records a renewal only if it is denied (http/audit.ts).
     operation: "renewLock",
     writtenKeys: () => [],
     method: "PUT",

@@ -32,6 +32,7 @@ async function lock({ key, fresh, chance }: RandomArgs, { client, sleep, begin }
   const isLong = chance(0.15);
   for (let polls = isLong ? POLLS.inAll : 1; polls > 0; polls--) {
     await sleep(isLong ? LEASE_MS / POLLS.inLease : 5);
+    // No await may separate this check from `keep`, which claims that the lease holds at this instant.
     if (!acquirer.isHeld) return true;
     begin({ kind: "keep", key, token })(null);
   }

@@ -53,6 +53,7 @@ function stateOf(values: Row): State {
   return { values, text: textOf(values) };
 }
 
+/** Rows are compared by this text. It escapes nothing, so columns and values must not contain its separators. */
 function textOf(result: RowResult): string {
   if (result === null || typeof result === "boolean") return String(result);
   const columns = Object.keys(result).sort();

@@ -3,7 +3,10 @@ import type { BackupLocation } from "@rhea/resources";
 /** Decoded entries by the name of their Secret. */
 export type SecretTexts = ReadonlyMap<string, Readonly<Record<string, string>>>;
 
-/** The Secrets that a location names, each with the entries that it must have. */
+/**
+ * The Secrets that a location names, each with the entries that it must have. A Secret that is missing here is not read
+ * from a local cluster file, and not checked before a job starts.
+ */
 export function secretsOf({ s3, encryptionKeySecret }: BackupLocation = {}): readonly {
   name: string;
   keys: readonly string[];

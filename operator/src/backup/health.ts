@@ -80,7 +80,8 @@ export function backupHealth(input: BackupHealthInput): { status: ClusterBackupS
 
 /**
  * The first match wins. A suspension or a restore explains why no agent runs, so they precede the agent's failures.
- * Staleness precedes Starting, so that an agent that stops answering ends up False and not Unknown.
+ * Staleness precedes Starting, so that an agent that stops answering ends up False and not Unknown. last-point.ts reads
+ * the reasons LastPointMissing and Suspended back from the status, so they must not be renamed.
  */
 function classifyHealth(
   { gate, isSuspended, lastPoint, agent, report, wallMs }: BackupHealthInput,

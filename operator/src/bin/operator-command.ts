@@ -1,4 +1,7 @@
-/** The command line of `rhea-operator`. */
+/**
+ * The command line of `rhea-operator`. The Helm chart passes these flags, and rhea-operator.ts reads them by their
+ * camel-case names, which the compiler does not check.
+ */
 import type { MainContext } from "@rhea/common/env-node";
 import { Command, InvalidArgumentError, Option } from "commander";
 

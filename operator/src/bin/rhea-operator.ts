@@ -63,6 +63,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     namespaces: options.watchNamespaces,
     workers: options.workers,
     hasKeyspaces: true,
+    // Two operators would both lead if they shared an identity, or if two versions used different Lease names.
     identity: `${hostname()}_${nodeRng.bytes(4).toString("hex")}`,
     leaderElection: { namespace: options.leaderElectionNamespace ?? endpoint.namespace, name: "rhea-operator" },
     metrics: { runtime, platform },

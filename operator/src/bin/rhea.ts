@@ -4,6 +4,7 @@ import { runMain } from "@rhea/common/env-node";
 import { runLocalCli } from "../local-cli/index.js";
 import { INSTALLED_COMMANDS, programsIn } from "../platforms/process/index.js";
 
+/** Relative to the built file in operator/dist/bin. It is computed here because bundling moves other modules. */
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 runMain("rhea", (context) =>

@@ -27,6 +27,7 @@ export interface KeyPair {
 let loading: Promise<typeof X509> | undefined;
 
 async function load(): Promise<typeof X509> {
+  // In this order: @peculiar/x509 uses tsyringe, which throws on import without the reflect-metadata polyfill.
   loading ??= import("reflect-metadata").then(() => import("@peculiar/x509"));
   return loading;
 }

@@ -32,7 +32,7 @@ type Verb = keyof typeof METHODS;
 export interface CallOptions {
   /** Ends the call with CANCELLED. */
   readonly signal?: AbortSignal | undefined;
-  /** Milliseconds for the whole call, including retries. Default 30,000. */
+  /** Milliseconds for the whole call, including retries; in a list, for each page. Default 30,000. */
   readonly timeoutMs?: number;
 }
 
@@ -78,7 +78,8 @@ export interface DeleteOptions extends CallOptions {
 
 /**
  * Reads and writes Kubernetes objects. Every call is bounded in time and size, and throws RheaError (index.ts has the
- * codes). Calls are retried until their timeout, but a create only if it is known to have had no effect.
+ * codes). Calls are retried until their timeout, but a create only if it is known to have had no effect. A failed watch
+ * is left to its caller.
  */
 export interface KubeClient {
   /** Returns an object, or undefined where there is none. */

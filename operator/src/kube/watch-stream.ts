@@ -16,7 +16,8 @@ const NEWLINE = 0x0a;
 
 /**
  * Splits chunks into lines of text. Lines are cut at the byte, so a character may be spread over chunks. Throws
- * KUBE_API when a line is over `maxBytes`, and UNAVAILABLE when the stream ends inside a line.
+ * KUBE_API when an unfinished line is over `maxBytes` at the end of a chunk, and UNAVAILABLE when the stream ends
+ * inside a line.
  */
 export async function* splitLines(
   chunks: AsyncIterable<Uint8Array>,

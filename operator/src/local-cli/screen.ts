@@ -33,6 +33,7 @@ export function createScreen(output: WriteStream): Screen {
   const redraw = () => {
     if (isClosed || frame.length === 0) return;
     const [columns, rows] = [columnsNow(), rowsNow()];
+    // The cursor needs the last row. A taller frame would scroll, and its first lines could not be erased.
     const lines = [...frame, "", ...events].flatMap((line) => line.split("\n")).slice(0, rows - 1);
     const up = drawnRows > 0 ? `\x1b[${drawnRows}F` : "";
     output.write(`${up}\x1b[0J${lines.map((line) => fit(line, columns)).join("\n")}\n`);

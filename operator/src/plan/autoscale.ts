@@ -29,7 +29,8 @@ export interface Scaling {
  *
  * It scales out when regions or disk usage exceed their target in the fullest zone, or by one store when queueing delay
  * or memory has exceeded its target for `scaleOutDelaySeconds`. It scales in when fewer stores would have stayed within
- * 80 % of the targets for `scaleInDelaySeconds`. It does nothing while the cluster is unhealthy or changing.
+ * 80 % of the targets for `scaleInDelaySeconds`. It does nothing while the cluster is unhealthy or changing, except
+ * that a store that has never started does not block a scale-in.
  */
 export function decideScaling(context: Context): Scaling {
   const { desired, view, observed, now } = context;

@@ -1,6 +1,6 @@
 /**
  * The planner's input: the platform's records of processes and volumes, and the view polled from the placement driver
- * (PD). Plain data.
+ * (PD). Plain data. The planner must not modify it, because platforms reuse a view across reconciles.
  */
 import type { ClusterConfig, ClusterSettingName, Revocation } from "@rhea/proto";
 

@@ -201,6 +201,7 @@ function removeOrphans({ pds }: Context, view: PdView): PlanPart {
   });
 }
 
+/** Names must have the form `CLUSTER-pd-ORDINAL`: the platforms recognize a member's pod, claim and directory by it. */
 function addMember({ desired, observed, view }: Context, isFirst: boolean, reason: string, proof: string): PlanPart {
   const prefix = `${desired.name}-pd-`;
   const names = [...observed.pds, ...(view?.members ?? [])].map(({ name }) => name);

@@ -47,8 +47,8 @@ export interface Plan {
 /**
  * Computes the next step from the observed towards the desired cluster. Every platform calls it once per reconcile. It
  * is pure, and a converged cluster gets an empty plan. Regions and store membership are not changed while the view of
- * the placement driver (PD) is missing or stale. Processes are still restarted, which is safe because each verifies the
- * identity on its disk.
+ * the placement driver (PD) is missing or stale, except that a new cluster gets its first stores. Processes are still
+ * restarted, which is safe because each verifies the identity on its disk.
  *
  * @param now milliseconds on the monotonic clock that `observed` uses
  */

@@ -30,7 +30,7 @@ const MEMORY_BUDGETS = [
   { name: "call memory", field: "callPercent", isDivisible: hasDivisibleLoad },
 ] as const;
 
-/** `reports` has an entry for each member store. */
+/** `reports` has an entry for each member store that runs or has served; undefined if it has not reported. */
 export function evaluatePressure(reports: readonly (PdPressure | undefined)[], autoscale: DesiredAutoscale): Pressure {
   const { targetQueueDelayMs, targetMemoryPercent } = autoscale;
   const stores = reports.filter((report) => report !== undefined);

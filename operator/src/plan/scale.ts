@@ -61,6 +61,9 @@ function scaleOut(context: Context, members: readonly ClassifiedStore[], missing
   return blocked("cluster", `${goal}: the next store is added when ${names} has registered`, { isWaiting: true });
 }
 
+/**
+ * Names must have the form `CLUSTER-store-ORDINAL`: the platforms recognize a store's pod, claims and directory by it.
+ */
 function addStores({ observed, desired, view, stores }: Context, count: number, goal: string): PlanPart {
   const known = [...observed.stores.map(({ name }) => name), ...(view?.stores ?? []).map(({ name }) => name)];
   const prefix = `${desired.name}-store-`;

@@ -158,7 +158,9 @@ function conditionInput(
 
 const READY_WITHOUT_PD = { state: "Up", ready: true, message: "its pod is ready; PD cannot confirm it" } as const;
 
-/** Stores serve without PD, so the status falls back to their probes. The plan never acts on those. */
+/**
+ * Stores serve without PD, so the status falls back to their probes. For the plan, such a store is still `starting`.
+ */
 function isReadyWithoutPd(store: ClassifiedStore, { view }: Context): boolean {
   return view === undefined && store.health.kind === "starting" && passesReadiness(store);
 }

@@ -105,6 +105,7 @@ function defaultPod(input: GatewayInput): BuiltPod {
   };
 }
 
+/** The container must be named `gateway`, by which kube/rhea-container.ts finds it among sidecars. */
 function containerOf({ cluster, desired, gateway, image }: GatewayInput): Container {
   const extraTls = {
     "tls.extraCertFile": `${EXTRA_TLS_PATH}/tls.crt`,

@@ -10,7 +10,10 @@ const MIN_HEAP_MIB = 64;
 /** The most that Node chooses by itself. */
 const NODE_MAX_HEAP_MIB = 4096;
 
-/** Returns Node's flags for the heap. It gets at most half of the memory, which etcd/src/memory-pressure.ts assumes. */
+/**
+ * Returns Node's flags for the heap. Above MIN_HEAP_MIB, it gets at most half of the memory, which
+ * etcd/src/memory-pressure.ts assumes.
+ */
 export function heapFlags(resources: Container["resources"]): readonly string[] {
   const limit = mibOf(resources?.limits?.["memory"]);
   const request = mibOf(resources?.requests?.["memory"]);

@@ -53,7 +53,7 @@ export const MANAGED_BY = "app.kubernetes.io/managed-by";
 /** Label that tells stores and PD members apart. */
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 
-/** Annotation of a data volume's claim: the member has served, so without this volume its data are lost. */
+/** Annotation of volume claims: the member has served, so without this volume its data are lost. */
 export const INITIALISED_ANNOTATION = "rheakv.io/initialised";
 /** Annotation of volume claims: uid of the RheaCluster for which the operator made the volume, empty. */
 export const CREATED_EMPTY_ANNOTATION = "rheakv.io/made-empty-for";
@@ -186,12 +186,18 @@ export function tlsSecretName(member: string): string {
   return `${member}-tls`;
 }
 
-/** Returns the name of the Secret that applications mount, with the CA, a certificate, its key and the addresses. */
+/**
+ * Returns the name of the Secret that applications mount, with the CA, a certificate, its key and the addresses. The
+ * certificate is the administrator's, and bears the Secret's name, by which it is revoked.
+ */
 export function clientSecretName(cluster: Named): string {
   return `${cluster.name}-client`;
 }
 
-/** Returns the name of the client Secret for one of `spec.users`. */
+/**
+ * Returns the name of the client Secret for one of `spec.users`. The user must come last: callers pass an empty one to
+ * get the prefix of all such Secrets.
+ */
 export function userSecretName(cluster: Named, user: string): string {
   return `${cluster.name}-user-${user}`;
 }
@@ -211,6 +217,7 @@ export function memberAddress(cluster: ClusterIdentity, component: Component, na
   return `${memberHost(cluster, component, name)}:${PORTS[component]}`;
 }
 
+/** The pod's name must be the first label, by which the operator finds the IP to dial (pd-connection.ts). */
 export function memberHost(cluster: ClusterIdentity, component: Component, name: string): string {
   return `${name}.${serviceHost(cluster, component)}`;
 }

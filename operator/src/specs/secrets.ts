@@ -2,7 +2,10 @@ import type { Secret } from "../kube/index.js";
 import { CLUSTER_KEY_ANNOTATION, metadataOf, serviceAddress, type ClusterIdentity } from "./identity.js";
 import { PRUNE_PROTECTION } from "./volume-claim.js";
 
-/** Builds a secret of a cluster from plain text. */
+/**
+ * Builds a secret of a cluster from plain text. It must use `data`: the API server never returns `stringData`, so the
+ * Secret would differ from the live one in every reconcile.
+ */
 export function buildSecret(
   cluster: ClusterIdentity,
   name: string,

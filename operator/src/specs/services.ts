@@ -57,6 +57,10 @@ export function buildGatewayService(cluster: ClusterIdentity, { service }: Desir
   return clientService(cluster, gatewayName(cluster), "gateway", [{ name: "https", port: 443 }], service);
 }
 
+/**
+ * The keys of `fields` are recorded in an annotation. A live Service may have more fields than the wanted one, so the
+ * removal of one would otherwise go unnoticed.
+ */
 function clientService(
   cluster: ClusterIdentity,
   objectName: string,

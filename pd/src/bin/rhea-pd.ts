@@ -18,6 +18,7 @@ runMain("rhea-pd", async (context) => {
   // A shutdown while waiting to join has nothing to close yet.
   const pd = await Promise.race([starting, shutdown.then(() => undefined)]);
   if (pd === undefined) return;
+  // e2e/harness/members.ts waits for this line, and parses the cluster id and addresses from it.
   pd.ready.then(
     () =>
       console.log(

@@ -6,7 +6,10 @@ import { RegionMap, type RegionsView } from "./region-map.js";
 import type { ClusterSettings } from "./settings.js";
 import { StoreTable, type StoresView } from "./store-table.js";
 
-/** What checkers, schedulers and handlers read. They never change it. */
+/**
+ * What checkers, schedulers and handlers read. They do not change it, except that the scatter scheduler sets a split
+ * group's `isScattered`.
+ */
 export interface ClusterView {
   readonly regions: RegionsView;
   readonly stores: StoresView;

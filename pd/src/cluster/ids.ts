@@ -20,7 +20,7 @@ export class IdWindow {
     return this.#end - this.#next;
   }
 
-  /** The first id that was never allocated. */
+  /** No id from this one on was ever allocated. Lower ones may have been skipped at a restart. */
   get next(): number {
     return this.#next;
   }

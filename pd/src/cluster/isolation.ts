@@ -1,6 +1,6 @@
 /**
  * Failure domains, and the hard rule that no two voters of a region share one at the isolation level
- * (docs/internals/pd.md). Pure.
+ * (docs/internals/pd.md). Pure. operator/src/plan/isolation.ts has a copy of the rule, which must agree with this one.
  */
 import { labelNames } from "@rhea/proto";
 import type { ClusterView } from "./cluster.js";

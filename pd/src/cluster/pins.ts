@@ -37,7 +37,10 @@ export class PinTable {
   }
 }
 
-/** A store's ranges after `range` was pinned or unpinned. */
+/**
+ * A store's ranges after `range` was pinned or unpinned. `ranges` must not be modified: it is the table's own array,
+ * and the change is only planned at this point.
+ */
 export function withPin(ranges: readonly KeyRange[], range: KeyRange, isPinned: boolean): readonly KeyRange[] {
   const { startKey, endKey } = range;
   const parts = ranges.flatMap((old) => {

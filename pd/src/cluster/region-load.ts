@@ -8,7 +8,7 @@ import type { RegionView } from "./region.js";
 /** Time constant of the moving average, ms. */
 const SMOOTH_MS = 15_000;
 /**
- * A region with traffic reports every 5 s, and an idle one does not report. A longer gap than this counts as zero load.
+ * A region with traffic reports every 5 s, and an idle one every 30 s. A gap beyond this timeout counts as zero load.
  */
 const REPORT_TIMEOUT_MS = 12_000;
 /**

@@ -24,7 +24,7 @@ export interface RegionDescriptor {
  * `Key`.
  */
 export interface RegionView extends RegionDescriptor {
-  /** 0: no leader has reported to this PD leader yet. */
+  /** 0: no leader has reported to this PD leader yet, or the last one is no longer a peer. */
   readonly leaderPeerId: number;
   readonly leaderStoreId: number;
   readonly term: number;

@@ -22,7 +22,10 @@ const STALLED_MS = 3_000;
 
 /** What PD remembers about one store between decisions. */
 export interface SlowState {
-  /** Empty unless the store is marked as slow. */
+  /**
+   * Empty unless the store is marked as slow. The causes are persisted and sent to clients, and heartbeat-metrics.ts
+   * lists them.
+   */
   readonly cause: string;
   /** Rises while the store is an outlier, and falls otherwise. Invariant: 0 <= scoreMs <= CONFIRM_MS. */
   readonly scoreMs: number;

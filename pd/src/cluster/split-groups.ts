@@ -19,7 +19,10 @@ export interface SplitGroup extends KeyRange {
 
 /** Read access to {@link SplitGroupTable}. */
 export interface SplitGroupsView {
-  /** The groups that are not scattered yet. */
+  /**
+   * The groups that are not scattered yet, and have split within GROUP_MS. They are the table's own objects, on which
+   * the scheduler sets `isScattered`.
+   */
   pending(nowMs: number): readonly SplitGroup[];
 }
 
@@ -33,7 +36,7 @@ export class SplitGroupTable implements SplitGroupsView {
 
   /**
    * Records a split if `newer` is a proper subrange of `older`. This detects every split, whichever of its regions
-   * reports first.
+   * reports first. Splits in the range reserved for keyspaces are ignored.
    */
   record(older: KeyRange, newer: KeyRange, nowMs: number): void {
     if (!rangeCovers(older, newer) || rangeCovers(newer, older)) return;

@@ -48,7 +48,7 @@ export interface StoreView extends StoreIdentity {
   readonly drainOrigin: string;
   readonly diskLost: boolean;
   readonly diskLostReason: string;
-  /** The highest write-ahead log position that the store has reported as durable. Never decreases. */
+  /** The highest write-ahead log position that the store has reported as durable. Only a forced recovery resets it. */
   readonly logFrame: number;
   /** A heartbeat stream is open. */
   readonly isConnected: boolean;

@@ -3,7 +3,10 @@ import { AUDIT_CONFIG, MEMBER_CONFIG, type ConfigSchema } from "@rhea/common";
 import { labelNames } from "@rhea/proto";
 import { DEFAULT_SETTINGS, SETTING_KEYS } from "../cluster/index.js";
 
-/** Every key of `rhea-pd`, for `loadConfig`. */
+/**
+ * Every key of `rhea-pd`, for `loadConfig`. The operator passes keys to whichever version a cluster runs, and an
+ * unknown flag stops the process, so keys must keep their names.
+ */
 export const PD_CONFIG = {
   clusterId: {
     type: "integer",

@@ -1,6 +1,6 @@
 /**
  * The statistics that stores and regions report in their heartbeats, as metrics of PD's leader. A series for each
- * store, none for a region.
+ * store, none for a region. The chart's alerts query some by name.
  */
 import type { StoreStats } from "@rhea/proto";
 import { isLiveStore, reportedSlowCause, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
@@ -37,7 +37,7 @@ const labelsOf = ({ storeId, name }: StoreView) => [String(storeId), name.replac
 const STORE_LABELS = ["store_id", "store"];
 const SLOW_CAUSES = ["disk", "disk_stalled", "cpu", "network"];
 
-/** A disconnected store exports only its heartbeat age, because its last statistics are stale. */
+/** A disconnected store exports only its heartbeat age and slow mark, because its last statistics are stale. */
 export function heartbeatsOf(view: ClusterView, nowMs: number) {
   const stores = view.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone");
   const live = stores.flatMap((store) =>

@@ -1,4 +1,4 @@
-/** The Prometheus metrics of `rhea-pd`. */
+/** The Prometheus metrics of `rhea-pd`. The chart's alerts and dashboard query them by name. */
 import type { AuditCounts } from "@rhea/common";
 import { Registry } from "prom-client";
 import { storeHealth } from "../cluster/index.js";

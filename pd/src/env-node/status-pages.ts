@@ -3,7 +3,10 @@ import type { StatusPage } from "@rhea/rpc";
 import type { Coordinator, Pd, Readiness } from "../service/index.js";
 import { pdMetrics, type ProcessStats } from "./metrics.js";
 
-/** Makes the routes of the status server. `member` gives undefined until the process serves: alive, not ready. */
+/**
+ * Makes the routes of the status server. `member` gives undefined until the process serves: alive, not ready. /livez
+ * must not depend on a leader or a quorum, because Kubernetes restarts a member that fails it.
+ */
 export function statusPages(
   member: () => Pd | undefined,
   stats: ProcessStats,

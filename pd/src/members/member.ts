@@ -4,7 +4,8 @@ import type { PdMember, PdMemberInit, PdMemberRecord, PdMemberRecordInit } from 
 
 /**
  * `joining`: has its id, not yet a voter; `member`: a voter; `removing`: is taken out of the configuration; `removed`:
- * out permanently, its id is never given again.
+ * out permanently, its id is never given again. These strings are stored in the metadata and in members.json, and sent
+ * between versions.
  */
 export type MemberState = "joining" | "member" | "removing" | "removed";
 

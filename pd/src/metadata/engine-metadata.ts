@@ -230,6 +230,10 @@ class EngineMetadata implements EngineMetadataStore {
     await this.#engine.close();
   }
 
+  /**
+   * Writes must reach the region in call order, with no await before: `Records` and `GuestMetadata` wait only for their
+   * last write when they close.
+   */
   async #execute(command: CommandInit): Promise<CommandResult> {
     return this.#region().execute(command);
   }

@@ -6,10 +6,13 @@ import { RheaError } from "@rhea/common";
 import type { MemberGroup } from "../members/index.js";
 import type { MetadataEntry, MetadataStore } from "./metadata-store.js";
 
-/** Where a guest's records begin. */
+/** Where a guest's records begin. The prefix is part of the stored keys, so its format must not change. */
 export const guestPrefix = (clusterId: number): string => `of/${clusterId.toString(16).padStart(16, "0")}/`;
 
-/** Reaches no key of the host or of another guest, and nothing that belongs to PD's group as a whole. */
+/**
+ * Reaches no key of the host or of another guest. `group` is the host's own, unrestricted, so a guest must not change
+ * PD's membership through it.
+ */
 export class GuestMetadata implements MetadataStore {
   readonly #parent: MetadataStore;
   readonly #prefix: string;

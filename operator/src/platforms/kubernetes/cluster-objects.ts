@@ -14,7 +14,10 @@ import { clusterIdOf } from "./cluster-id.js";
 import type { Caches, OperatorSettings, RheaClusterObject, RheaStoreObject } from "./deps.js";
 import { guestsOf } from "./guests-of.js";
 
-/** A snapshot of one RheaCluster and its objects from the informer caches, taken for each reconcile. */
+/**
+ * A snapshot of one RheaCluster and its objects from the informer caches, taken for each reconcile. The Kubernetes
+ * objects are the caches' own, not copies, and must not be modified.
+ */
 export interface ClusterObjects {
   /** `namespace/name`. */
   readonly key: string;

@@ -15,7 +15,10 @@ export function incompatibilityOf(host: RheaClusterObject, guest: RheaClusterObj
   return hasTls(host) === hasTls(guest) ? undefined : `has tls.enabled ${hasTls(host)}: ${advice} with the same`;
 }
 
-/** The clusters that use this one's PD, by name. */
+/**
+ * The clusters that use this one's PD, except deleted and incompatible ones. They are sorted by name, because a change
+ * of order would rewrite the host's NetworkPolicy.
+ */
 export function guestsOf({ rheaclusters }: Pick<Caches, "rheaclusters">, host: RheaClusterObject): RheaClusterObject[] {
   return [...rheaclusters.store.values()]
     .filter(

@@ -2,7 +2,7 @@
  * The operator's per-cluster Prometheus gauges, set by each reconcile.
  *
  * A value that a reconcile cannot determine, such as the region counts while PD is down, keeps its last value. Series
- * stay until `forget` is called for their cluster.
+ * stay until `forget` is called for their cluster, except that `recordBackup` can remove its own.
  */
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";

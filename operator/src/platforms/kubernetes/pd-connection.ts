@@ -93,7 +93,10 @@ function debounceError(
   return last !== undefined && nowMs - last.seenMs < ERROR_HOLD_MS ? last : { text, seenMs: nowMs };
 }
 
-/** Returns PD's admin client, and reconnects if the members or the certificate have changed. */
+/**
+ * Returns PD's admin client, and reconnects if the members or the certificate have changed. A connection keeps the pod
+ * IP that it dialled, so the caller drops it after a failed poll or when a store's pod moves.
+ */
 export function pdAdmin(deps: Deps, objects: ClusterObjects, reconcilerState: ReconcilerState): Admin {
   const target = targetOf(deps, objects, reconcilerState);
   const identity = [...[...target.addresses].sort(), target.tls?.cert ?? "", target.tls?.ca ?? ""].join(" ");

@@ -4,7 +4,8 @@ import { isReady } from "../conditions.js";
 
 /**
  * Whether Rhea passes its readiness probe. A lost node leaves container statuses stale and only clears the pod's
- * condition, so the container's status counts only if something else explains that condition.
+ * condition, so the container's status counts only if something else explains that condition. Readiness also counts as
+ * evidence that a member has served (records.ts), so it must not be true for one that merely runs.
  */
 export function isRheaReady(pod: Pod | undefined): boolean {
   return isReady(pod?.status) || (rheaContainerStatus(pod)?.ready === true && unreadyOthers(pod).length > 0);

@@ -7,6 +7,8 @@ import type { Writer } from "./writer.js";
 
 /**
  * The observation and plan of one reconcile of a RheaCluster, which `reconcileCluster` passes to its remaining steps.
+ * `objects` and `observed` are not updated by this reconcile's writes. A step must check `plan.mode` unless its caller
+ * has, because `writer` also writes in the Plan and Paused modes.
  */
 export interface ReconcileContext {
   readonly deps: PlatformDeps;

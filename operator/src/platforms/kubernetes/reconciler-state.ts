@@ -87,7 +87,7 @@ export class ReconcilerState {
         readonly publishedAtMs: number;
       }
     | undefined;
-  /** While a suspension waits for the backup agent: since when, and the first count of rounds that it reported. */
+  /** While a suspension waits for the backup agent: since when, and the lowest count of rounds that it reported. */
   suspension: { readonly sinceMs: number; rounds?: number | undefined; outcome?: LastPoint } | undefined;
   /** Statuses as they were written last, by kind and name. */
   readonly statuses = new Map<string, { readonly text: string; readonly atMs: number }>();

@@ -37,7 +37,10 @@ export function createSharedCaches(options: Options) {
   };
 }
 
-/** A node's status is written every few minutes: only its readiness, its cordon and its labels matter here. */
+/**
+ * A node's status is written every few minutes, so only a change of its readiness, cordon or labels queues the
+ * clusters. The planner also depends on taints, which the next periodic reconcile picks up.
+ */
 function isRelevant({ kind, object, previous }: Change<Node>): boolean {
   return kind !== "updated" || previous === undefined || relevantFields(object) !== relevantFields(previous);
 }

@@ -64,7 +64,7 @@ export class LocalData {
     this.#workers.start();
   }
 
-  /** One line for each document that is not applied. */
+  /** One line for each document that is not applied. The cluster is not reported Ready while there is one. */
   get problems(): readonly string[] {
     return [...this.#items.values()].flatMap(({ name, problem }) =>
       problem === undefined ? [] : [`RheaData ${name}: ${problem}`],

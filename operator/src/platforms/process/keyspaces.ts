@@ -9,7 +9,10 @@ import { rheactlCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { Platform } from "./platform.js";
 
-/** Marks a keyspace while it is being restored. */
+/**
+ * Marks a keyspace while it is being restored. It is stored as the keyspace's owner, by which a later operator
+ * recognizes an interrupted restore as its own.
+ */
 const RESTORE_OWNER = "restoreFrom";
 const KUBERNETES_FIELDS = [
   "secretName",
@@ -42,7 +45,7 @@ export class LocalKeyspaces {
     this.#onEvent = onEvent;
   }
 
-  /** One line for each document that is not applied yet. */
+  /** One line for each document that is not applied yet. The cluster is not reported Ready while there is one. */
   get problems(): readonly string[] {
     return [...this.#pending].map(
       ([document, error]) =>
@@ -72,7 +75,8 @@ export class LocalKeyspaces {
 
   /**
    * Applies one pending document, so that a long list does not delay the restart of a process. A document that fails
-   * goes to the end of the queue. Returns whether one was applied.
+   * goes to the end of the queue. Returns whether one was applied: the loop then runs again at once, so a wait or a
+   * failure must return false.
    */
   async applyNext(): Promise<boolean> {
     const [next] = this.#pending;

@@ -1,7 +1,11 @@
 import { join, resolve } from "node:path";
 import { CHECKOUT_COMMANDS, type CommandNames } from "./command-names.js";
 
-/** The paths in a local cluster's data directory. The operator's files are outside the stores' directories. */
+/**
+ * The paths in a local cluster's data directory. The operator's files are outside the stores' directories. Existing
+ * data directories depend on these names. data-dir.ts, orphaned-directories.ts, relocation.ts, state-file.ts and
+ * `rheactl` also hard-code some of them.
+ */
 export interface Layout {
   readonly root: string;
   /** The commands that messages about this directory suggest. */

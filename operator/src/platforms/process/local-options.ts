@@ -38,7 +38,7 @@ export interface LocalClusterOptions {
   readonly programs?: Programs;
   /** Called with one line per event. */
   readonly onEvent?: (line: string) => void;
-  /** Called with every new status. */
+  /** Called at least once per completed reconcile, even if the status has not changed. */
   readonly onStatus?: (status: LocalStatus) => void;
   /** The planner. Default: {@link plan}. */
   readonly decide?: typeof plan;

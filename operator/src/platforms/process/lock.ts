@@ -16,7 +16,7 @@ interface Holder extends ProcessIdentity {
 export interface DataDirLock {
   /**
    * Checks that the directory is still there, so that moving or deleting it is not mistaken for the loss of every
-   * store's disk.
+   * store's disk. The reconcile loop ends on this error's code, and would retry on another.
    *
    * @throws {RheaError} DISK_LOST
    */

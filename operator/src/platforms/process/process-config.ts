@@ -123,7 +123,7 @@ export function pdStartedWith(desired: DesiredCluster): Readonly<Record<string, 
 
 /**
  * Describes how a process's settings differ from the desired ones, if they do. Keys that it was started without are
- * ignored, so an operator upgrade restarts nothing.
+ * ignored, except those of the audit log, so an operator upgrade restarts nothing.
  */
 export function describeDifference(
   started: Readonly<Record<string, string>> | undefined,

@@ -15,7 +15,7 @@ import { SHARED_CLUSTER_ID, readState, type OperatorState } from "./state-file.j
 export type Relocation = "moved" | "copied";
 
 /**
- * Returns the state with the directory's current path (`path`), and for a copy with a new cluster id.
+ * Returns the state with the directory's current path (`place`), and for a copy with a new cluster id.
  *
  * @param relocation required if the path has changed
  * @throws {RheaError} OPERATION_REFUSED if it is missing then, or is `moved` while the original still exists

@@ -100,7 +100,7 @@ export function newState(name: string, accepted: RheaCluster, clusterId: number)
 /**
  * Reads the state; undefined in a new directory.
  *
- * @throws {RheaError} CORRUPTION if it cannot be read, VERSION_UNSUPPORTED if a later version wrote it
+ * @throws {RheaError} CORRUPTION if it is malformed, VERSION_UNSUPPORTED if a later version wrote it
  */
 export function readState(layout: Layout): OperatorState | undefined {
   let text: string;

@@ -1,7 +1,10 @@
 import { Gauge, type Registry } from "prom-client";
 import type { backupHealth } from "../../../backup/index.js";
 
-/** Creates the gauges, and returns the function that sets them. A cluster that is not to be backed up has none. */
+/**
+ * Creates the gauges, and returns the function that sets them. A cluster that is not to be backed up has none. The
+ * chart's alerts query them by name, and take a time of 0 to mean never.
+ */
 export function createBackupMetrics(registry: Registry) {
   const gauge = (name: string, help: string) =>
     new Gauge({ name, help, labelNames: ["namespace", "name"] as const, registers: [registry] });

@@ -89,7 +89,8 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
 
 /**
  * Returns the cluster whose keyspaces must be reconciled after a change, if any. Status updates are ignored, because
- * they come every few seconds and affect no keyspace.
+ * they come every few seconds. A keyspace that waits for its cluster's restore, which the status reports, polls
+ * instead.
  */
 function changedCluster(
   resource: Resource<KubeObject>,

@@ -164,7 +164,7 @@ function planSettings(observed: ObservedKeyspace, info: KeyspaceInfo): Step | un
 }
 
 /**
- * Planned last, so that a cluster without weights still gets the other settings and the certificates. Such a cluster
+ * Planned after `planSettings` and the certificates, so that a cluster without weights still gets those. Such a cluster
  * reports no weight.
  */
 function planWeight({ spec }: RheaKeyspaceObject, info: KeyspaceInfo): Step | Readiness | undefined {

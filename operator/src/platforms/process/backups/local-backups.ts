@@ -48,7 +48,7 @@ export class LocalBackups {
     this.#onEvent = onEvent;
   }
 
-  /** Whether a RheaBackup is running. */
+  /** Whether a RheaBackup is running. It withholds Ready, so the agent, which never ends, must not count. */
   get isBusy(): boolean {
     return this.#names.some((name) => this.#jobs.state(`backup.${name}`).kind === "running");
   }

@@ -4,8 +4,9 @@ import type { ClusterConfig, ClusterConfigInit } from "../gen/rhea.js";
 const MAX_UINT32 = 2 ** 32 - 1;
 
 /**
- * One row per field of `ClusterConfig`; a field without a row does not compile. PD's flags, defaults and range checks
- * and the keys of `rheactl cluster --set` are derived from it. `key` is the name in `rhea-pd`'s configuration.
+ * One row per field of `ClusterConfig`, except `logLevel`, `users` and `revocations`; a field without a row does not
+ * compile. PD's flags, defaults and range checks and the keys of `rheactl cluster --set` are derived from it. `key` is
+ * the name in `rhea-pd`'s configuration.
  */
 export const CLUSTER_SETTINGS = {
   replicas: { key: "replicas", type: "integer", default: 3, min: 1, max: 7, doc: "voters per region: 1, 3, 5 or 7" },

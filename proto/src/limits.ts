@@ -22,7 +22,7 @@ export const LOCK_LIMITS = {
   minLeaseMs: 100,
   maxLeaseMs: 86_400_000,
   contextBytes: 1_024,
-  /** An exact length. */
+  /** An exact length, and part of the stored layout of a lock (store/src/format/lock-record.ts). */
   acquirerBytes: 16,
   /** The long-poll timeout of a lock wait. */
   waitMs: 5_000,
@@ -60,7 +60,10 @@ export const SNAPSHOT_LIMITS = {
   expirySkewMs: 2_000,
 } as const;
 
-/** A timestamp has 64 bits: Unix ms above a counter. All inclusive. */
+/**
+ * A timestamp has 64 bits: Unix ms above a counter. All inclusive. Clients compose timestamps with their own copy of
+ * `logicalBits`, so it must never change.
+ */
 export const TIMESTAMP_LIMITS = {
   logicalBits: 18,
   physicalMs: 2 ** 46 - 1,

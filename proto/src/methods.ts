@@ -46,6 +46,7 @@ const ADMIN_REQUEST_BYTES = 2 << 20;
 
 /** Above the usual size limit, a request must have few fields, which bounds the memory of decoding it. */
 function decodeManageRequest(bytes: Uint8Array): pb.ManageKeyspaceRequest {
+  // Field numbers of ManageKeyspaceRequest: settings (with client_cas and client_names), and auth.
   const settingsAndAuth = { 5: { 4: {}, 9: {} }, 20: {} };
   if (bytes.length > ADMIN_REQUEST_BYTES && hasManyFields(bytes, settingsAndAuth, KEYSPACE_LOAD_LIMITS.rows))
     throw new RangeError(`a request of ${bytes.length} bytes may have ${KEYSPACE_LOAD_LIMITS.rows} fields`);

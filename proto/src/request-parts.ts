@@ -79,6 +79,7 @@ class ShallowReader extends Reader {
 
 /**
  * Decodes a message, or returns undefined if it has more than `most` top-level submessages. Throws for malformed bytes.
+ * Keyspaces also call it at apply, so changing what it accepts requires a new feature level.
  */
 export function decodeFewMessages<T>(
   codec: { decode(bytes: Uint8Array): T },

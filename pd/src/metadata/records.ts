@@ -38,7 +38,7 @@ const CONFIG_KEY = "config";
 const IDS_KEY = "ids";
 const FEATURE_KEY = "feature";
 const LOSS_KEY = "loss";
-/** The first id that is allocated: 1 is PD's own group. */
+/** The first id that is allocated: 1 is PD's own group. `moveIdEnd` takes it to mean that no record exists. */
 const FIRST_ID = 2;
 
 /** Regions per write: far below the message size limit. */

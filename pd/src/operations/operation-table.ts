@@ -48,7 +48,7 @@ export type AddOutcome =
   | { readonly kind: "added"; readonly operation: OperationView }
   | { readonly kind: "refused"; readonly reason: string };
 
-/** An operation expires if no leader reports its region for this long. */
+/** An operation expires if no leader reports its region within this time of its start. */
 const EXPIRE_MS = 30_000;
 const MAX_FINISHED = 1000;
 /** After a failure the same kind is not tried again on the region for this long, doubling up to the maximum, ms. */

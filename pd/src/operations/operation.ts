@@ -40,7 +40,8 @@ export type SchedulerKind = `${"balance" | "evict" | "hot" | "scatter"}-${string
 /**
  * Where an operation is. `running`: steps are sent. `succeeded`: all steps show in the region. `cancelled`: someone
  * asked, or the region changed under it. `replaced`: a more urgent one took the region. `timed-out`: a step took too
- * long. `expired`: no leader of the region ever reported. `failed`: the store refused a step permanently.
+ * long. `expired`: no leader has reported the region since the operation began. `failed`: the store refused a step
+ * permanently, or the new peer is broken or unresponsive.
  */
 export type OperationState = "running" | "succeeded" | "cancelled" | "replaced" | "timed-out" | "expired" | "failed";
 

@@ -134,7 +134,7 @@ const KINDS: Record<Step["kind"], StepKind> = {
   merge: StepKind.MERGE,
 };
 
-/** Writes a step for the wire, with the epoch that the store must find. */
+/** Writes a step for the wire, with the epoch that the store must find. Role 0 is a voter, and 1 a learner. */
 export function stepToProto(
   step: Step,
   at: { operationId: number; stepIndex: number; regionId: number; confVer: number; version: number },

@@ -37,7 +37,9 @@ interface Stage {
   failed: number;
 }
 
-/** Runs reports through the handlers. A handler that throws is counted and skipped, never fatal. */
+/**
+ * Runs reports through the handlers. An exception skips that handler, or drops the report if the handler is required.
+ */
 export class HeartbeatPipeline {
   readonly #stages: Stage[] = [];
   readonly #onFailure: (handler: string, error: unknown) => void;

@@ -1,4 +1,7 @@
-/** What plugins see. All of it is copied, so that nothing they do to it reaches PD's model. */
+/**
+ * What plugins see. All of it is copied, so that nothing they do to it reaches PD's model. The field names are a public
+ * API (docs/guides/pd-plugins.md).
+ */
 import { isVoter, storeHealth, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
 import { isLivePeer } from "../operations/index.js";
 import { isHealthyRegion, type ScheduleContext } from "../schedule/index.js";

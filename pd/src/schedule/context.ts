@@ -75,7 +75,10 @@ export interface ClusterScheduler {
   readonly kind: SchedulerKind;
   /** It only balances, so it runs with exponential backoff while it finds nothing to do. */
   readonly backsOffWhenIdle: boolean;
-  /** How many of its operations may run at once; 0 switches it off. `operationLimit` caps it. */
+  /**
+   * How many of its operations may run at once; 0 switches it off. `operationLimit` caps it, except for
+   * "evict-slow-store".
+   */
   limit(settings: ClusterSettings): number;
   /** Yields moves, best first, until the caller stops at the limit. A yielded region is busy from then on. */
   propose(context: ScheduleContext): Iterable<Move>;

@@ -34,7 +34,10 @@ export function planBestMerge(source: RegionView, targets: readonly RegionView[]
   return best ?? none([...reasons].join("; ") || "it has no neighbour to merge with");
 }
 
-/** Plans a merge that someone asks for, however large or busy the regions are. Without `target` PD chooses. */
+/**
+ * Plans a merge that someone asks for, even if the regions are not small or idle. The result must still be within the
+ * split thresholds. Without `target` PD chooses.
+ */
 export function planRequestedMerge(source: RegionView, target: RegionView | undefined, context: ScheduleContext) {
   const { featureLevel } = context.view;
   if (featureLevel < MERGE_LEVEL) {

@@ -9,7 +9,8 @@ export class RegionCursors {
 
   /**
    * Yields up to `count` of `ids`, continuing where the last call of this name stopped; a set that small is yielded
-   * whole, from its start.
+   * whole, from its start. Pass the same `Set` object each time: a copy restarts the cursor, so later regions would
+   * never be reached.
    */
   *next(name: string, ids: ReadonlySet<number>, count: number): Generator<number> {
     if (ids.size <= count) {

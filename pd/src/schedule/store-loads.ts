@@ -3,7 +3,7 @@
  *
  * Balancing must not undo the moves of hot regions. It may therefore move a region with significant load only if the
  * target ends up no busier than the source was, or than the mean. While hot-region scheduling is off, that rule allows
- * every move.
+ * every move. Moves that balance the index memory of keyspaces are exempt.
  */
 import type { RegionView } from "../cluster/index.js";
 import type { Step } from "../operations/index.js";

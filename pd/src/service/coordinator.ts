@@ -44,7 +44,8 @@ function createMemberReconciler(host: Coordinator, options: CoordinatorOptions):
 
 /**
  * Created once leadership is confirmed and the metadata is loaded. It is closed when leadership ends or the metadata is
- * replaced, and never reused: whatever was not persisted is learned again from heartbeats.
+ * replaced, and never reused: whatever was not persisted is learned again from heartbeats. Its components receive it
+ * half-built, so their constructors may read only the fields that were assigned before them.
  */
 export class Coordinator {
   readonly cluster: Cluster;

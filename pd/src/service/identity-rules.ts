@@ -7,7 +7,7 @@ import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } fro
  * Throws unless the process may act as this store:
  * - STALE_IDENTITY: a tombstone, another uuid, an older incarnation, a copy of the disk, or a log whose end (`logEnd`,
  *   0 if not sent) is before a position that an earlier process had made durable.
- * - DISK_LOST: a known name under a new id.
+ * - DISK_LOST: a new id with the name of a store that is not down.
  * - ALREADY_EXISTS: the address of another live store.
  */
 export function requireAdmissible(identity: StoreIdentity, view: ClusterView, nowMs: number, logEnd = 0): void {

@@ -1,7 +1,8 @@
 /**
  * Handles lost or rolled-back metadata (records) on PD's leader: persists that state, collects the stores' reports
  * without serving them, and rebuilds on an administrator's request. Scheduling stays paused until every range has
- * reported or timed out. Each state change starts a new coordinator, so nothing stale stays in memory.
+ * reported or timed out. Declaring a loss and rebuilding each start a new coordinator, so nothing stale stays in
+ * memory.
  */
 import { RheaError, type Logger } from "@rhea/common";
 import type { PdLoss, StoreToPd } from "@rhea/proto";

@@ -21,6 +21,7 @@ import type { Coordinator } from "./coordinator.js";
 import { regionHealth } from "./region-health.js";
 
 const DEFAULT_SCAN = 1000;
+/** At least `REGION_PAGE` in operator/src/platforms/pd-view.ts, which takes a shorter page for the last one. */
 const MAX_SCAN = 10_000;
 const MAX_PREFETCH = 1000;
 

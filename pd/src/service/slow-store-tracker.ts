@@ -19,6 +19,7 @@ export class SlowStoreTracker {
   readonly #unsaved = new Set<number>();
   #states = new Map<number, SlowState>();
 
+  /** Must not read from `pd`, which creates this tracker before its other components. */
   constructor(pd: Dependencies) {
     this.#pd = pd;
   }

@@ -1,7 +1,7 @@
 /** State changes for the old id of a store that found its disk rolled back and reinitialized under a new id. */
 import type { DesiredStoreState, StoreView } from "../cluster/index.js";
 
-/** The origin recorded for such a store's drain. */
+/** The origin recorded for such a store's drain. It is persisted and compared later, so the text must not change. */
 export const DRAIN_ORIGIN = "store";
 
 /** It counts as lost and drains. `drainTotal`: regions that have a peer on it. */

@@ -9,8 +9,8 @@ import { requireBootstrapped } from "./regions-api.js";
 const STORE_WAIT_MS = 5_000;
 
 /**
- * Waits for a first store: if PD's metadata is lost or stale, only the stores know the upper bound of issued
- * timestamps.
+ * A new leader throws SERVER_BUSY while no store is connected, for up to `STORE_WAIT_MS`: if PD's metadata is lost or
+ * stale, only the stores know the upper bound of issued timestamps.
  */
 export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => boolean): Promise<TimestampRange> {
   requireBootstrapped(pd);

@@ -53,7 +53,8 @@ export interface RaftConfig {
    * The host must process each thread's messages in order and drop none. It may deliver the `responses` of a
    * `storageAppend` only once that write and all earlier ones are durable, even if the message itself has nothing to
    * write: they include votes and append acknowledgements. It delivers those of a `storageApply` once the entries are
-   * applied. In this mode an entry is handed out to be applied only after it is stored locally.
+   * applied. In this mode an entry is handed out to be applied only after it is stored locally, unless `applyUnstable`
+   * is set.
    */
   readonly asyncStorageWrites?: boolean;
   /**

@@ -19,7 +19,7 @@ export type RaftStepResult = "ok" | DropReason;
 /** The kind of campaign: a pre-vote, a regular election, or one that the leader ordered to transfer leadership. */
 export type CampaignType = "preElection" | "election" | "transfer";
 
-/** Marks vote requests that a leader asked for: leases do not hold them up. */
+/** Marks vote requests that a leader asked for: leases do not hold them up. Other builds compare these bytes. */
 export const TRANSFER_CONTEXT: Uint8Array = Buffer.from("CampaignTransfer");
 
 const NO_PRIORITIES: ReadonlyMap<PeerId, number> = new Map();

@@ -125,9 +125,15 @@ export interface Message {
   readonly type: MessageType;
   /** Receiver, or a local thread. */
   readonly to: PeerId;
-  /** The sender: a peer, or a local storage thread. */
+  /**
+   * The sender: a peer, or a local storage thread. A forwarded request keeps its original sender. In `transferLeader`,
+   * `unreachable` and `snapStatus`, it is the peer that the message is about.
+   */
   readonly from: PeerId;
-  /** The sender's term; 0 in forwarded proposals and reads, and in most local messages. */
+  /**
+   * The sender's term; 0 in forwarded proposals and reads, and in most local messages. A pre-vote and its grant carry
+   * the term that the election would have.
+   */
   readonly term: number;
   /** Term of the entry at `index`. */
   readonly logTerm: number;
@@ -147,7 +153,10 @@ export interface Message {
    * On refusal: where the receiver thinks that the logs may agree. In a `preVote`: the term of the entry at `commit`.
    */
   readonly rejectHint: number;
-  /** Round of a read, or `transfer` in a vote. */
+  /**
+   * The read sequence in a heartbeat or its response, `TRANSFER_CONTEXT` in a vote, or `COMMIT_ANNOUNCEMENT` in an
+   * append.
+   */
   readonly context?: Uint8Array | undefined;
   /**
    * For `storageAppend` and `storageApply`: the messages to deliver once the write is durable (append) or done (apply).

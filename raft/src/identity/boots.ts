@@ -2,7 +2,9 @@
  * Boot nonces, by which other stores detect a rolled-back or copied disk. The incarnation counter rises only after a
  * boot that participated in raft; otherwise a stale disk could overtake the real one just by restarting often. Boots
  * within one incarnation differ in their nonces, and each nonce lists the marks (8-byte prefixes) of the earlier ones.
- * A store that has seen a boot missing from that list has seen another disk.
+ * A store that has seen a boot missing from that list has seen another disk. Other stores and PD parse nonces, and
+ * `identity.json` holds `VainBoots` and `UnprovenBoots` as JSON, so neither the layout nor those field names may
+ * change.
  */
 
 /** Random bytes at the beginning of a boot nonce; the marks of earlier boots follow. */

@@ -23,8 +23,8 @@ export interface IdentityWatch {
 }
 
 /**
- * Starts polling `verify`, which returns the problem if there is one. At the first problem the watch calls `onFatal`
- * and stops.
+ * Starts polling `verify`, which returns the problem if there is one, and must not reject. At the first problem the
+ * watch calls `onFatal` and stops.
  */
 export function watchIdentity(
   verify: () => Promise<RheaError | undefined>,

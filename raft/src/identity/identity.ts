@@ -12,7 +12,7 @@ import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json
 const FILE = "identity.json";
 const VERSION = 1;
 
-/** What the files say. */
+/** The content of the files. It is stored as JSON, so the field names must not change. */
 export interface Identity {
   /** The cluster it belongs to. */
   readonly clusterId: number;

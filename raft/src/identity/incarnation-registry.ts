@@ -9,7 +9,10 @@ import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json
 
 const FILE = "lives.json";
 const VERSION = 1;
-/** Recorded for a store that was declared lost. No handshake may name so high an incarnation. */
+/**
+ * Recorded for a store that was declared lost. It must exceed `MAX_INCARNATION` in transport/handshake.ts, so that no
+ * handshake can name it.
+ */
 const BANNED: Life = { incarnation: 2 ** 33, bootNonce: new Uint8Array(0) };
 
 /** The newest durable log frame (write batch) that a store reported, and the boot that reported it. */
@@ -20,7 +23,10 @@ interface ReportedLog {
   readonly boot: string | undefined;
 }
 
-/** Why this disk needs more confirmations at startup than those of PD (the placement driver) and any one store. */
+/**
+ * Why this disk needs more confirmations at startup than those of PD (the placement driver) and any one store. It is
+ * stored as JSON, so the field names must not change.
+ */
 export interface ConfirmationRequirements {
   /** Whether its files are copies. The originals may have kept running for any time. */
   readonly isCopy: boolean;

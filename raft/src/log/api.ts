@@ -141,7 +141,7 @@ export interface LogStats {
   readonly liveBytes: number;
   /** Bytes other than live entries, which purging and rewriting segments can reclaim. */
   readonly deadBytes: number;
-  /** Frames written since the log was opened. */
+  /** Calls of `append` since the log was opened. */
   readonly appends: number;
   /** Calls of fdatasync since then. */
   readonly syncs: number;

@@ -41,7 +41,10 @@ export class ByteWriter {
     this.#view = viewOf(grown);
   }
 
-  /** Leaves `bytes` to be set later and returns where they begin. */
+  /**
+   * Leaves `bytes` to be set later and returns where they begin. They are not zeroed. It may replace `#buffer` and
+   * `#view`, so call it before reading either.
+   */
   skip(bytes: number): number {
     this.reserve(bytes);
     const start = this.length;

@@ -13,8 +13,8 @@ import type { GroupSummary } from "./segment-header.js";
 const MAX_U48 = 2 ** 48 - 1;
 
 /**
- * All groups of a log, by id, and the one place where records change them: when appended and when replayed.
- * memory-log.ts repeats these transitions, and must be kept in agreement.
+ * All groups of a log, by id, and the one place where records other than entries are applied, both when appended and
+ * when replayed. memory-log.ts repeats these transitions, and must be kept in agreement.
  */
 export class GroupTable {
   readonly #groups = new Map<number, GroupState>();

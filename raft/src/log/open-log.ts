@@ -12,6 +12,7 @@ import { SegmentSet, type Segment } from "./segment-set.js";
 import { putRewritten, WriteAheadLog } from "./write-ahead-log.js";
 
 const DEFAULT_SEGMENT_BYTES = 64 * 1024 * 1024;
+/** Well below 4 GiB, because a frame header stores its offset in 32 bits and a segment may overshoot its limit. */
 const MAX_SEGMENT_BYTES = 1024 * 1024 * 1024;
 const DEFAULT_CACHE_BYTES = 64 * 1024 * 1024;
 const UNSYNCED_WARNING =

@@ -79,8 +79,8 @@ export type ReadItem =
   | { readonly item: "gap"; readonly path: string; readonly offset: number; readonly bytes: number };
 
 /**
- * Reads what is in a log's files, damaged or not, without checking or writing anything. Holds one segment in memory at
- * a time.
+ * Reads what is in a log's files, damaged or not, without replaying or writing anything. Holds one segment in memory
+ * at a time.
  * @throws what the disk throws; RheaError VERSION_UNSUPPORTED for a segment of a newer version.
  */
 export async function* readLog(disk: Disk, directory: string): AsyncGenerator<ReadItem, void, undefined> {

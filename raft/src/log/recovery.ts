@@ -11,8 +11,9 @@
  *     8          9's header says "8 is durable"          corrupt
  *     7          9 exists, and only two are in flight    corrupt
  *
- * A torn frame was never acknowledged. For a corrupt frame, the groups that lost a record are marked corrupt, and
- * the others start. If those groups cannot be identified, the whole log is rejected. `damage.ts` has the rules.
+ * A torn frame was never acknowledged, unless syncing was off. For a corrupt frame, the groups that lost a record are
+ * marked corrupt, and the others start. If those groups cannot be identified, the whole log is rejected. `damage.ts`
+ * has the rules.
  */
 import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
 import { markPath, readMark, type Mark, type MarkResult } from "./durable-mark.js";

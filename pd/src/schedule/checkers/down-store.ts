@@ -1,6 +1,6 @@
 /**
- * Replaces peers on down stores. With `repair: operator` the Kubernetes operator does that, except on tombstones, which
- * it no longer tracks.
+ * Replaces peers on down stores. With `repair: operator` the Kubernetes operator does that, except on tombstones and
+ * unknown stores, which it does not track.
  */
 import { describeRegion, storeHealth, type RegionPeer } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";

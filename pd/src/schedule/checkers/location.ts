@@ -1,8 +1,8 @@
 /**
  * Moves a peer so that the region's peers share fewer failure domains (zone, rack, host), and a voter off a store that
- * is reserved for a pinned learner. The operation kind is "better-place", like TiKV's move-to-better-location.
- * It converges: each move reduces, in this order, isolation violations, voters on such stores, domains shared by
- * voters, or domains shared by all peers, without raising an earlier count. No scheduler raises any of them.
+ * is reserved for a pinned learner. The operation kind is "better-place", like TiKV's move-to-better-location. It
+ * converges: each move reduces, in this order, isolation violations, voters on such stores, domains shared by voters,
+ * or domains shared by all peers, without raising an earlier count. No built-in scheduler raises any of them.
  */
 import {
   describeRegion,

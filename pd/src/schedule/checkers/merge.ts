@@ -1,6 +1,6 @@
 /**
- * Merges a small region into a neighbour once both have been idle for `mergeAfterMs`. The result stays well below the
- * split thresholds.
+ * Merges a small region into a neighbour once both have been idle for `mergeAfterMs`. Unless the region is empty, the
+ * result stays well below the split thresholds.
  */
 import { MERGE_LEVEL } from "@rhea/proto";
 import { sharedBoundary, describeRegion, isBusyStore, peerOnStore, type RegionView } from "../../cluster/index.js";

@@ -29,7 +29,10 @@ import { StoreLoads } from "../store-loads.js";
 
 /** Differences below this share of the larger store are left alone. */
 export const TOLERANCE_RATIO = 0.05;
-/** Peers move off a disk above this usage. Between 70 % and this, the store is neither source nor target. */
+/**
+ * Peers move off a disk above this usage. It must exceed `AMPLE_SPACE_RATIO`, up to which balancing fills a disk, or
+ * peers would move back and forth.
+ */
 const LOW_SPACE_RATIO = 0.8;
 
 interface Candidate {

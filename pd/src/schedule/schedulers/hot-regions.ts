@@ -1,6 +1,6 @@
 /**
  * Moves the load of hot regions off the busiest stores: leaders for reads, peers and leaders for writes. Each move
- * lessens the sum of the squared loads by more than noise, and no other scheduler concentrates load
+ * lessens the sum of the squared loads by more than noise, and balancing by count or size does not concentrate load
  * ({@link StoreLoads.allows}), so it converges.
  */
 import { describeRegion, type RegionView, type StoreView } from "../../cluster/index.js";

@@ -40,6 +40,7 @@ export class ClientRequests {
   constructor(group: RequestTarget, callbacks: CallbackQueue) {
     this.#group = group;
     const { groupId, host } = group;
+    // Exactly `PREFIX_BYTES` (read-index.ts), and new at each start, so that an old response cannot confirm a read.
     this.#reads = new ReadRounds(host.options.rng.bytes(8));
     this.proposals = new ProposalQueue({
       groupId,

@@ -39,7 +39,10 @@ export interface Membership {
 export interface GroupLifecycleHost<Group> {
   /** Takes a group out of the host. */
   retire(group: Group): void;
-  /** Durably marks a peer as corrupt, so that it never starts again. Returns the error to report. */
+  /**
+   * Marks a peer as corrupt in the log, so that it never starts again. Returns the error to report, without waiting for
+   * the write.
+   */
   markCorrupt(groupId: number, reason: string): RheaError;
   /** Writes the `installed` record and removes the staged files. */
   finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void;

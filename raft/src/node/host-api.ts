@@ -183,8 +183,8 @@ export interface RaftHostOptions {
    */
   readonly readOnly?: "safe" | "leaseBased" | undefined;
   /**
-   * Called once per Ready cycle after all groups have applied: the place to send replies, and to see whether an engine
-   * batch is due.
+   * Called once per Ready cycle after the apply step, which does not wait for asynchronous state machines: the place to
+   * send replies, and to see whether an engine batch is due.
    */
   onTurnApplied?(): void;
   /** May create the group (synchronously; the message is then delivered). */
@@ -307,8 +307,8 @@ export interface RaftHost {
    */
   setDiskSpace(space: DiskSpace): void;
   /**
-   * Whether a majority of a group's voters is short of disk space, so that its leader should take no writes that need
-   * any.
+   * Whether half or more of a group's voters are short of disk space, so that its leader should take no writes that
+   * need any.
    */
   isShortOfSpace(groupId: number): boolean;
   /** Returns the present statistics. */

@@ -78,7 +78,10 @@ export class HostTransport {
     };
   }
 
-  /** Queues a message for the next flush. If it must be dropped, the group is told that the peer is unreachable. */
+  /**
+   * Queues a message for the next flush. If it is withheld or the outbox is full, the group is told that the peer is
+   * unreachable. A message to a peer whose store is unknown is dropped silently.
+   */
   send(group: Group, message: Message): void {
     const { loop, links, conditions, quiescer, cycle } = this.#deps;
     const { groupId } = group;

@@ -36,6 +36,10 @@ export class NodeHandle implements RaftNode {
     return this.group.applied;
   }
 
+  /**
+   * True must imply that the whole log is applied and the status is constant. The store then does not wait for the
+   * group to drain before a backup cut, and may skip its report to the placement driver.
+   */
   get isAllQuiet(): boolean {
     const { quiesced } = this.group.quiescence;
     return (
@@ -79,6 +83,7 @@ export class NodeHandle implements RaftNode {
 
   announceCommit(index: number): void {
     if (this.group.core === undefined) return;
+    // A quiesced group must be woken before its core is used.
     this.group.wake();
     this.group.core.announceCommit(index);
   }

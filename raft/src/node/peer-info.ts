@@ -3,7 +3,7 @@ import type { PeerId } from "../core/types.js";
 
 /** A member of a group. Peer ids are never reused. */
 export interface PeerInfo {
-  /** Its id, above 0. */
+  /** Its id, above 0. In a request, 0 means the member on `storeId`, or a new one whose id the leader assigns. */
   readonly peerId: PeerId;
   /** The process that it is in. */
   readonly storeId: number;
@@ -23,7 +23,7 @@ export interface PeerInfo {
 
 /** Epoch and range that initial messages of a group carry, so that the receiver can decide whether to create a peer. */
 export interface GroupDescription {
-  /** Counts membership changes and splits. */
+  /** `confVer` rises with every membership change, and `version` with splits and merges. */
   readonly epoch: { readonly confVer: number; readonly version: number };
   /** Where its range begins, inclusive. */
   readonly startKey: Uint8Array;

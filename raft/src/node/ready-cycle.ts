@@ -12,7 +12,10 @@ export interface ReadyCycleOptions {
   write(output: ReadyBatch<Group>): void;
   /** Sends what was put into the outboxes. */
   flush(): void;
-  /** All groups have applied. */
+  /**
+   * Called at the end of every cycle, even while some applies are deferred or still running, because the store sends
+   * its replies here.
+   */
   onApplied(): void;
 }
 

@@ -6,7 +6,9 @@ import type { PeerInfo } from "./peer-info.js";
 
 /** A user's proposal. */
 export interface Task {
-  /** What is replicated; must not be changed afterwards. */
+  /**
+   * What is replicated; must not be changed afterwards. Empty data looks like the entry that begins a leader's term.
+   */
   readonly data: Uint8Array;
   /** Passed in memory to `onApply` on the proposer, and to `onDropped` if the entry is lost. */
   readonly context?: unknown;
@@ -55,7 +57,7 @@ export interface CommittedConfChange {
   readonly type: Exclude<EntryType, "normal">;
   /** What changes, with the stores from the change's context. */
   readonly changes: readonly { readonly action: "addVoter" | "addLearner" | "remove"; readonly peer: PeerInfo }[];
-  /** True for the automatic end of a joint configuration (no changes). */
+  /** True for the end of a joint configuration, whether automatic or explicit (no changes). */
   readonly isLeavingJoint: boolean;
   /** True for a configuration set by force (`resetPeers`): it takes effect whatever the state machine answers. */
   readonly isForced: boolean;

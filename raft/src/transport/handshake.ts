@@ -38,7 +38,10 @@ export class Handshaker {
   readonly #incarnations: IncarnationRegistry;
   readonly #nameOf: ((storeId: number) => string | undefined) | undefined;
   readonly #addresses = new Map<number, string>();
-  /** Number of the first frame that this process writes; 0: unspecified. */
+  /**
+   * Number of the first frame that this process writes; 0: unspecified. It is fixed at construction: other stores
+   * compare it with what the previous boot reported, and a later position could hide a rolled-back log.
+   */
   readonly #logEnd: number;
 
   /**

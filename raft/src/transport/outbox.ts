@@ -12,8 +12,8 @@ import type {
 } from "@rhea/proto";
 
 /**
- * Messages of one batch at most; a single larger message is sent alone. With its heartbeats, a batch must fit the 16
- * MiB message limit of the RPC layer.
+ * The most bytes of messages in one batch; a single larger message is sent alone. With its heartbeats, a batch must fit
+ * the 16 MiB message limit of the RPC layer.
  */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 /** What a message costs beside its entries, roughly. */
@@ -45,7 +45,10 @@ export class Outbox {
   #bytes = 0;
   #empty = 0;
 
-  /** `limitBytes` bounds the entries waiting; heartbeats and acks are always taken. */
+  /**
+   * `limitBytes` bounds the entries waiting; heartbeats and acks are always taken. An empty queue takes a message of
+   * any size, or an entry above the limit could never be replicated.
+   */
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
   }

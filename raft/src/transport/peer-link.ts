@@ -41,7 +41,7 @@ export interface LinkOptions extends Pick<Environment, "net" | "clock" | "schedu
   /** The stream broke, so that anything sent recently may be lost. */
   onBroken(storeId: number): void;
   /**
-   * The process at the other end is certainly gone: a connection that worked was reset, and the next one was refused.
+   * The process at the other end is taken to be gone: a connection that worked has ended, and the next one was refused.
    */
   onGone(storeId: number): void;
   /** The process at the other end answered the handshake. */
@@ -238,6 +238,7 @@ export class PeerLink {
     if (refusal !== undefined) {
       this.#refusal = refusal;
       stream.close(refusal);
+      // `onStale` can stop this process. The same code from `checkReply` means that the other disk is stale.
       if (reply.error !== null && refusal.code === "STALE_IDENTITY") this.#options.onStale(refusal);
       return;
     }

@@ -3,7 +3,8 @@ import { parseSize } from "@rhea/common";
 
 /**
  * Turns a quantity such as `1.5Gi` into whole bytes; NaN if it is none. The API server rewrites a claim's `1.1Gi` as
- * `1181116006400m`.
+ * `1181116006400m`. Both forms must give the same number, or the operator would see a resize, so this rounds down as
+ * `parseSize` does.
  */
 export function quantityBytes(quantity: string): number {
   return Math.floor(quantityValue(quantity));

@@ -1,5 +1,6 @@
 /**
- * Validates manifests against the CRDs' OpenAPI schemas with Ajv, for local clusters, and words the errors for users.
+ * Validates manifests against the CRDs' OpenAPI schemas with Ajv, for local clusters and `rheactl apply`, and words the
+ * errors for users. Messages quote the offending value, so no schema here may check the data of a Secret.
  */
 import type { YamlIssue } from "@rhea/common";
 import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";

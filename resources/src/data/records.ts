@@ -10,7 +10,7 @@
 import { RheaError } from "@rhea/common";
 
 export const RECORD_PREFIX = ".rheadata/";
-/** Any other manager may take over an object from this one. */
+/** Any other manager may take over an object from this one. The text is stored in records, so it must not change. */
 export const CLI_MANAGER = "rheactl";
 
 /** Identifies a RheaData within a store. */

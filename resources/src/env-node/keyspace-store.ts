@@ -13,6 +13,7 @@ import {
 import type { DataStore, KeyspaceTarget, Transaction } from "../data/index.js";
 import { EtcdChannel } from "./etcd-channel.js";
 
+/** etcd's error texts for a missing, invalid or outdated token. `EtcdChannel` keeps them in its messages. */
 const NEEDS_LOGIN = /user name is empty|invalid auth token|revision of auth store is old/;
 
 /** Connects at the first call. */
@@ -34,6 +35,7 @@ export function connectKeyspaceStore(target: KeyspaceTarget): DataStore {
   };
   return {
     // A tenant cannot look up maxTxnOps. The keyspace enforces it on the read, which has every key of the commit.
+    // The byte limit is the default of `KEYSPACE_SETTINGS.maxRequestBytes`, whatever this keyspace has set.
     limits: { keys: Infinity, bytes: 1.5 * 2 ** 20 },
     async read(keys) {
       const { responses } = await txn({ success: keys.map((key) => ({ requestRange: { key: Buffer.from(key) } })) });

@@ -22,7 +22,10 @@ const FRESH_MS = 100;
 export class ClusterKey {
   /** This process's identity. */
   readonly owner: Caller;
-  /** The identity given to an unauthenticated peer. */
+  /**
+   * The identity given to an unauthenticated peer. Clients and `rheactl` send no proof, so it must keep the admin role:
+   * the key protects only the methods that administrators may not call.
+   */
   readonly stranger: Caller = { clusterId: 0, role: "admin", name: "a caller without the cluster's key" };
   readonly #file: string;
   readonly #clock: Clock;

@@ -9,7 +9,7 @@ import { certificateOf } from "../tls/handshake-filter.js";
 
 /** Per guest. Enough to rotate CAs that have intermediates. */
 const MAX_AUTHORITIES = 12;
-/** The longest chain that a handshake may present, plus its root. */
+/** The longest chain that a handshake may present (`CHAIN_CERTIFICATES` in `handshake-filter.ts`), plus its root. */
 const MAX_CHAIN = 7;
 
 /** Reads a guest's CAs from PEM. Throws INVALID_ARGUMENT. */

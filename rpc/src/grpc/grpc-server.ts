@@ -141,6 +141,7 @@ export class GrpcServer implements RpcServer {
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     handler: (request: Req, context: RpcContext) => Promise<ResInit>,
   ): void {
+    // A unary method that is open to clients must be safe to repeat, because it may be refused after it ran.
     const isLookup = method.callers?.includes("client") === true;
     const decode = (bytes: Buffer): Req => {
       try {

@@ -7,7 +7,9 @@ import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { writesOf } from "../internals/node-streams.js";
 
-/** The client's ping interval. */
+/**
+ * The client's ping interval. Keep it well below `TIMEOUT_TICKS.silent` ticks, after which an idle connection is reset.
+ */
 export const PING_MS = 1_000;
 /** Timeouts count ticks instead of elapsed time, so that a pause of this process does not expire them. */
 const TICK_MS = 500;

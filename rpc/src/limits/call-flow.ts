@@ -17,7 +17,10 @@ const OWNER_BYTES = 16 << 20;
 const ALL_BYTES = 64 << 20;
 /** Budget for unary responses that an owner has not read yet, per method. Services bound their own streams. */
 const OWNER_RESPONSE_BYTES = 8 << 20;
-/** Open calls of one owner, by method. */
+/**
+ * Open calls of one owner, by method. It must stay below `OWNER.open` in `call-limit.ts`, which closes the connection
+ * instead of refusing one call.
+ */
 const OWNER_CALLS = 2_048;
 /** Rate limit per owner, since even an empty message costs CPU time. Any excess is carried into the next window. */
 const RATE_LIMIT = { messages: 1_000, ms: 40 } as const;
@@ -153,6 +156,7 @@ export class CallFlow {
     this.#options = options;
     this.#usage = usage;
     this.#account = account;
+    // Removes grpc-js's own reader, which would buffer whole messages outside the budget.
     this.#afterChunk = compactChunks(stream.removeAllListeners("data"));
     stream.on("data", (chunk: Buffer) => {
       if (!account.admits(stream)) {

@@ -11,7 +11,8 @@ import { ThrottledQueue } from "./throttled-queue.js";
 
 /**
  * Per owner, including refused and unknown calls: open calls, and per event-loop iteration, new calls and calls passed
- * to grpc-js.
+ * to grpc-js. `open` must exceed `OWNER_CALLS` in `call-flow.ts`, so that a busy caller gets SERVER_BUSY before it
+ * loses its connection.
  */
 const OWNER = { open: 3_072, perIteration: 512, servedPerIteration: 16 } as const;
 /**

@@ -6,6 +6,7 @@ import type { Server, Socket } from "node:net";
 
 type Remote = Pick<Socket, "remoteAddress" | "remotePort">;
 
+/** Only for TCP. Unix sockets would all have the same key, and each would evict the one before. */
 const keyOf = ({ remoteAddress = "", remotePort = 0 }: Remote): string => `${remoteAddress} ${remotePort}`;
 
 /** A bounded set of sockets. When it is full, the holder with the most sockets loses its oldest. */
@@ -50,7 +51,10 @@ export class ConnectionLimit {
   readonly #unauthenticated: Pool;
   readonly #authenticated: Pool;
 
-  /** `maxUnauthenticated` is part of `max`: an unfinished TLS handshake may hold 180 KiB. */
+  /**
+   * `maxUnauthenticated` is part of `max`: an unfinished TLS handshake may hold 180 KiB. The default leaves no room for
+   * authenticated connections, so `markAuthenticated` would then destroy the socket.
+   */
   constructor(max: number, maxUnauthenticated = max) {
     this.#unauthenticated = new Pool(maxUnauthenticated);
     this.#authenticated = new Pool(max - maxUnauthenticated);

@@ -9,6 +9,7 @@ import { X509Certificate, constants, createDecipheriv, createHmac, verify } from
 /** OpenSSL's work on a hello grows with the square of its length. */
 const HELLO = { name: "a hello", type: 1, maxBytes: 8 << 10 } as const;
 const CERTIFICATE = { name: "certificates", type: 11, maxBytes: 16 << 10 } as const;
+/** `MAX_CHAIN` in `guest-trust.ts` is this plus the root, so change them together. */
 const CHAIN_CERTIFICATES = 6;
 /**
  * Records allowed up to the Certificate message: enough for two hellos and a chain at 512 bytes each. A hello in

@@ -27,7 +27,10 @@ export class CutFaults {
     this.#cluster = cluster;
   }
 
-  /** Hits the next cut of any agent. */
+  /**
+   * Hits the next cut of any agent, at a random leader's store. `slowApply` begins at once instead, and may miss every
+   * cut.
+   */
   plan(kind: (typeof CUT_FAULTS)[number]): void {
     const store = randomLeader(this.#cluster)?.store;
     if (store?.running === undefined) return;

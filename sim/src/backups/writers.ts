@@ -1,5 +1,6 @@
 /**
- * The clients of a backup simulation. Between them, they cause every kind of change to a row.
+ * The clients of a backup simulation. Between them, they put, delete and expire native and keyspace rows, and change
+ * sequences. They make no native atomic writes, whose expiry groups `applied-states.ts` cannot decode.
  *
  * The check of restore points requires that the counter keys only rise. Each therefore has one writer, whose timeout
  * outlasts the faults, and range deletes end before the next counter. Calls on other keys may fail.
@@ -40,6 +41,7 @@ export class Writers {
     this.#cluster = cluster;
     this.#ports = ports;
     this.#history = history;
+    // `cut-faults.ts` partitions this process by its name.
     this.#env = processEnvironment(cluster, "writers");
     this.#client = createClient({ pd: cluster.pd, timeoutMs: 60_000, attemptTimeoutMs: 150 }, this.#env);
     this.#counters = Array.from({ length: COUNTERS }, (_, i) => `${randomKey(cluster.random)}-counter${i}`).sort();

@@ -1,7 +1,8 @@
 /**
  * Faults of processes, nodes, volumes and the network. A fault may cost a raft group its quorum for a while, but never
  * the data of a majority: it must ask `sim.mayDestroy` before it destroys a volume. Temporary faults register their end
- * with `sim.healAfter`, so that healing the simulation ends them early. Exit code 8 is DISK_FAILED.
+ * with `sim.healAfter`, so that healing the simulation ends them early. The exceptions are `pause`, which runs out by
+ * itself, and `clockStep`, which is not undone. Exit code 8 is DISK_FAILED.
  */
 import { RESOURCES } from "@rhea/operator/kube";
 import { refuseEviction } from "../kubernetes/api-server/eviction.js";

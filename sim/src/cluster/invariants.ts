@@ -1,4 +1,7 @@
-/** The operator's safety invariants. Each of its writes is checked against the ground truth at that moment. */
+/**
+ * The operator's safety invariants. Its writes to the RheaCluster, pods and claims, and the PD calls in `#checkPdCall`,
+ * are checked against the ground truth at that moment. Other writes are not checked.
+ */
 import type { RheaClusterSpec } from "@rhea/operator";
 import type { Pod } from "@rhea/operator/kube";
 import type { HistoryEntry } from "../kubernetes/api-server/api-server.js";

@@ -95,6 +95,7 @@ async function runStore({ sources, ...boot }: Boot, safety: ConsensusChecker): P
     statusAddress: config.statusAddress,
     engine: {
       observer: {
+        // Only the length of the log is known here: 0 means beyond its end, and -1 an unknown term.
         onLeader: (groupId, peerId, term, lastIndex) =>
           safety.onLeader(groupId, peerId, term, (index) => (index > lastIndex ? 0 : -1)),
         onCommitted: (groupId, peerId, term, entries) => safety.onCommitted(groupId, peerId, term, entries),

@@ -356,6 +356,7 @@ async function checkIdle(run: ClusterRun, durationMs: number, allowedMoves: numb
     "change of PD": 0,
     list: 0,
     get: operators > 1 ? Math.ceil(durationMs / 2_000) : 0,
+    // Allows 11 renewals per operator in each `MIN_WATCH_SECONDS` (`informer.ts`). More informers need more.
     watch: 11 * operators * Math.ceil(durationMs / 300_000),
   };
   const bounds = Object.entries(limits).map(([kind, limit]) => ({ kind, limit, before: deployment.calls(kind) }));

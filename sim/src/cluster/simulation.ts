@@ -123,7 +123,10 @@ export class ClusterSimulation {
     for (const end of [...this.#activeFaults]) end();
   }
 
-  /** Appends a line to the trace. */
+  /**
+   * Appends a line to the trace. A seed must replay the same with and without a trace, so code that runs only for
+   * tracing must not draw random numbers or schedule events.
+   */
   trace(line: string): void {
     this.#trace?.(`${(this.queue.nowMs / 1000).toFixed(3).padStart(9)}  ${line}`);
   }

@@ -119,7 +119,10 @@ function simulationOf(mutant: Mutant): keyof Reports {
   return OPERATOR_MUTANTS.includes(mutant) ? "cluster" : "raft";
 }
 
-/** Looks for a mutant in its own kind of simulations; undefined if none of the promised seeds catches it. */
+/**
+ * Looks for a mutant in its own kind of simulations; undefined if none of the promised seeds catches it. Pass the
+ * object from its list, not a copy: the kind is found by identity, and defaults to raft.
+ */
 export async function catchMutant(
   mutant: Mutant,
   signal: AbortSignal,

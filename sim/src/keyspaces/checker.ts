@@ -99,6 +99,7 @@ function* observationProblems({ recorded, changes }: Replay, observation: Observ
   const expected = changes.slice(from, to + 1).flatMap((own) => own.filter(({ kv }) => covers(observation, kv.key)));
   const seen = observation.changes.filter(({ kv }) => kv.modRevision <= recorded.loggedRevision);
   const fits = ({ kv, previous }: Change, at: number): boolean => {
+    // Compaction may have removed an event's previous value, which a watch then omits.
     const isForgotten = previous === undefined && kv.modRevision <= recorded.compacted.asked;
     return text(kv) === text(expected[at]?.kv) && (isForgotten || text(previous) === text(expected[at]?.previous));
   };

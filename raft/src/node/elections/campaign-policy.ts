@@ -100,7 +100,7 @@ export class CampaignPolicy {
     return this.#host.conditions.prefersOtherLeader(this.#group);
   }
 
-  /** Passes the members' current priorities to the core. */
+  /** Passes the members' current priorities to the core. `MemberList` replaces the map whenever they change. */
   #syncPriorities(raw: RawNode): void {
     if (this.#priorities === this.#group.members.priorities) return;
     this.#priorities = this.#group.members.priorities;

@@ -59,7 +59,7 @@ export class FirstElection {
     return group.core?.isMajority(connected) ?? false;
   }
 
-  /** Whether a store has been connected for more than a heartbeat interval. */
+  /** Whether a store has been connected for at least a heartbeat interval. */
   #isConnectedLongEnough(storeId: number, tick: number): boolean {
     const { links, heartbeatTicks } = this.#options;
     if (!links.isUp(storeId)) {

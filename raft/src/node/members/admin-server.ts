@@ -79,7 +79,7 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
     const message = `group ${node.groupId} has no leader at the moment: retry later`;
     throw new RheaError("LEADER_NOT_AVAILABLE", message, { details: { regionId: node.groupId } });
   });
-  // ReadIndex ensures that the member list is current.
+  // ReadIndex ensures that the member list is current. The client's `getLeader` relies on it for the leader too.
   const confirm: Handler = (node) => node.readIndex();
   serve(CliMethods.GetPeers, confirm);
   serve(CliMethods.GetLearners, confirm, learnersOf);
@@ -146,6 +146,7 @@ function withAddress(options: CliServiceOptions, error: RheaError): RheaError {
   return new RheaError(error.code, error.message, { details, cause: error });
 }
 
+/** Clients send 0 for an option that was not given, so 0 must select the default. */
 function changeOptions({ withoutCatchUp, catchUpMargin, catchUpTimeoutMs }: CliRequest): ChangeOptions {
   return {
     withoutCatchUp,

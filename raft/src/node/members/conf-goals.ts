@@ -87,7 +87,7 @@ export function promoteGoal(current: CurrentConfig, peerId: PeerId): DesiredConf
 
 /**
  * Checks a list of peers that is to be a whole configuration, or a part of one.
- * @throws RheaError INVALID_ARGUMENT where a peer has neither id nor store, OPERATION_REFUSED where one is named twice.
+ * @throws RheaError INVALID_ARGUMENT where a peer has no store, OPERATION_REFUSED where an id or store repeats.
  */
 export function requireList({ groupId }: { readonly groupId: number }, peers: readonly PeerInfo[]): void {
   const ids = new Set<number>();

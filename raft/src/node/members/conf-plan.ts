@@ -9,7 +9,10 @@ import type { ConfChangeSingle, ConfChangeV2, ConfState, PeerId } from "../../co
 import type { PeerInfo } from "../api.js";
 import { encodeChangeContext } from "./change-context.js";
 
-/** Peer IDs that a leader assigns are above this number, and those of a group's initial members are below it. */
+/**
+ * Peer IDs that a leader assigns are above this number, so that they never reuse the IDs 1, 2, ... that `firstPeers`
+ * gives to initial members. IDs that a caller chooses are not checked against it.
+ */
 const FIRST_ASSIGNED_ID = 1_000;
 
 /** A whole configuration to reach. A peer id of 0 stands for "whoever is on that store, else a new one". */

@@ -2,7 +2,7 @@
  * The administration of one group at one peer: changes of members, transfers of leadership, and the forced reset.
  *
  * Changes and transfers need the leader, whereas a reset needs the group to have none. At most one request of each kind
- * is pending. Requests time out by ticks, so the group must not quiesce unless `isIdle`.
+ * is pending. Changes and transfers time out by ticks, so the group must not quiesce unless `isIdle`.
  */
 import { RheaError } from "@rhea/common";
 import { FIRST_RESET_TERM, type RawNode } from "../../core/index.js";

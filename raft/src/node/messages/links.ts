@@ -35,7 +35,7 @@ export interface LinksOptions {
   readonly onDropped: (groupId: number, toPeer: PeerId) => void;
   /** A stream broke: what was sent recently may be lost. */
   readonly onBroken: (storeId: number) => void;
-  /** The process at the other end is certainly gone. */
+  /** The process at the other end is taken to be gone: its connection ended, and the next one was refused. */
   readonly onGone: (storeId: number) => void;
   /** The process at the other end answered. */
   readonly onUp: (storeId: number) => void;

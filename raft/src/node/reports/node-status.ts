@@ -8,7 +8,10 @@ import type { PeerActivity } from "../messages/peer-activity.js";
 import type { MemberList } from "../members/membership.js";
 import type { OutgoingSnapshots } from "../snapshots/outgoing-snapshots.js";
 
-/** Entries a peer may lack and still count as caught up, under writes. */
+/**
+ * Entries a peer may lack and still count as caught up, under writes. The placement driver promotes its own learners
+ * only when they are caught up, so a limit near 0 could delay that under load.
+ */
 const CAUGHT_UP_LAG = 256;
 
 export interface StatusInputs {
@@ -17,7 +20,7 @@ export interface StatusInputs {
   /** "follower" stands for a group that has yet to start or restart its core. */
   readonly lifecycle: "running" | "error" | "shutting" | "shutdown" | "follower";
   readonly error: RheaError | undefined;
-  /** Absent while an interrupted install is resumed. */
+  /** Absent until the core has started, as during the stale-disk check or the first snapshot load. */
   readonly raft: RaftStatus | undefined;
   readonly log: GroupLog;
   readonly applied: number;

@@ -16,7 +16,7 @@ export interface RoleChange {
   readonly left: (Followed & { readonly reason: string }) | undefined;
   /** Whom it began to follow, if it did. */
   readonly joined: Followed | undefined;
-  /** Whether another peer is known to lead, or the same one in another term. */
+  /** Whether the known leader changed, also to this peer or to none, or the same one leads another term. */
   readonly hasNewLeader: boolean;
 }
 

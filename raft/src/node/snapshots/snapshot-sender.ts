@@ -1,7 +1,4 @@
-/**
- * Sends snapshots, a limited number at once: each is saved once by the state machine, and kept until its transfer is
- * over.
- */
+/** Sends snapshots, a limited number at once: each is saved or pinned once, and kept until its transfer is over. */
 import { RheaError, TokenBucket, sleep, type DiskFile, type Environment } from "@rhea/common";
 import type { RaftMessageInit } from "@rhea/proto";
 import type { Message } from "../../core/types.js";

@@ -20,8 +20,8 @@ const REPLY_TIMEOUT_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */
 const BACKOFF_MS = { min: 20, max: 1_000 } as const;
 /**
- * A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again, at most this
- * many times.
+ * A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again. After this many
+ * such restarts, the next broken connection fails the transfer.
  */
 const MAX_RESTARTS = 3;
 

@@ -92,7 +92,7 @@ export interface CliService {
   ): Promise<void>;
   /** Makes one peer save a snapshot; resolves with the index it reaches. Asked once, not repeated. */
   snapshot(groupId: number, peer: PeerInfo, options?: CliCallOptions): Promise<{ readonly index: number }>;
-  /** Returns the leader, as confirmed by the leader itself: another peer's response could be stale. */
+  /** Returns the leader, as a member knows it after a ReadIndex round with that leader. */
   getLeader(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<PeerInfo>;
   /** Asks the leader for the group's voters. */
   getPeers(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration>;
@@ -125,6 +125,7 @@ export function createCliService(options: CliServiceOptions): CliService {
   const change =
     <T>(method: CliMethod, toRequest: (named: T) => CliRequestInit): MembersChange<T> =>
     async (groupId, configuration, named, given = {}) => {
+      // On the wire, 0 selects the server's default, so a margin or timeout of 0 cannot be requested.
       const { withoutCatchUp = false, catchUpMargin = 0, catchUpTimeoutMs = 0 } = given;
       const request = { ...toRequest(named), withoutCatchUp, catchUpMargin, catchUpTimeoutMs };
       return membersOf(await client.callLeader(method, groupId, configuration, request, given));
@@ -146,7 +147,7 @@ export function createCliService(options: CliServiceOptions): CliService {
     getLearners: list(CliMethods.GetLearners),
     getAliveLearners: list(CliMethods.GetAliveLearners),
     async getLeader(groupId, configuration, given) {
-      // Ask the leader itself, because another peer's view may be stale.
+      // GetPeers waits for ReadIndex, whereas GetLeader returns a peer's local view, which may be stale.
       const { leader } = await client.callLeader(CliMethods.GetPeers, groupId, configuration, {}, given);
       if (leader !== null) return peerFromWire(leader);
       throw new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId} lost its leader during the call: retry`);

@@ -72,7 +72,9 @@ interface Entry {
 export class ApiServer {
   /** Version of the newest change. */
   version = 1;
-  /** Admission: each returns the object to store, or throws a refusal. */
+  /**
+   * Admission: each returns the object to store, or throws a refusal. On creation, changes to its metadata are ignored.
+   */
   readonly webhooks: ((kind: string, object: Fields, operation: "CREATE" | "UPDATE") => Fields)[] = [];
   readonly #timestamp: () => string;
   readonly #objects = new Map<string, Map<string, Entry>>();

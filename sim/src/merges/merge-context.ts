@@ -36,6 +36,7 @@ export class MergeObserver {
   readonly onEntries = (store: SimStore, regionId: number, entries: readonly Entry[]): void => {
     for (const { type, data } of entries) {
       if (type !== "normal" || data.length === 0) continue;
+      // The first byte is the format version.
       for (const bytes of EntryPayload.decode(data.subarray(1)).commands) {
         const phase = KINDS[Command.decode(bytes).kind];
         if (phase === "committed") this.commits.add(`${store.node}/${regionId}`);

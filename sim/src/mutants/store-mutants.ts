@@ -1,4 +1,4 @@
-/** Mutants (injected bugs) that only a simulation of complete stores with PD can detect. */
+/** Mutants (injected bugs) for the simulations of complete stores with PD. */
 import { MERGE_MUTANTS } from "./merge-mutants.js";
 import type { Mutant } from "./mutant.js";
 

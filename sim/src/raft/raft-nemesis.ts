@@ -1,6 +1,6 @@
 /**
  * The fault injector (Jepsen's nemesis) of raft simulations: network, disk, clock and process faults, and membership
- * changes, each undone after a while.
+ * changes. Outages end by themselves. Disk damage and membership changes stay, and are left to the `Repairer`.
  */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo, RaftNode } from "@rhea/raft";
@@ -105,7 +105,10 @@ export class RaftNemesis {
     return this.stores().map(({ node }) => node);
   }
 
-  /** Faults may take down only a minority of the stores, except those that stop the whole cluster. */
+  /**
+   * Whether a majority would stay up without one more store, and none runs from a stale disk. `takeDown` does not check
+   * this, so crashes timed at an election or a snapshot install can cost the majority.
+   */
   mayTakeDown(): boolean {
     return (
       this.stores().filter((store) => !store.isUp).length < Math.max(1, Math.floor((this.stores().length - 1) / 2)) &&

@@ -40,7 +40,10 @@ const STEP_MS = 50;
 /** A history whose general check needs more is left to the check against the final lists: many appends are open. */
 const MAX_CHECK_STEPS = 10_000;
 
-/** Runs one seed. A violation is returned in the report, not thrown. */
+/**
+ * Runs one seed. A violation is returned in the report, but replicas that differ after healing make it reject with
+ * InvariantError.
+ */
 export async function runRaftSimulation(
   seed: number,
   options: RaftSimulationOptions = {},

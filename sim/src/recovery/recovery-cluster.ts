@@ -96,6 +96,7 @@ export class SupervisedStore extends SimProcess<RunningStore> {
 
 class PdMember extends SimPd {
   protected override onFailure(error: RheaError): void {
+    // The text is raft's, from `group-admin.ts`: the leader lacks an entry that this member has committed.
     const isStale = error.code === "STALE_IDENTITY" || error.message.includes("two histories");
     if (!isStale) super.onFailure(error);
   }

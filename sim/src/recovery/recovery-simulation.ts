@@ -130,6 +130,7 @@ async function recover(cluster: RecoveryCluster, fromCopies: boolean): Promise<v
       count(outcome.isNeeded ? "recovered" : "notNeeded");
       return replaceLost(cluster);
     }
+    // The text is the client's advice to replace PD, from `store-reports.ts`.
     if (outcome.message.includes("--initial-state lost")) {
       count("pdReplaced");
       cluster.replacePd();

@@ -36,7 +36,10 @@ type Call = (writes: readonly Write[]) => Promise<unknown>;
 
 const removal = (key: string): Change => ({ key, kind: "delete", value: "" });
 
-/** The name of one of many keys that lie together. */
+/**
+ * The name of one of many keys that lie together. Watchers recognize them by "/c". All sort below `base` + "0", where
+ * their range delete ends.
+ */
 export const bulkKey = (base: string, n: number): string => `${base}/c${String(n).padStart(4, "0")}`;
 
 export class Writers {

@@ -1,6 +1,6 @@
 /**
- * Checks that the keys of each committed entry lie in the range of the region version that it names. Clients would
- * notice a violation only if the command were also retried.
+ * Checks that the keys of committed entries lie in their region's range. Entries of another region version are skipped.
+ * Clients would notice a violation only if the command were also retried.
  */
 import { InvariantError, isInRange, toLatin1 } from "@rhea/common";
 import { Command, EntryPayload } from "@rhea/proto";

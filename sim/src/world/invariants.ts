@@ -141,8 +141,8 @@ export async function keyspaceRows({ engine }: SeenStore, name: string): Promise
 }
 
 /**
- * Compares the data of every region on all its peers, byte for byte. Call when {@link isConverged} says so. Throws
- * InvariantError.
+ * Compares each region's first 100,000 values and its keyspace rows on all its peers, by CRC. Locks, sequences and
+ * sessions are not compared. Call when {@link isConverged} says so. Throws InvariantError.
  */
 export async function compareReplicas(stores: readonly SeenStore[]): Promise<void> {
   const seen = new Map<number, { storeId: number; crc: number }>();

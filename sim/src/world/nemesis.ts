@@ -1,6 +1,6 @@
 /**
- * The fault injector (Jepsen's nemesis) of store simulations. Faults may overlap, and each is undone after a while, so
- * the cluster can always recover.
+ * The fault injector (Jepsen's nemesis) of store simulations. Faults may overlap, and outages end by themselves. A
+ * rolled-back disk or a drain can end a store permanently, and the caller must then replace it.
  */
 import { ADMIN_FAULTS } from "./admin-faults.js";
 import { FigureEight } from "./figure-eight.js";

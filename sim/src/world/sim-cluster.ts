@@ -18,7 +18,7 @@ export interface SimCluster extends SimContext {
   readonly clients: Clients;
 }
 
-/** Injects one fault, if the cluster can tolerate it now, and schedules its end. */
+/** Injects one fault, unless its precondition fails, and schedules its end if it needs one. */
 export type Fault = (cluster: SimCluster) => void;
 
 /** Returns a region that is led, and by whom; undefined if there is none. */
@@ -29,7 +29,7 @@ export function randomLeader({ stores, pickAny }: SimCluster): { store: SimStore
   return pickAny(led);
 }
 
-/** Faults take down at most one store at a time, except for restarts of the whole cluster. */
+/** Limits single-store faults to one store at a time. Full restarts and disk rollbacks take down several. */
 export function mayTakeDown({ stores }: SimCluster): boolean {
   return stores().every((store) => store.isUp);
 }

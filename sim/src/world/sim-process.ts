@@ -58,6 +58,7 @@ export abstract class SimProcess<Running> {
     return this.#present !== undefined;
   }
 
+  /** Does nothing if it is up or lost. Faults rely on that, because their scheduled restarts overlap with healing. */
   start(): void {
     if (this.isUp || this.isLost) return;
     const { queue, random, net, logger } = this.#sim;

@@ -1,9 +1,15 @@
-/** How each RPC of the stores and PD appears in the audit log. A method without a row does not compile. */
+/**
+ * How each RPC of the stores and PD appears in the audit log. A method without a row does not compile. The log may name
+ * users and keys, but never values or password hashes, so a rule must not record a whole request.
+ */
 import type { AuditTarget } from "@rhea/common";
 import * as pb from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 
-/** Picks the arguments to record. Undefined: the call gets a line only if it is denied. */
+/**
+ * Picks the arguments to record. Undefined: the call gets a line only if it is denied. A rule also sees malformed
+ * requests, and must not throw: its error would replace the response, and the line would be lost.
+ */
 type Rule<Request> = (request: Request) => AuditTarget | undefined;
 
 interface Method {
@@ -18,7 +24,7 @@ function service<Methods extends Record<string, Method>>(
   return Object.entries(methods).map(([name, { path }]) => [path, rules[name] as Rule<unknown>]);
 }
 
-/** Changes nothing. */
+/** Changes no user data or configuration. */
 const READ = (): undefined => undefined;
 /** Only stores and PD members may call it. */
 const INTERNAL = READ;

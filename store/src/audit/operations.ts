@@ -1,11 +1,17 @@
-/** How each kind of command and read appears in the audit log. A kind without a row does not compile. */
+/**
+ * How each kind of command and read appears in the audit log. A kind without a row does not compile. The log may name
+ * keys, but never values or a procedure's arguments.
+ */
 import type { AuditTarget } from "@rhea/common";
 import { CommandKind, ReadKind, isRangeCheck, type Command, type Read, type ReadResultInit } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
 import { isWrite } from "../region/transactions/operations.js";
 import { decodeCut } from "../snapshot-reads/decode-cut.js";
 
-/** When a client's command gets a line. Clients are always denied the store's own kinds. */
+/**
+ * When a client's command gets a line. A transaction without writes counts as a read instead. Clients are always denied
+ * the store's own kinds.
+ */
 export const COMMANDS: Readonly<Record<keyof typeof CommandKind, "always" | "if denied">> = {
   CMD_PUT: "always",
   CMD_PUT_IF_ABSENT: "always",

@@ -6,6 +6,7 @@ import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices, type KvRange, type KvSnapshot } from "../kv/engine.js";
 import type { KeyHistory } from "../key-tracking/changed-keys.js";
 
+/** In ascending order, because a full copy must be sorted by engine key. Backups leave out locks. */
 const NAMESPACES = [DATA, KEYSPACES, SEQUENCES, INTENTS, TXN_RECORDS] as const;
 /** Just below a power of two, so that the last row seldom doubles the writer's buffer. */
 const BLOCK_BYTES = 1_000_000;

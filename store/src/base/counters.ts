@@ -12,7 +12,7 @@ export class EngineCounters {
   clientStreams = 0;
   electionsWon = 0;
   snapshotsApplied = 0;
-  /** Times of clients' operations, by kind. Kinds that no client sends have none. */
+  /** Times of clients' operations, by kind. The store's and administrators' own commands have none. */
   readonly writeTimes = byKind(WRITE_NAMES);
   readonly readTimes = byKind(READ_NAMES);
   readonly logSyncTimes = new Durations();

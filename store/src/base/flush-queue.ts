@@ -1,7 +1,7 @@
 /** Coalesces flushes: each scheduled task runs once, after the current event-loop iteration's I/O callbacks. */
 import type { Scheduler } from "@rhea/common";
 
-/** Work that is done once per event-loop iteration. */
+/** Work that is done once per event-loop iteration. It must not throw, or the remaining tasks of the run are lost. */
 export interface Flushable {
   flush(): void;
 }

@@ -6,7 +6,7 @@
 import { CommandKind, ReadKind } from "@rhea/proto";
 
 const lower = (name: string): string => name.replace(/^[A-Z]+_/, "").toLowerCase();
-/** This command kind and all higher ones are internal to the store. */
+/** This command kind and all higher ones get no metrics. They are internal, or only for administrators. */
 const FIRST_OWN_COMMAND: number = CommandKind.CMD_SPLIT;
 
 function named(kinds: Readonly<Record<string, number>>, end = Infinity): ReadonlyMap<number, string> {

@@ -21,6 +21,7 @@ export class StoreCalls {
     }
   }
 
+  /** Later calls open new channels. `NetworkProbe` relies on that when its targets change. */
   close(): void {
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();

@@ -17,7 +17,10 @@ import type { ChangeLogs } from "./change-logs.js";
 import { leaseOf, oldestOf, withLogs } from "./segments.js";
 import { rangeHistoriesOf } from "./range-history.js";
 
-/** What a snapshot's manifest says of the changes in it. */
+/**
+ * What a snapshot's manifest says of the changes in it. It is sent as JSON, also to other releases, so its field names,
+ * including nested ones, must not change.
+ */
 export interface SentChanges extends RecordingLease {
   readonly from: LogPosition;
   /** For a merged region: the ranges that have changes before `from`, which is the merge. */

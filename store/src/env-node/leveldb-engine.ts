@@ -54,6 +54,9 @@ export interface LevelKvOptions {
 const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
+/**
+ * Two buffers must fit in `RETAINED_BYTES` of `batch-markers.ts`, or a batch lost from LevelDB's logs can go unnoticed.
+ */
 const WRITE_BUFFER_BYTES = 64 * MIB;
 /** Values up to this size are cached when they are written. Larger ones would evict many rows for little gain. */
 const WRITE_THROUGH_BYTES = 512;
@@ -207,6 +210,7 @@ class LevelKv implements KvEngine {
     }
   }
 
+  /** Must flush the memtable even if nothing was deleted: `BatchMarkers` then stops checking the earlier batches. */
   async reclaim(start: string, end: string): Promise<void> {
     try {
       await this.#pacer.release();

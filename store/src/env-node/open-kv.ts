@@ -38,6 +38,7 @@ export async function openStoreKv(
     });
   }
   // Node has no file locks; LevelDB takes one on its directory, so an empty one guards the journal.
+  // `stopped-store.ts` looks for the lock under this name, to tell whether the store runs.
   const lock = await openLevelKv({ directory: `${directory}-lock`, cacheBytes: 0, writeBufferBytes: 65_536 });
   return openMemoryKv({ disk: nodeDisk, directory, lock });
 }

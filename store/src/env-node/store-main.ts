@@ -101,6 +101,7 @@ function auditLogOf(config: StoreConfig, logger: Logger): ProcessAuditLog | unde
   return openAuditLog(config, { server: name, logger, reserve });
 }
 
+/** The end-to-end harness waits for this line, and parses the ID and the addresses from it. */
 function printReady({ name }: StoreConfig, { storeId, address }: RunningStore, status: string): void {
   process.stdout.write(`rhea-store ${name} ready: store ${storeId}, address ${address}, status ${status}\n`);
 }

@@ -40,7 +40,10 @@ export interface Chunk {
   readonly changes: readonly KeyChange[];
 }
 
-/** A log holds all changes from `start` up to `end`. */
+/**
+ * A log holds all changes from `start` up to `end`. Stored as JSON, so its field names and those of `LogPosition` must
+ * not change.
+ */
 export interface ChangeLogRecord {
   /** The region that appends to this log. */
   readonly regionId: number;

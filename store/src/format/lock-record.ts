@@ -1,6 +1,7 @@
 /**
  * The value of a lock's row (docs/internals/expiry-and-locks.md): `version u8 | claim f64 | fencing token f64 | endsAt
- * f64 | acquirer | context`, little-endian. The row's envelope has the checksum.
+ * f64 | acquirer | context`, little-endian. The row's envelope has the checksum. Each replica encodes it at apply, and
+ * replica comparisons hash it, so any change to the bytes needs a feature level.
  */
 import { RheaError } from "@rhea/common";
 import { LOCK_LIMITS, type LockOwnerInit } from "@rhea/proto";

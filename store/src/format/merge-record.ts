@@ -8,7 +8,10 @@ import { mergedKey } from "./keys.js";
 import { decodeJsonRecord } from "./region-record.js";
 import type { MergeAttempt } from "./merge-state.js";
 
-/** Records that a region has ended, and where its keys went. It is written once the merge is committed, and stays. */
+/**
+ * Records that a region has ended, and where its keys went. It is written once the merge is committed, and stays.
+ * Stored as JSON, so its field names must not change.
+ */
 export interface MergeTombstone {
   /** As it was at its end. */
   readonly source: RegionDescriptor;

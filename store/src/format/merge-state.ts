@@ -1,6 +1,6 @@
 /**
  * A region's role in a merge in progress, like TiKV's MergeState. Replicated, and stored as `bond` in its record and
- * snapshots (docs/internals/regions.md).
+ * snapshots (docs/internals/regions.md). It is plain JSON there, so field names and state strings must not change.
  */
 import type { RegionDescriptor } from "./descriptor.js";
 

@@ -11,7 +11,10 @@ const VERSION = 1;
 /** An apply state of this version ends with a sequence floor. */
 const VERSION_WITH_FLOOR = 2;
 
-/** The stored description of a region's local replica. */
+/**
+ * The stored description of a region's local replica. Except for `descriptor` it is plain JSON, so all field names,
+ * including nested ones, are part of the stored format.
+ */
 export interface RegionRecord {
   readonly descriptor: RegionDescriptor;
   /** This store's peer. */
@@ -71,6 +74,7 @@ export interface Recording extends RecordingLease {
   readonly segments: readonly Segment[];
 }
 
+/** An apply state stores the index into this list, so the order must not change. */
 const SIZE_STATES = ["exact", "changed", "guess"] as const;
 /** A size is that of a scan, with or without writes since, or is not from a scan. */
 export type SizeState = (typeof SIZE_STATES)[number];

@@ -1,7 +1,7 @@
 /**
- * The envelope of every user value and sequence in the engine (docs/internals/formats.md):
- * `version u8 | crc u32 | flags u8 | revision u64 | [expiry u64 | [expiry group, 8 bytes]] | value`, little-endian.
- * The CRC covers the key and all after itself.
+ * The envelope of every row in `USER_NAMESPACES`, such as values, locks and intents (docs/internals/formats.md):
+ * `version u8 | crc u32 | flags u8 | revision u64 | [expiry u64 | [expiry group, 8 bytes]] | value`, little-endian. The
+ * CRC covers the key and all after itself.
  *
  * Snapshots copy envelopes unchanged, and replica comparisons hash them, so any change to the bytes needs a feature
  * level.

@@ -1,6 +1,6 @@
 /**
- * The integrity check behind `rheactl offline data verify`: decodes everything in a stopped store's engine, and
- * continues past corruption.
+ * The integrity check behind `rheactl offline data verify`: reads a stopped store's engine, and continues past
+ * corruption. It skips rows that await deletion, and verifies only the checksum of some local records.
  */
 import { overlaps, type Disk, type KeyRange } from "@rhea/common";
 import { TxnIntent, TxnRecord } from "@rhea/proto";
@@ -37,7 +37,7 @@ export interface DataCheck {
 interface CheckCounts {
   regions: number;
   kept: number;
-  /** The values, sequences and locks of regions and of retained data. */
+  /** The rows of all user namespaces, including retained and stray ones. */
   rows: number;
   chunks: number;
 }

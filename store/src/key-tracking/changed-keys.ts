@@ -12,7 +12,10 @@ import type { TrackingBudget } from "./tracking-budget.js";
 const CHUNK_BYTES = { first: 128, largest: 8 << 10 } as const;
 const LOCK_NAMESPACE = LOCKS.charCodeAt(0);
 
-/** The chunks list all keys written after `fromRevision`. They may include keys of regions that have split off. */
+/**
+ * The chunks list all keys written after `fromRevision`, except locks, which are not backed up. They may include keys
+ * of regions that have split off.
+ */
 export interface KeyHistory {
   readonly fromRevision: number;
   /** Oldest first. */

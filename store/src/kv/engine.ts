@@ -55,7 +55,10 @@ export interface KvSnapshot extends KvView, Pick<KvEngine, "prefetch"> {
 /** `high` is for reads that other work waits for, such as those of apply. */
 export type PrefetchPriority = "high" | "normal";
 
-/** See {@link KvEngine.noteLargeRow}. */
+/**
+ * See {@link KvEngine.noteLargeRow}. Such rows are found in the key sample, so this must be at least its
+ * `SAMPLE_BYTES`.
+ */
 export const LARGE_ROW_BYTES = 128 << 10;
 
 /**
@@ -93,7 +96,8 @@ export interface KvEngine {
   clearRange(start: string, end: string): Promise<void>;
   /**
    * Gives the disk space of what was deleted in [start, end) back now, in the background; without it that comes with
-   * later writes, or not at all.
+   * later writes, or not at all. An engine whose own log can silently lose a batch must also flush that log, because
+   * `BatchMarkers` then deletes the markers that would reveal the loss.
    */
   reclaim(start: string, end: string): Promise<void>;
   /** Releases files; pending writes are finished. Idempotent. */

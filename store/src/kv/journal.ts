@@ -1,7 +1,7 @@
 /**
  * Frames of the memory engine's journal: `magic u32 | sequence u32 | length u32 | crc u32 | payload`, little-endian,
- * CRC over sequence and payload. Payload: `op u8 | key length u32 | key | (put: value length u32 | value)` repeated.
- * See docs/internals/formats.md.
+ * CRC over sequence, length and payload. Payload: `op u8 | key length u32 | key | (put: value length u32 | value)`
+ * repeated. See docs/internals/formats.md.
  *
  * Region snapshots and the files of retained data use the same frames with either engine, so stores of other releases
  * read this format too.

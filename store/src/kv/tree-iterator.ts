@@ -4,6 +4,7 @@ import type { KvEntry, KvIterator, KvRange } from "./engine.js";
 /** Scans an ordered map, which must not change meanwhile. */
 export function iterateTree<V>(tree: OrderedMap<V>, range: KvRange, toBuffer: (value: V) => Buffer): KvIterator {
   const { start, end } = range;
+  // The last argument of `entriesReversed` skips `end` itself, which is out of range and would end the scan at once.
   const entries =
     range.reverse === true
       ? tree.entriesReversed(end === "" ? undefined : end, undefined, true)

@@ -38,7 +38,10 @@ export class NetworkProbe {
     this.#calls = new StoreCalls({ env, resolveStore: (id) => addresses.resolve(id) });
   }
 
-  /** Returns the last round trip in ms, or 0 if too few stores answered, and starts the next. */
+  /**
+   * Returns the last round trip in ms, or 0 if too few stores answered, and starts the next. PD leaves 0 out of its
+   * median, so a measured round trip is at least 1.
+   */
   sample(): number {
     const targets = this.#targets();
     if (targets.join() !== this.#lastTargets) this.#calls.close();

@@ -8,8 +8,8 @@ import { planExpiry } from "../sessions/expiry.js";
 import { execute } from "../region/region-handle.js";
 
 /**
- * A region stays on the list while it has sessions, intents, rows or leases that expire, or a merge to finish, and
- * comes back when anything of it changes.
+ * A region stays on the list while it has sessions or a merge to finish. A leader also stays for intents, and for rows
+ * or leases that expire. A region comes back when anything of it changes, including its leadership.
  */
 export class ActiveRegions {
   readonly #regions = new Set<Region>();

@@ -65,6 +65,7 @@ export class Merges implements RegionMerges {
       await propose(target, CommandKind.CMD_MERGE_RESERVE, {
         target: target.descriptor,
         source: here.descriptor,
+        // Apply replaces this with the entry's index.
         attempt: 0,
       });
     }

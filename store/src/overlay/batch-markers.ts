@@ -6,7 +6,10 @@ import { BATCH_MARKER_RANGE, sequenceOfKey, batchMarkerKey } from "../format/key
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
 
-/** A marker is obsolete after this many bytes of later batches, because the engine's own log never holds that much. */
+/**
+ * A marker is obsolete after this many bytes of later batches, because its batch has then left the engine's own log.
+ * That assumes a LevelDB write buffer of at most half this size, which the configuration does not enforce.
+ */
 const RETAINED_BYTES = 128 << 20;
 /**
  * Above this many markers, the engine is told to flush its log into tables, from which no batch can vanish unnoticed.

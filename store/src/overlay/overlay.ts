@@ -39,8 +39,9 @@ export type LocalRecord = Buffer | (() => Buffer) | undefined;
 export interface OverlayParticipant {
   readonly regionId: number;
   /**
-   * Gives the local records (apply state, sessions, descriptor) as they are now, between two entries. Called once per
-   * batch that has writes of this participant; the returned function is called when that batch is durable.
+   * Gives the local records (apply state, sessions, descriptor) as they are now, between two entries. Called once for
+   * the batch that follows `markDirty`, which a `put` does not imply; the returned function is called when that batch
+   * is durable.
    */
   collect(put: (key: string, value: LocalRecord) => void): () => void;
 }

@@ -8,7 +8,7 @@ export interface ConnectionFaults {
   latencyMs: readonly [number, number];
   /** Probability that a call fails, 0..1. For the kinds of failure, see {@link FAILURES}. */
   failureRate: number;
-  /** Probability that a write with a precondition, or an apply, meets a conflict that is not there the next time. */
+  /** Probability that a write other than a create gets a spurious conflict, even without a precondition. */
   conflictRate: number;
   /** No call goes through; they time out or break off. */
   isPartitioned: boolean;

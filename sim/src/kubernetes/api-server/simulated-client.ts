@@ -42,8 +42,8 @@ export interface SimulatedClientOptions {
   readonly faults: ConnectionFaults;
   readonly fieldManager: string;
   /**
-   * Invoked for every call; may kill the process there and then. `stage`: before it is sent, or after the server has
-   * done it.
+   * Invoked for each call of a live process, unless its signal was already aborted; may kill the process there and
+   * then. `stage`: before it is sent, or after the server has done it.
    */
   readonly onCall?: (call: CallInfo, stage: "before" | "after", outcome?: Error) => void;
 }

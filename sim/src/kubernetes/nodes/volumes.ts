@@ -21,7 +21,7 @@ export interface Volume {
   readonly disk: SimDisk;
   /** The process that has it open, and so holds the lock on its directory. */
   user: object | undefined;
-  /** What it held is gone permanently. */
+  /** It was wiped. The simulation clears this once PD has accepted a new process on the volume. */
   isDestroyed: boolean;
 }
 

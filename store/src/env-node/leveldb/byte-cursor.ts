@@ -1,4 +1,7 @@
-/** Reads the little-endian numbers of LevelDB's and Snappy's formats in sequence. Throws RangeError at the end. */
+/**
+ * Reads the little-endian numbers of LevelDB's and Snappy's formats in sequence. Throws RangeError at the end. The
+ * table reader skips a block as damaged only for that class, and any other error aborts the repair.
+ */
 export class ByteCursor {
   readonly #bytes: Buffer;
   at: number;

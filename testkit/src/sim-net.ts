@@ -20,6 +20,7 @@ import type { SimRandom } from "./random.js";
 import { Connection, hostOf, NetworkState } from "./sim-stream.js";
 
 const CONNECT_TIMEOUT_MS = 1_000;
+/** Raft's transport recognizes a refused connection by ECONNREFUSED in the message (`peer-link.ts`). */
 const REFUSED = "ECONNREFUSED, connection refused";
 
 export type SimNet = Pick<Network, "faults" | "tap" | "intercept" | "delivered" | "stragglers" | "digest" | Controls>;

@@ -9,7 +9,7 @@ import type { EventQueue } from "./event-queue.js";
 import type { ProcessTime } from "./process-time.js";
 import type { SimRandom } from "./random.js";
 
-/** A stream that is blocked for this long breaks. */
+/** A blocked stream breaks this long after a message was held back. An idle one stays open. */
 const KEEPALIVE_MS = 3_000;
 
 /** Fault settings, which may change while a simulation runs. */
@@ -48,7 +48,7 @@ export class NetworkState {
   tap: ((from: string, to: string, path: string, message: unknown, isResponse: boolean) => void) | undefined;
   /** May change a message of a stream as it arrives, or lose it (undefined). */
   intercept: ((path: string, from: string, to: string, bytes: Uint8Array) => Uint8Array | undefined) | undefined;
-  /** Messages delivered so far. */
+  /** Stream messages delivered so far, without stragglers. Unary calls do not count. */
   delivered = 0;
   /** Messages that came long after their sender's death. */
   stragglers = 0;
@@ -69,7 +69,7 @@ export class NetworkState {
     this.#fixedDelayMs = fixedDelayMs;
   }
 
-  /** Digest of the times and lengths of all messages delivered. */
+  /** Digest of the times and lengths of the messages that `delivered` counts. */
   get digest(): string {
     return (this.#digest >>> 0).toString(16);
   }

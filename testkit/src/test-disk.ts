@@ -9,7 +9,10 @@ interface StoredFile {
 /** Which call {@link TestDisk.intercept} is asked about. */
 export type DiskCall = "write" | "datasync" | "remove" | "read";
 
-/** Keeps files in memory. What is written is there at once; crashes are made by tests that change `files`. */
+/**
+ * Keeps files in memory. What is written is there at once; crashes are made by tests that change `files`. Directories
+ * exist only as prefixes of paths, so `stat` and `rename` do not find them.
+ */
 export class TestDisk implements Disk {
   readonly files = new Map<string, StoredFile>();
   /** Names of directories that were synced, in order, and of files that were removed, in order. */

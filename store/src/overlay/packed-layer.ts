@@ -39,7 +39,8 @@ export class PackedLayer implements Layer {
 
   /**
    * Returns false without a change if the row is too long or its key is not the highest so far. Do not call it once the
-   * overlay has the layer. Deletions cannot be packed.
+   * overlay has the layer. Deletions cannot be packed. Keys must be Latin-1, because they are stored with one byte per
+   * character.
    */
   tryAppend(key: string, value: Buffer): boolean {
     if (key <= this.#lastKey || value.length > LONGEST_BYTES) return false;

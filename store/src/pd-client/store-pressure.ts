@@ -7,6 +7,7 @@ import { MovingMedian, MovingRate } from "./smoothing.js";
 /** An idle keyspace with a smaller index is not listed. */
 const MIN_INDEX_BYTES = 256 << 10;
 
+/** Makes an estimate encodable as an unsigned integer. An infinite limit becomes 0. */
 const wireBytes = (bytes: number): number => (bytes <= Number.MAX_SAFE_INTEGER ? Math.max(0, Math.round(bytes)) : 0);
 
 /**

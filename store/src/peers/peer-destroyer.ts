@@ -1,6 +1,8 @@
 /**
  * Destroys local peers (region replicas) safely: confirms the removal with a quorum, writes the tombstone, deletes the
- * metadata, and retains the data (docs/internals/data-safety.md).
+ * metadata, and retains the data (docs/internals/data-safety.md). It does without that confirmation for an
+ * uninitialized peer, after a merge or forced recovery, and in some cases for a peer that has applied its own removal
+ * (see `leave`).
  */
 import { RheaError, sleep } from "@rhea/common";
 import type { RaftHost, RaftLog } from "@rhea/raft";

@@ -99,6 +99,7 @@ function compile({ file, text: given }: Source): Procedure {
     refuse(file, `it cannot be compiled: ${String((cause as Partial<Error>).message)}`);
   }
   if (trial.kind === "failed") refuse(file, `its top level fails: ${trial.why}`);
+  // Stores compare this digest before a call. It covers the source as given, so it is the same in all versions.
   const digest = createHash("sha256").update(given).digest("hex");
   return { name: name as string, version: version as number, code, digest };
 }

@@ -1,6 +1,7 @@
 /**
  * Marks the engine's directory with its store's UUID. Similar clusters have the same ids, so a swapped directory would
- * otherwise go unnoticed.
+ * otherwise go unnoticed. The file's content is compared exactly, so changing its form would stop every existing store
+ * with DISK_LOST.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 

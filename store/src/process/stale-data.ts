@@ -6,6 +6,9 @@ import { readWholeFile, RheaError, replaceFile, type Disk, type Logger, type Sch
 import { verifyIdentity, type Identity, type IdentityDirectories } from "@rhea/raft";
 
 const PROGRESS_FILE = "begins-anew.json";
+/**
+ * Startup finds the directories to delete by this prefix alone, so no other name in a store's directories may have it.
+ */
 const OLDER = "older-";
 const POLL_MS = 10_000;
 
@@ -14,6 +17,7 @@ const PINNED = "-pinned";
 /** A directory that the file system creates in its root, and that is not store data. */
 const FOREIGN = "lost+found";
 
+/** Stored as JSON, and possibly read by a later version, so the field names must not change. */
 interface Progress {
   /** The ID of the store whose data is being moved. */
   readonly storeId: number;

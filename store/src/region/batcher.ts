@@ -62,7 +62,8 @@ export class Batcher {
 
   /**
    * Starts no batch until the returned function is called. Pauses may overlap, and resuming twice does no harm. A
-   * backup's cut relies on this to hold back all of a store's writes (`write-pause.ts`).
+   * backup's cut uses this to hold back a store's writes (`write-pause.ts`). It is no barrier: a proposal queue runs
+   * its own batch when its region's epoch has changed.
    */
   pause(): () => void {
     const resume = (): void => {

@@ -53,7 +53,8 @@ interface PinnedRegion {
 
 /**
  * Pins a region's state as the engine has it. Flush the overlay first, so that it includes what was applied. No
- * snapshot install or range deletion may be running, because those change rows ahead of the stored applied index.
+ * snapshot install or range deletion may be running, because those change rows ahead of the stored applied index. It
+ * must not await before it takes the snapshot, because one of those could begin after the caller has checked.
  */
 export async function pinState({ context, regionId }: PinnedRegion): Promise<PinnedState> {
   const records = context.kv.snapshot([LOCAL_RANGE]);

@@ -1,6 +1,7 @@
 /**
  * Loads the rows that a request is about to read on other threads, so that a cache miss does not block the store. Each
- * function returns undefined if there is nothing to wait for, and none affects any result.
+ * function returns undefined if there is nothing to wait for, and none affects any result. The promises must never
+ * reject, because some callers do not handle that.
  */
 import { prefixedLatin1 } from "@rhea/common";
 import { ReadKind, type Command, type Read } from "@rhea/proto";

@@ -201,8 +201,8 @@ interface Page {
 }
 
 /**
- * Reads a page as applied here at the moment of the call; yields while it is long. Throws KEY_NOT_IN_REGION,
- * CORRUPTION.
+ * Reads a page as applied here at the moment of the call; yields while it is long. It must open its iterator before the
+ * first await, while the caller's checks and revision still hold. Throws KEY_NOT_IN_REGION, CORRUPTION.
  */
 export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
   const { namespace = DATA, expiryFilter = new ExpiryFilter(region.time) } = request;

@@ -92,6 +92,7 @@ function takeConfiguration(region: Region, confState: ConfState, peers: readonly
   const { version } = descriptor.epoch;
   const confVer = descriptor.epoch.confVer + (change.isForced ? FORCED_CONF_VERSIONS : 1);
   const members = peers.map(({ peerId, storeId }) => ({ peerId, storeId, role: roleOf(confState, peerId) }));
+  // A split assigns the child's peer IDs by position, so all replicas must list the peers in the same order.
   members.sort((a, b) => a.peerId - b.peerId);
   region.setDescriptor({ ...descriptor, epoch: { confVer, version }, peers: members }, confState);
   region.membersSinceMs = region.context.env.clock.monotonicMs();

@@ -132,7 +132,7 @@ export interface RegionContext extends StoreView {
   onSnapshotApplied(): void;
 }
 
-/** A region's peer. Changed only by applied entries, membership changes and snapshots, all on the event loop. */
+/** A region's peer. Only applied entries, snapshots and forced recovery change its replicated state. */
 export class Region implements RegionView, OverlayParticipant {
   readonly context: RegionContext;
   readonly regionId: number;

@@ -7,7 +7,7 @@ import type { Command, ProcedureCode, Read, ReadResultInit } from "@rhea/proto";
 import type { Batch } from "./batcher.js";
 import type { Epoch } from "../format/descriptor.js";
 
-/** Receives exactly one response per operation. The caller chooses `id`. */
+/** Receives exactly one response per operation, unless it parks or drops a read. The caller chooses `id`. */
 export interface ReplySink {
   /**
    * `result`: an encoded CommandResult. Apply calls it before the next command runs, because a transaction's
@@ -60,7 +60,7 @@ export interface PendingRead {
   readonly requestedAt?: number;
 }
 
-/** Passes outcomes on to `sink`, and calls `then` after each. */
+/** Passes outcomes on to `sink`, and calls `then` after each. The result has none of the optional methods. */
 export function afterEachResponse(sink: ReplySink, then: (id: number) => void): ReplySink {
   return {
     command: (id, result) => {
@@ -82,7 +82,10 @@ export function afterEachResponse(sink: ReplySink, then: (id: number) => void): 
 export interface ReadyRead {
   /** A scan or multi-get: it may span several event-loop iterations, and holds its rows meanwhile. */
   readonly mayTakeLong: boolean;
-  /** Answers it: at once, or when the promise resolves. */
+  /**
+   * Answers it: at once, or when the promise resolves. Errors go to the sink: it must neither throw nor reject, or the
+   * stream would leak its permit for a long read.
+   */
   serve(): Promise<void> | undefined;
 }
 

@@ -14,7 +14,10 @@ import { encodeJsonRecord, decodeJsonRecord, type ApplyState } from "../format/r
 
 /** File names in a snapshot transfer. */
 export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
-/** Stands before the client id in a session's key. */
+/**
+ * Stands before the client id in a session's key. Like `CHANGES_KEY`, it must differ from every namespace of rows,
+ * because the loader tells them apart by key alone.
+ */
 export const SESSION_PREFIX = "S";
 /** The key of every chunk of changes. */
 export const CHANGES_KEY = "W";

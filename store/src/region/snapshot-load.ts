@@ -38,8 +38,8 @@ import { IntentIndex } from "./transactions/intent-index.js";
 const ENGINE_COPIES = 2;
 
 /**
- * Loads the staged files; resolves when the new state is durable in the engine. Throws CORRUPTION before anything was
- * changed.
+ * Loads the staged files; resolves when the new state is durable in the engine. Files that do not match their manifest
+ * throw CORRUPTION before any of this region's rows change.
  */
 export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: SavedSnapshot): Promise<void> {
   const { context, regionId } = region;

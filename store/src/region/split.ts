@@ -10,7 +10,10 @@ import { Region, type StoredRegion } from "./region.js";
 import type { PendingCommand } from "./reply-sink.js";
 import { copyRangeIntents } from "./transactions/split-range-intents.js";
 
-/** Where a split's child starts its log, on every replica: an empty peer, at 0, is always sent a snapshot. */
+/**
+ * Where a split's child starts its log, on every replica: an empty peer, at 0, is always sent a snapshot. Each replica
+ * creates the child on its own, so this index and its term must be the same in all versions.
+ */
 export const FIRST_INDEX = 5;
 /** The term of that first index. */
 export const FIRST_TERM = 5;

@@ -1,6 +1,7 @@
 /**
  * Decides when to destroy a peer that has applied its own removal, or that was created by a message and never got a
- * snapshot. Its vote may still be needed, so it waits for a quorum that no longer lists it.
+ * snapshot. Its vote may still be needed, so it waits for a quorum that no longer lists it. Only a removed peer may go
+ * without one, after REMOVED_TIMEOUT_MS.
  */
 import { sleep, type Clock, type Scheduler } from "@rhea/common";
 import type { Epoch } from "../format/descriptor.js";

@@ -1,7 +1,7 @@
 /**
  * Retains a removed replica's data. The rows stay in place, described by a durable record, until the retention period
  * is over and quorums elsewhere hold the whole range. If a new peer needs the range earlier, they move to snapshot
- * files. Only {@link RetainedData.rows} reads them. The CLI and logs call this "kept" data. See
+ * files. They can be exported, but are never served as a region. The CLI and logs call this "kept" data. See
  * docs/internals/data-safety.md.
  */
 import { RheaError, overlaps, type KeyRange } from "@rhea/common";

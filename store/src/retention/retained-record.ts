@@ -1,4 +1,7 @@
-/** The durable record that describes a removed replica's retained data (docs/internals/formats.md). */
+/**
+ * The durable record that describes a removed replica's retained data (docs/internals/formats.md). It is stored as JSON
+ * and may outlast upgrades, so its field names and the values of `place` must not change.
+ */
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
 import { RETAINED_RANGE, sequenceOfKey } from "../format/keys.js";

@@ -21,7 +21,10 @@ import { mayRead, mayWrite } from "./grants.js";
  */
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
 
-/** The store's hello; with an error where the client is refused. */
+/**
+ * The store's hello; with an error where the client is refused. It must need no grants, because other stores read its
+ * store ID before they count this store in a quorum (`identify-store.ts`).
+ */
 export function handleHello(
   { protocolVersion, clusterId: requested }: ClientHello,
   options: StoreEngineOptions,

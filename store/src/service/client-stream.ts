@@ -3,8 +3,8 @@
  * reads ahead of its work, so that queueing delay and deadlines count from a message's arrival. Beyond its user's
  * budget, the rest waits at the client. `StreamLimits` has the limits, and `StreamDispatcher` starts the operations.
  *
- * Operations are dispatched in order of arrival, except for lock renewals. Each is counted from then until it is
- * answered, parked or dropped, and keeps its whole message reserved meanwhile.
+ * Operations are dispatched in order of arrival, except for renewals of locks and keys. Each is counted from then until
+ * it is answered, parked or dropped, and keeps its whole message reserved meanwhile.
  */
 import { RheaError, type RpcStream, type TimerHandle, EMPTY_BYTES } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";

@@ -25,6 +25,7 @@ export function listRoutes(
   requireCluster(request.clusterId, options);
   const range = { start: toLatin1(request.startKey), end: toLatin1(request.endKey) };
   const limit = request.limit === 0 ? MAX_ROUTES : Math.min(request.limit, MAX_ROUTES);
+  // These are handles, whose state is "error" for a failed replica. A failed `Region` itself stays "live".
   const found = engine.regions().filter((region) => region.state === "live" && overlaps(region.descriptor, range));
   const routes = [];
   let bytes = 0;

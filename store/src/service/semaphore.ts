@@ -12,7 +12,10 @@ export class Semaphore {
     this.#permits = permits;
   }
 
-  /** On failure, queues `wake`. Once woken, the caller must try again or {@link Semaphore.cancel}. */
+  /**
+   * On failure, queues `wake`. Once woken, the caller must try again or {@link Semaphore.cancel}. `wake` runs
+   * synchronously inside a call on this semaphore, possibly more than once, and grants no permit.
+   */
   tryAcquire(permits: number, wake: () => void): boolean {
     const [first = wake] = this.#waiters;
     if (this.#permits <= 0 || first !== wake) {

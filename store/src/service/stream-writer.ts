@@ -26,7 +26,7 @@ export class StreamWriter {
     this.#engine = engine;
   }
 
-  /** Deletes are never delayed, because they are the way out of an oversized region. */
+  /** Commands that need no space are never delayed, because deletes are the way out of an oversized region. */
   submit(region: Region, pending: PendingCommand, epoch: Epoch): void {
     const { writeThrottle } = this.#engine;
     const bytes = pending.bytes.length;

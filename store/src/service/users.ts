@@ -23,7 +23,7 @@ export class User {
   readonly open: MemoryBudget;
   /** Reads that wait for a lock or a change. */
   readonly parked: MemoryBudget;
-  /** Size of the stored values that its merges are rewriting (`append-limit.ts`). */
+  /** Size of the stored values that its merges and renewals are rewriting (`append-limit.ts`). */
   readonly copiedBytes = { small: 0, large: 0 };
 
   constructor(id: number, tenant: Tenant) {

@@ -1,5 +1,6 @@
 /**
  * Merges the client session tables (retry deduplication) of two regions after a region merge. Pure and deterministic.
+ * It runs at apply and its records are replicated state, so changing them or their ranks needs a feature level.
  */
 import type { SessionRecord } from "../format/session-record.js";
 import { SessionTable, isClientId } from "./session-table.js";

@@ -253,6 +253,7 @@ function isDivisible({ kind }: Command): boolean {
   return DIVISIBLE.has(kind);
 }
 
+/** Identifies one part of a divided command. It is stored in the sessions, so changing it needs a feature level. */
 function checksumOf({ key, endKey, entries }: Command): Buffer {
   let sum = 0;
   for (const one of [key, endKey, ...entries.map((entry) => entry.key)]) sum = crc32(one, (sum + one.length + 1) >>> 0);

@@ -92,7 +92,10 @@ export class CutParticipant {
     return {};
   }
 
-  /** Undefined unless a linearizable read finds the keys as they were at the grant. Safety rests on that alone. */
+  /**
+   * Undefined unless a linearizable read finds the keys as they were at the grant. Safety rests on that alone. The
+   * check must run inside the sink, while the region is still at the revision of the stamp.
+   */
   #stampPart({ part, region, lock }: LockedPart, { pin, user }: ReadLockRequest): Promise<ReadStampInit | undefined> {
     const snapshot = { ...BLANK_STEP, step: pin ? SnapshotStep.SNAPSHOT_PIN : SnapshotStep.SNAPSHOT_STAMP };
     const epoch = { ...region.descriptor.epoch, version: part.version };

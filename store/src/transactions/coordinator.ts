@@ -50,6 +50,7 @@ export class TransactionCoordinator {
   readonly counts = { completed: 0, failed: 0 };
   readonly router: StepRouter;
   readonly resolver: IntentResolver;
+  /** Includes the incarnation, because intents outlive a restart, and an attempt must never reuse the ID of another. */
   readonly #idPrefix: string;
   /** Invariant: an attempt's commit is proposed only while its id is in here. */
   readonly #undecided = new Set<string>();

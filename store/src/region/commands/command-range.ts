@@ -1,5 +1,6 @@
 /**
  * Determines which keys a command touches and whether they are inside a region's range. Pure, so all replicas agree.
+ * Apply rejects commands by `keyOutOfRange`, so changing its result needs a feature level.
  */
 import { toLatin1, type KeyRange } from "@rhea/common";
 import { highestKeyOf, isRangeCheck, type Command } from "@rhea/proto";

@@ -16,7 +16,10 @@ export interface ApplyContext {
   readonly timestamp: number;
   /** The region's revision after the command, if that changes anything. */
   readonly revision: number;
-  /** Where a sequence without a row starts; default 0. */
+  /**
+   * Where a sequence without a row starts; default 0. They count against the entry's read limit (`entry-view.ts`), so
+   * all replicas must compute the same number.
+   */
   readonly sequenceFloor?: number;
   /** The code of the stored procedures that the entry calls; default: none. */
   readonly procedures?: readonly ProcedureCode[];

@@ -9,7 +9,10 @@ import { runProcedure, type Row } from "../../procedures/run.js";
 import { checkEntries } from "./checks.js";
 import type { Decision, ApplyContext, View } from "./decision.js";
 
-/** A step takes about as long as copying this many bytes. */
+/**
+ * A step takes about as long as copying this many bytes. The product counts against the entry's read limit, which
+ * decides whether later commands take effect, so changing it needs a feature level.
+ */
 const STEP_BYTES = 16;
 
 const readSet = ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(DATA, key));

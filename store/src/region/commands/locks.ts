@@ -45,7 +45,10 @@ const renew: Outcome = (held, requested, { timestamp }) =>
 const release: Outcome = (held, requested) =>
   held !== undefined && isOwn(held, requested) && held.claim <= requested.claim ? "released" : "refused";
 
-/** What is wrong with the form of a command, if anything. */
+/**
+ * What is wrong with the form of a command, if anything. Apply checks this too, so changing a limit needs a feature
+ * level.
+ */
 function findProblem(kind: CommandKind, { acquirer, claim, leaseMs, context }: LockCommand): string | undefined {
   const { acquirerBytes, minLeaseMs, maxLeaseMs, contextBytes } = LOCK_LIMITS;
   if (acquirer.length !== acquirerBytes) return `an acquirer of ${acquirer.length} bytes instead of ${acquirerBytes}`;

@@ -1,6 +1,7 @@
 /**
  * The pure logic of merging a source region into its neighbour, the target: preconditions, the resulting descriptor,
- * and the driver's next step.
+ * and the driver's next step. `isInAttempt`, `whyNotMergeable` and `mergedDescriptor` run at apply on every replica, so
+ * changing their decisions needs a feature level.
  */
 import { MergeOrder, PeerRole, type MergeStepResponse } from "@rhea/proto";
 import { FORCED_CONF_VERSIONS, type Epoch, type RegionDescriptor } from "../../format/descriptor.js";

@@ -3,7 +3,7 @@ import type { Scheduler } from "@rhea/common";
 import { DATA } from "../../format/keys.js";
 import { touchesAny, type Access } from "../transactions/conflicts.js";
 
-/** Writes are remembered for at least this long after a read, and at most twice as long. */
+/** Writes are tracked for one to two such periods after a read. Beyond MAX_BYTES the oldest are forgotten early. */
 const PERIOD_MS = 1_000;
 const MAX_BYTES = 256 << 10;
 /** Estimated memory of a key beside its characters. */

@@ -1,5 +1,6 @@
 /**
- * Which requests an intent blocks. Pure: every replica decides the same for a command at apply.
+ * Which requests an intent blocks. Pure: every replica decides the same for a command at apply, so changing what blocks
+ * a command needs a feature level.
  *
  * An intent is a replicated lock of one attempt at a cross-region transaction. An exclusive intent (`holders`) blocks
  * reads and writes of its key, because its write may be committed already. A shared intent (`shares`, `ranges`) guards

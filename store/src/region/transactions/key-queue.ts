@@ -6,7 +6,7 @@
 export type KeyMode = "shared" | "exclusive";
 
 export interface KeyRequest {
-  /** Latin-1. */
+  /** Latin-1. They must not change while the request is queued, because `delete` finds it by them. */
   readonly keys: ReadonlyMap<string, KeyMode>;
 }
 

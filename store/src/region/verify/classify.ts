@@ -49,7 +49,10 @@ export function classify(configuration: ConfState, responses: readonly ReplicaDi
   return { verdict: isOk ? "equal" : majority === undefined ? "disputed" : "odd", replicas };
 }
 
-/** Whether these peers are a majority of the voters, in both halves of a joint configuration. */
+/**
+ * Whether these peers are a majority of the voters, in both halves of a joint configuration. Every replica also uses it
+ * to accept or reject a quarantine at apply.
+ */
 export function holdsQuorum({ voters, votersOutgoing }: ConfState, peerIds: readonly number[]): boolean {
   const isMajority = (half: readonly number[]): boolean =>
     2 * half.filter((peerId) => peerIds.includes(peerId)).length > half.length;

@@ -14,7 +14,7 @@ import { digestState, type RegionDigest } from "./digest.js";
 
 /** A state is released if it is not requested for this long. The leader polls twice a second. */
 const FORGET_MS = 30_000;
-/** States pinned in the engine at a time; the oldest goes. */
+/** Limit on the pinned states whose digest nobody has requested; the oldest goes. Requested ones do not count. */
 const MAX_PINNED = 64;
 
 /** The status of a comparison's local digest. */

@@ -16,10 +16,7 @@ export interface ApplyContext {
   readonly timestamp: number;
   /** The region's revision after the command, if that changes anything. */
   readonly revision: number;
-  /**
-   * Where a sequence without a row starts; default 0. They count against the entry's read limit (`entry-view.ts`), so
-   * all replicas must compute the same number.
-   */
+  /** Where a sequence without a row starts; default 0. */
   readonly sequenceFloor?: number;
   /** The code of the stored procedures that the entry calls; default: none. */
   readonly procedures?: readonly ProcedureCode[];
@@ -59,7 +56,7 @@ export interface Decision {
   readonly changes: readonly Change[];
   /**
    * Bytes of stored values that the command rewrites, or equivalent work that its entry's size does not show;
-   * default 0.
+   * default 0. They count against the entry's read limit (`entry-view.ts`), so all replicas must compute the same.
    */
   readonly copiedBytes?: number;
 }

@@ -54,9 +54,6 @@ export interface LevelKvOptions {
 const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
-/**
- * Two buffers must fit in `RETAINED_BYTES` of `batch-markers.ts`, or a batch lost from LevelDB's logs can go unnoticed.
- */
 const WRITE_BUFFER_BYTES = 64 * MIB;
 /** Values up to this size are cached when they are written. Larger ones would evict many rows for little gain. */
 const WRITE_THROUGH_BYTES = 512;
@@ -129,7 +126,7 @@ class LevelKv implements KvEngine {
   readonly #undo: UndoLog;
   readonly #pacer: FlushPacer;
   readonly #prefetcher: Prefetcher;
-  readonly #writeBufferBytes: number;
+  readonly writeBufferBytes: number;
   #writing: LevelBatch | undefined;
   /** As of the last batch. */
   #level0Tables = 0;
@@ -144,7 +141,7 @@ class LevelKv implements KvEngine {
       createYielder: () => createYielder(nodeClock, nodeScheduler),
     });
     this.#pacer = new FlushPacer(options.directory);
-    this.#writeBufferBytes = options.writeBufferBytes ?? WRITE_BUFFER_BYTES;
+    this.writeBufferBytes = options.writeBufferBytes ?? WRITE_BUFFER_BYTES;
     this.#prefetcher = new Prefetcher({
       concurrency: GET_THREADS,
       read: (keys) => database.getMany(keys),
@@ -174,7 +171,7 @@ class LevelKv implements KvEngine {
 
   headroomBytes(): number {
     const { behind, full } = LEVEL_0_TABLES;
-    return this.#level0Tables < behind ? Infinity : (full - this.#level0Tables) * this.#writeBufferBytes;
+    return this.#level0Tables < behind ? Infinity : (full - this.#level0Tables) * this.writeBufferBytes;
   }
 
   batch(): KvBatch {

@@ -67,6 +67,8 @@ export const LARGE_ROW_BYTES = 128 << 10;
  * engine passes `../testing/engine-suite.ts`.
  */
 export interface KvEngine {
+  /** Up to twice this many bytes of batches can be only in the engine's own log, where one can be lost silently. */
+  readonly writeBufferBytes?: number | undefined;
   /** Reads a key, blocking. Callers must not change the result. */
   get(key: string): Buffer | undefined;
   /**

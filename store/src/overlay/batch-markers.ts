@@ -8,9 +8,9 @@ import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engin
 
 /**
  * A marker is obsolete after this many bytes of later batches, because its batch has then left the engine's own log.
- * That assumes a LevelDB write buffer of at most half this size, which the configuration does not enforce.
+ * That log holds two write buffers, and the rest is a margin.
  */
-const RETAINED_BYTES = 128 << 20;
+const retainedBytes = ({ writeBufferBytes = 0 }: KvEngine): number => Math.max(128 << 20, 4 * writeBufferBytes);
 /**
  * Above this many markers, the engine is told to flush its log into tables, from which no batch can vanish unnoticed.
  */
@@ -109,7 +109,7 @@ export class BatchMarkers {
         await this.#kv.reclaim(BATCH_MARKER_RANGE.start, BATCH_MARKER_RANGE.end);
         this.#beginAt(sequence);
       });
-    } else if (this.#bytes >= RETAINED_BYTES) {
+    } else if (this.#bytes >= retainedBytes(this.#kv)) {
       this.#beginAt(this.#countedFrom);
     }
   }

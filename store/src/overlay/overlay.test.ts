@@ -3,6 +3,7 @@ import fc from "fast-check";
 import type { RheaError } from "@rhea/common";
 import { inSlices } from "../kv/engine.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
+import { FilteredKv } from "../tombstones/filtered-kv.js";
 import type { Overlay } from "./overlay.js";
 import { PackedLayer } from "./packed-layer.js";
 import { openBatchMarkers, type BatchMarkers } from "./batch-markers.js";
@@ -335,6 +336,23 @@ describe("turn markers", () => {
     assert.deepEqual(reclaimed, ["Lm", "Lm"]);
     assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "whole" });
   });
+
+  for (const [bufferMib, kind] of [
+    [32, "whole"],
+    [512, "lost"],
+  ] as const)
+    it(`call a batch 640 MiB back ${kind}, with a write buffer of ${bufferMib} MiB`, async () => {
+      const kv = Object.assign(createFakeKv(), { writeBufferBytes: bufferMib << 20 });
+      const { markers } = await openBatchMarkers(await FilteredKv.open(kv));
+      for (let i = 0; i < 12; i++) {
+        const batch = kv.batch();
+        const onDurable = markers.mark(batch, [1], 64 << 20);
+        await kv.write(batch);
+        onDurable();
+      }
+      kv.lose("Lm\0\0\0\0\0\0\0\x02");
+      assert.equal((await openBatchMarkers(kv)).check.kind, kind);
+    });
 
   it("miss the very first batches too, which leave no gap between others", async () => {
     const kv = createFakeKv();

@@ -46,6 +46,10 @@ export class FilteredKv implements KvEngine {
     return new FilteredKv(kv, new TombstoneSet(disjoint), pause);
   }
 
+  get writeBufferBytes(): number | undefined {
+    return this.unfiltered.writeBufferBytes;
+  }
+
   get(key: string): Buffer | undefined {
     return getVisible(this.unfiltered, this.tombstones, key);
   }

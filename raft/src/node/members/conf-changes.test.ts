@@ -264,6 +264,8 @@ describe("raft host: changes of the configuration", () => {
       [() => node.changePeers([voter(1), voter(1, 99)]), "OPERATION_REFUSED", /two peers on one store/],
       [() => node.changePeers([voter(9, 11)]), "OPERATION_REFUSED", /peer 11 is on store 1, not 9/],
       [() => node.changePeers([{ peerId: 14, storeId: 0, role: "voter" }]), "INVALID_ARGUMENT", /without its store/],
+      [() => node.addPeer({ ...voter(2), priority: -2 }), "INVALID_ARGUMENT", /priority of peer 12 is -2/],
+      [() => node.changePeers([{ ...voter(1), priority: 0.5 }]), "INVALID_ARGUMENT", /priority of peer 11 is 0.5/],
       [() => node.addPeer(learner(2)), "OPERATION_REFUSED", /is already a voter/],
     ];
     for (const [request, code, why] of cases) {

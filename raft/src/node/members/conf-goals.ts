@@ -3,6 +3,7 @@
  * `conf-plan.ts` plans the steps.
  */
 import { RheaError } from "@rhea/common";
+import { checkPriorities } from "../../core/priority.js";
 import type { PeerId } from "../../core/types.js";
 import type { PeerInfo } from "../api.js";
 import { findMember, type Goal } from "./conf-plan.js";
@@ -87,12 +88,15 @@ export function promoteGoal(current: CurrentConfig, peerId: PeerId): DesiredConf
 
 /**
  * Checks a list of peers that is to be a whole configuration, or a part of one.
- * @throws RheaError INVALID_ARGUMENT where a peer has no store, OPERATION_REFUSED where an id or store repeats.
+ * @throws RheaError INVALID_ARGUMENT where a peer has no store or an invalid priority, OPERATION_REFUSED where an id or
+ *   store repeats.
  */
 export function requireList({ groupId }: { readonly groupId: number }, peers: readonly PeerInfo[]): void {
   const ids = new Set<number>();
   const stores = new Set<number>();
-  for (const { peerId, storeId } of peers) {
+  for (const { peerId, storeId, priority } of peers) {
+    // Once committed, an invalid priority would stop every member's host at its next election.
+    if (priority !== undefined) checkPriorities(new Map([[peerId, priority]]));
     if (storeId === 0) {
       const who = peerId === 0 ? "a peer" : `peer ${peerId}`;
       throw new RheaError("INVALID_ARGUMENT", `group ${groupId}: ${who} is named without its store`);

@@ -146,6 +146,8 @@ describe("a live migration from etcd", function () {
       });
     for (const [flags, why] of [
       [["exit 3"], "ended with 3"],
+      // A child that survived would keep the command's output open.
+      [["sleep 3600 & exit 4"], "ended with 4"],
       [["sleep 3600; true", "--switch-timeout", "100ms"], "took over 100 ms"],
       [[await doing("alarm disarm", "put late 1")], "(alarm was disarmed|despite its alarm)"],
       [[await doing("role add late")], "users or roles changed"],

@@ -123,24 +123,26 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, options: Cut
 
 /** Its output goes to standard error, which keeps the result parsable. */
 async function runSwitch({ context, signal }: Migration, command: string, timeoutMs: number): Promise<void> {
-  // In its own process group, so that a timeout or an interrupt also kills its children, which could otherwise switch
-  // the clients after the undo. If it exits by itself, they keep running.
+  // In its own process group, so that a failure also kills its children, which could otherwise switch the clients after
+  // the undo. If it succeeds, they keep running.
   const child = spawn(command, { cwd: context.cli.cwd, shell: true, detached: true, stdio: [0, 2, 2] });
   const timeout = AbortSignal.timeout(timeoutMs);
   try {
     await once(child, "exit", { signal: AbortSignal.any([signal, timeout]) });
+    if (child.exitCode === 0) return;
+    const end = child.exitCode ?? child.signalCode ?? "";
+    throw new RheaError("OPERATION_REFUSED", `the --switch command ended with ${end}`);
   } catch (thrown) {
-    if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+    try {
+      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+    } catch {
+      // All of its processes have ended.
+    }
     stopIfInterrupted(signal);
     throw timeout.aborted
       ? new RheaError("DEADLINE_EXCEEDED", `the --switch command took over ${timeoutMs} ms`)
       : thrown;
   }
-  if (child.exitCode !== 0)
-    throw new RheaError(
-      "OPERATION_REFUSED",
-      `the --switch command ended with ${child.exitCode ?? child.signalCode ?? ""}`,
-    );
 }
 
 /**

@@ -133,7 +133,7 @@ async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<stri
   if (info.state === KeyspaceState.KEYSPACE_DELETING)
     throw new RheaError("UNAVAILABLE", "an earlier keyspace of this name is being deleted");
   if (info.state === KeyspaceState.KEYSPACE_LOADING)
-    throw new RheaError("UNAVAILABLE", "its import or restore has not ended");
+    throw new RheaError("UNAVAILABLE", "its import or restore has not ended: finish that, or delete the keyspace");
   const differs = (key: keyof typeof settings) => key in settings && settings[key] !== info.settings?.[key];
   const isChanged = differs("quotaBytes") || differs("historyMs") || Object.keys(limits).length > 0;
   if (!isChanged && settings.weight === weightOf(info.settings)) return undefined;

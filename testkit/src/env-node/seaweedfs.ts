@@ -54,11 +54,8 @@ export function hasSeaweedFs(): boolean {
 /** Distinct free ports, by flag. */
 async function choosePorts(): Promise<Map<string, number>> {
   const ports = new Map<string, number>();
-  for (const flag of COMPONENTS.flatMap((name) => [`${name}.port`, `${name}.port.grpc`])) {
-    let port = await freePort();
-    while ([...ports.values()].includes(port)) port = await freePort();
-    ports.set(flag, port);
-  }
+  for (const flag of COMPONENTS.flatMap((name) => [`${name}.port`, `${name}.port.grpc`]))
+    ports.set(flag, await freePort());
   return ports;
 }
 

@@ -18,7 +18,10 @@ export type Report = (status: Status, request?: Uint8Array, response?: Uint8Arra
 const PENDING_BYTES = 16 << 10;
 const BYTES_PER_REQUEST = 128;
 
-/** Reports once, at the end. Like the server, it ignores all requests but the first. */
+/**
+ * Observes any call but a watch, and reports once, at the end. It keeps only the first request, but outside any memory
+ * budget, so it must not be given those of long-lived keep-alive streams.
+ */
 export function observeUnary(report: Report, needsResponse: boolean): Observer {
   let request: Uint8Array | undefined;
   let response: Uint8Array | undefined;

@@ -62,7 +62,10 @@ export class PendingClears {
     this.#run();
   }
 
-  /** Records a range; its clearing begins once the record is durable. */
+  /**
+   * Records a range; its clearing begins once the record is durable. Call it in the same synchronous step that removes
+   * the range's owner, or the range would look free while it still holds rows.
+   */
   add(range: KeyRange): void {
     const { start, end } = range;
     const sequence = ++this.#sequence;

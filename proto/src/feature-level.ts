@@ -9,7 +9,7 @@
  * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all
  * stores and PD members (docs/internals/formats.md, Feature level).
  */
-export const FEATURE_LEVEL = 10;
+export const FEATURE_LEVEL = 11;
 
 /** The first version. */
 export const BASE_LEVEL = 1;

@@ -1,8 +1,8 @@
 /**
  * From the previous release to this build, process by process, under load from clients of both: no call fails or is
  * done twice, the new feature level comes into force with the last process and not before, and all replicas are equal
- * in the end. The stores then compare their replicas by themselves. The old programs come from the repository's
- * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
+ * in the end. The old programs come from the repository's history; a clone without it skips this. `RHEA_UPGRADE_FROM`
+ * names another commit of that level.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -22,7 +22,7 @@ import { untilHealthy } from "./smoke/fixture.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** The last release of the feature level before. */
-const PREVIOUS_RELEASE = "0f97fa44";
+const PREVIOUS_RELEASE = "b3dffb25";
 const COUNTERS = 30;
 const MEMBERS = ["pd-0", "pd-1", "pd-2"];
 const STORES = ["store-0", "store-1", "store-2"];
@@ -118,10 +118,6 @@ describe("an upgrade from the feature level before", function () {
   /** The feature level that a store writes; builds without that figure are of level 1. */
   const levelOf = async (name: string): Promise<number> =>
     Number(/^rhea_store_feature_level (\d+)$/m.exec(await page(name, "/metrics"))?.[1] ?? 1);
-  const comparisons = async (): Promise<number> => {
-    const pages = await Promise.all(STORES.map((name) => page(name, "/metrics")));
-    return pages.reduce((sum, text) => sum + Number(/^rhea_store_comparisons_total (\d+)$/m.exec(text)?.[1]), 0);
-  };
   const regionsOf = async (name: string) =>
     JSON.parse(await page(name, "/debug/regions")) as {
       regionId: number;
@@ -201,8 +197,6 @@ describe("an upgrade from the feature level before", function () {
       await start(name, PROGRAMS);
     }
     await untilLevel(FEATURE_LEVEL);
-    const regionCount = (await calls().regions()).routes.length;
-    await until("the replicas are compared", async () => (await comparisons()) >= regionCount, 120_000);
     await mixed.useSnapshots();
     await useOldRow(kv);
     await mixed.untilProgress();

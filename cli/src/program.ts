@@ -11,6 +11,7 @@ import { lazy, optionalNumber, type CommandContext, type Runner } from "./comman
 import { append, del, execute, get, put, renew, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
 import { skipStaleDiskCheck } from "./commands/skip-stale-disk-check.js";
+import { reclaim } from "./commands/reclaim.js";
 import { dropRetained, exportRetained, extendRetention, listRetained } from "./commands/retained-data.js";
 import { lock } from "./commands/lock.js";
 import { breakLock, listLocks, watchLock } from "./commands/lock-inspection.js";
@@ -127,7 +128,7 @@ export function buildProgram(cli: CliEnvironment): Command {
   addRestoreCommand(program, run);
   addBackupCommands(program, run);
   addRepairCommands(program, run);
-  addRetainedDataCommands(program, run);
+  addDiskCommands(program, run);
   addOfflineCommands(program, cli);
   addDashboardCommand(program, run);
   addToolCommands(program, run, cli);
@@ -404,7 +405,11 @@ function addPdCommands(program: Command, run: Runner): void {
     .action(run(removeGuest));
 }
 
-function addRetainedDataCommands(program: Command, run: Runner): void {
+function addDiskCommands(program: Command, run: Runner): void {
+  program
+    .command("reclaim [store]")
+    .description("free the disk space of deleted rows now, on one store or on each in turn")
+    .action(run(reclaim));
   const kept = program
     .command("kept")
     .description("manage the data that a store keeps of removed replicas; STORE is an id, a name or host:port");

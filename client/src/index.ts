@@ -64,6 +64,7 @@ export type {
   PdMemberInfo,
   PdMemberState,
   StoreWait,
+  StoreSpace,
 } from "./admin/admin.js";
 export type { RestoreAdmin } from "./admin/restore.js";
 export type { GuestAdmin, GuestCluster, GuestRequest } from "./admin/guests.js";

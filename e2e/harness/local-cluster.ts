@@ -43,7 +43,7 @@ export async function untilAllApplied({ running }: SuiteCluster): Promise<void> 
 export function suiteCluster(
   name: string,
   storeCount = 3,
-  more: Pick<RheaCluster["spec"], "procedures"> = {},
+  more: Pick<RheaCluster["spec"], "procedures" | "regions"> = {},
 ): SuiteCluster {
   const spec = { pd: { replicas: 1 }, stores: { replicas: storeCount }, ...more } as const;
   const definition = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name }, spec } as const;

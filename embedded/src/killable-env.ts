@@ -55,6 +55,8 @@ export function openKillableKv(killSwitch: KillSwitch, open: () => Promise<KvEng
   return killSwitch.guard(async (): Promise<KvEngine> => {
     const kv = await open();
     return {
+      writeBufferBytes: kv.writeBufferBytes,
+      reclaimer: kv.reclaimer,
       get: (key) => kv.get(key),
       prefetch: (keys, priority) => {
         const loading = kv.prefetch?.(keys, priority);

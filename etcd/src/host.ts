@@ -88,6 +88,8 @@ export interface Group {
   setLoading(isLoading: boolean): void;
   /** For the schedulers of PD. */
   noteRead(bytes: number): void;
+  /** Has this store free the disk space of the keyspace's deleted rows, in the background. */
+  requestReclaim(): Promise<void>;
   /** This peer cannot be trusted any more. */
   fail(error: RheaError): void;
 }

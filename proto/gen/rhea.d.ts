@@ -1276,6 +1276,7 @@ export interface Read {
   withFeatureLevel: boolean;
   withRevisions: boolean;
   snapshot: SnapshotRead | null;
+  shortPages: boolean;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -1292,6 +1293,7 @@ export interface ReadInit {
   readonly withFeatureLevel?: boolean | undefined;
   readonly withRevisions?: boolean | undefined;
   readonly snapshot?: SnapshotReadInit | null | undefined;
+  readonly shortPages?: boolean | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
 export interface ChangeMark {
@@ -1556,6 +1558,26 @@ export interface RegionRouteInit {
   readonly leader?: PeerInit | null | undefined;
 }
 export declare const RegionRoute: MessageCodec<RegionRoute, RegionRouteInit>;
+export interface ReclaimRequest {
+  start: boolean;
+  clusterId: number;
+}
+export interface ReclaimRequestInit {
+  readonly start?: boolean | undefined;
+  readonly clusterId?: number | undefined;
+}
+export declare const ReclaimRequest: MessageCodec<ReclaimRequest, ReclaimRequestInit>;
+export interface ReclaimResponse {
+  usedBytes: number;
+  liveBytes: number;
+  isReclaiming: boolean;
+}
+export interface ReclaimResponseInit {
+  readonly usedBytes?: number | undefined;
+  readonly liveBytes?: number | undefined;
+  readonly isReclaiming?: boolean | undefined;
+}
+export declare const ReclaimResponse: MessageCodec<ReclaimResponse, ReclaimResponseInit>;
 export interface KeptRequest {
   id: number;
   drop: boolean;

@@ -2225,6 +2225,7 @@ function readRead(r) {
   let $withRevisions = false;
   let $snapshot = null;
   let $reservation = null;
+  let $shortPages = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -2242,12 +2243,13 @@ function readRead(r) {
       case 96: $withRevisions = r.bool(); break;
       case 106: { const end = r.enter(); $snapshot = readSnapshotRead(r); r.leave(end); break; }
       case 162: { const end = r.enter(); $reservation = readKeyReservation(r); r.leave(end); break; }
+      case 192: $shortPages = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, reservation: $reservation, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, reservation: $reservation, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, shortPages: $shortPages };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, reservation: $reservation }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel, withRevisions: $withRevisions, snapshot: $snapshot, reservation: $reservation, shortPages: $shortPages }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -2262,6 +2264,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($withRevisions != null && $withRevisions !== false) w.uint32(96).bool($withRevisions);
   if ($snapshot != null) writeSnapshotRead($snapshot, w.uint32(106).fork()).ldelim();
   if ($reservation != null) writeKeyReservation($reservation, w.uint32(162).fork()).ldelim();
+  if ($shortPages != null && $shortPages !== false) w.uint32(192).bool($shortPages);
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };
@@ -2775,6 +2778,49 @@ function writeRegionRoute({ region: $region, leader: $leader }, w = new Writer()
   return w;
 }
 export const RegionRoute = { encode: writeRegionRoute, decode: (bytes) => readRegionRoute(readerOf(bytes)) };
+
+function readReclaimRequest(r) {
+  let $start = false;
+  let $clusterId = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $start = r.bool(); break;
+      case 16: $clusterId = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { start: $start, clusterId: $clusterId };
+}
+function writeReclaimRequest({ start: $start, clusterId: $clusterId }, w = new Writer()) {
+  if ($start != null && $start !== false) w.uint32(8).bool($start);
+  if ($clusterId != null && $clusterId !== 0) w.uint32(16).uint64($clusterId);
+  return w;
+}
+export const ReclaimRequest = { encode: writeReclaimRequest, decode: (bytes) => readReclaimRequest(readerOf(bytes)) };
+
+function readReclaimResponse(r) {
+  let $usedBytes = 0;
+  let $liveBytes = 0;
+  let $isReclaiming = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $usedBytes = r.uint64(); break;
+      case 16: $liveBytes = r.uint64(); break;
+      case 24: $isReclaiming = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { usedBytes: $usedBytes, liveBytes: $liveBytes, isReclaiming: $isReclaiming };
+}
+function writeReclaimResponse({ usedBytes: $usedBytes, liveBytes: $liveBytes, isReclaiming: $isReclaiming }, w = new Writer()) {
+  if ($usedBytes != null && $usedBytes !== 0) w.uint32(8).uint64($usedBytes);
+  if ($liveBytes != null && $liveBytes !== 0) w.uint32(16).uint64($liveBytes);
+  if ($isReclaiming != null && $isReclaiming !== false) w.uint32(24).bool($isReclaiming);
+  return w;
+}
+export const ReclaimResponse = { encode: writeReclaimResponse, decode: (bytes) => readReclaimResponse(readerOf(bytes)) };
 
 function readKeptRequest(r) {
   let $id = 0;

@@ -1,6 +1,7 @@
 /** Resolves a command's STORE argument: an id, a name, or `host:port`, which needs no PD. */
 import { RheaError } from "@rhea/common";
 import type { Admin } from "@rhea/client";
+import { warn } from "../diagnostics.js";
 import { wholeNumber, type CommandContext } from "./context.js";
 
 type KnownStore = NonNullable<Awaited<ReturnType<Admin["stores"]>>[number]["store"]>;
@@ -28,6 +29,30 @@ export async function storeAddressOf(context: CommandContext, store: string): Pr
   const answering = (await (await context.admin()).storeWait(address)).storeId;
   if (answering === storeId) return address;
   throw new RheaError("UNAVAILABLE", `store ${store}: at its address ${address} store ${answering} answers`);
+}
+
+/**
+ * Calls `visit` for the given store, or else for each that PD knows. Then a failure is a warning, and the others go on.
+ */
+export async function forEachStore<T>(
+  context: CommandContext,
+  only: string | undefined,
+  visit: (store: string) => Promise<T>,
+): Promise<{ readonly results: T[]; readonly firstError?: RheaError | undefined }> {
+  if (only !== undefined) return { results: [await visit(only)] };
+  const names = (await (await context.admin()).stores()).flatMap(({ store }) => (store === null ? [] : [store.name]));
+  const results: T[] = [];
+  let firstError: RheaError | undefined;
+  for (const name of new Set(names)) {
+    try {
+      results.push(await visit(name));
+    } catch (thrown) {
+      const error = RheaError.from(thrown);
+      firstError ??= error;
+      warn(context, `store ${name}: ${error.code}: ${error.message}`, { store: name, code: error.code });
+    }
+  }
+  return { results, firstError };
 }
 
 async function knownStore(context: CommandContext, text: string, advice: string): Promise<KnownStore> {

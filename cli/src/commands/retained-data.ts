@@ -2,13 +2,12 @@
  * `rheactl kept`: manages retained data ("kept" in the public API), which a store holds for a while after its replica
  * of a region was removed.
  */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { toLatin1 } from "@rhea/common";
 import type { KeptRange, StoreKept } from "@rhea/client";
 import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
-import { warn } from "../diagnostics.js";
 import { bytesText, durationText, jsonBytes, keyText } from "../output.js";
 import { print, printText, wholeNumber, type CommandContext } from "./context.js";
-import { storeAddressOf } from "./resolve-store.js";
+import { forEachStore, storeAddressOf } from "./resolve-store.js";
 
 const HOUR_MS = 3_600_000;
 
@@ -32,23 +31,10 @@ function untilText({ leftMs, unproven }: KeptRange): string {
 
 /** `kept list [STORE]`: of one store, or of all that PD knows. */
 export async function listRetained(context: CommandContext, store: string | undefined): Promise<void> {
-  const names =
-    store === undefined
-      ? (await (await context.admin()).stores()).flatMap((info) => (info.store === null ? [] : [info.store.name]))
-      : [store];
-  const found: { store: string; kept: KeptRange }[] = [];
-  let firstError: RheaError | undefined;
-  for (const name of new Set(names)) {
-    try {
-      const list = await withStore(context, name, (retained) => retained.list());
-      found.push(...list.map((retained) => ({ store: name, kept: retained })));
-    } catch (thrown) {
-      const error = RheaError.from(thrown);
-      if (store !== undefined) throw error;
-      firstError ??= error;
-      warn(context, `store ${name}: ${error.code}: ${error.message}`, { store: name, code: error.code });
-    }
-  }
+  const { results, firstError } = await forEachStore(context, store, async (name) =>
+    (await withStore(context, name, (retained) => retained.list())).map((kept) => ({ store: name, kept })),
+  );
+  const found = results.flat();
   const rows = found.map(({ store: name, kept: retained }) => [
     name,
     retained.id,

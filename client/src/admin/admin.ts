@@ -6,6 +6,7 @@
 import { RheaError, fromLatin1, sleep, type Environment, type Scheduler } from "@rhea/common";
 import {
   numbersOutOfRange,
+  KvMethods,
   PdMethods,
   RaftMethods,
   SEVERAL_CHILDREN_LEVEL,
@@ -108,6 +109,15 @@ export interface StoreWait {
   readonly missingStores: readonly number[];
 }
 
+/** The disk use of a store's engine, after compression. */
+export interface StoreSpace {
+  readonly usedBytes: number;
+  /** An estimate of what a reclaim would leave. */
+  readonly liveBytes: number;
+  /** Whether a requested reclaim is unfinished. */
+  readonly isReclaiming: boolean;
+}
+
 /** Calls fail with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or with DEADLINE_EXCEEDED. */
 export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** Manages keyspaces: the virtual etcd clusters that this cluster serves. */
@@ -204,6 +214,13 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
    * waiting.
    */
   endStoreWait(address: string, storeId: number, options?: ChangeOptions): Promise<StoreWait>;
+  /** The disk use of the store at `host:port`. Rejects with DISK_FULL if a requested reclaim lacks the space to run. */
+  storeSpace(address: string, options?: CallOptions): Promise<StoreSpace>;
+  /**
+   * Asks the store at `host:port` to free the space of all deleted rows, and returns at once. Stores do that by
+   * themselves wherever it gains much. Rejects with OPERATION_REFUSED for the memory engine.
+   */
+  reclaim(address: string, options?: CallOptions): Promise<StoreSpace>;
   /** The data of removed replicas that the store at `host:port` still retains. Works without PD. */
   keptOn(address: string): StoreKept;
   /**
@@ -318,6 +335,10 @@ export function createAdminCalls(
       const request = { clusterId: header.clusterId, storeId, origin: originOf(options) };
       return pd.callAt(address, RaftMethods.EndWait, request, withTimeout(options));
     },
+    storeSpace: (address, options) =>
+      pd.callAt(address, KvMethods.Reclaim, { clusterId: header.clusterId }, withTimeout(options)),
+    reclaim: (address, options) =>
+      pd.callAt(address, KvMethods.Reclaim, { clusterId: header.clusterId, start: true }, withTimeout(options)),
     keptOn: (address) => withChecks(createRetainedDataCalls(net, address, timeoutMs, header), RETAINED_DATA_CALLS),
     compareRegion: (regionId, options) =>
       compareRegion(pd, scheduler, regionId, { ...options, timeoutMs: options?.timeoutMs ?? COMPARE_TIMEOUT_MS }),

@@ -125,6 +125,8 @@ export const ADMIN_CALLS = {
   cancelOperation: asyncCall({ operationId: unsigned, options: CHANGE }),
   storeWait: asyncCall({ address: string, options: CALL }),
   endStoreWait: asyncCall({ address: string, storeId: unsigned, options: CHANGE }),
+  storeSpace: asyncCall({ address: string, options: CALL }),
+  reclaim: asyncCall({ address: string, options: CALL }),
   keptOn: syncCall({ address: string }),
   rebuildRecords: asyncCall({
     request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),

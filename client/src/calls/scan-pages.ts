@@ -48,6 +48,7 @@ function readOf(request: ScanPlan, bounds: Range, snapshot: ReadInit["snapshot"]
   const { start, end } = intersection(request, bounds);
   return {
     kind: request.isReverse ? ReadKind.READ_REVERSE_SCAN : ReadKind.READ_SCAN,
+    shortPages: true,
     key: fromLatin1(start),
     endKey: fromLatin1(end),
     // 0: the store's own limit.

@@ -143,8 +143,7 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
 
 export function* defragment(context: CallContext): Work<Reply> {
   (yield* context.replica.prepareMemberCall(context.outbox.call)).requireRoot();
-  const { logger, name } = context.replica;
-  logger.log("info", "defragmentation does nothing: compaction gives space back by itself", { keyspace: name });
+  yield context.replica.group.requestReclaim();
   return context.reply(HeaderResponse, {});
 }
 

@@ -118,6 +118,10 @@ export class MemoryPeer implements Group, Rows {
     this.saidLoading.push(isLoading);
   }
 
+  async requestReclaim(): Promise<void> {
+    // Deleted rows take no space in memory.
+  }
+
   noteRead(bytes: number): void {
     this.readBytes += bytes;
   }

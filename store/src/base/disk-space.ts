@@ -7,9 +7,6 @@ const NONE_RATIO = 1 / 8;
 /** Hysteresis: leaving a state needs this multiple of its threshold. */
 const BACK_RATIO = 1.25;
 
-/** Below this free fraction PD stops balancing onto the disk, so the store compacts deleted ranges early. */
-const FILLING_RATIO = 0.3;
-
 /** The space that deferrable work must leave free. */
 export const minFreeBytes = (reserveBytes: number): number => reserveBytes * NONE_RATIO;
 
@@ -27,7 +24,7 @@ export interface DiskSpaceMonitorOptions {
   /** The store keeps accepting writes, which changes what is logged. */
   readonly writesIntoReserve?: boolean;
   /** Called for every measurement, before anything follows from it. */
-  readonly onMeasured: (freeBytes: number, isFilling: boolean) => void;
+  readonly onMeasured: (freeBytes: number) => void;
   readonly onChanged: (space: DiskSpace) => void;
 }
 
@@ -49,10 +46,7 @@ export class DiskSpaceMonitor {
     const { env, directories, reserveBytes, onMeasured, onChanged } = this.#options;
     const spaces = await Promise.all(directories.map((directory) => env.disk.space(directory)));
     const freeBytes = Math.min(...spaces.map((space) => space.freeBytes));
-    onMeasured(
-      freeBytes,
-      spaces.some((one) => one.freeBytes < one.totalBytes * FILLING_RATIO),
-    );
+    onMeasured(freeBytes);
     const space = classifySpace(this.#space, freeBytes, reserveBytes);
     if (space === this.#space) return;
     this.#space = space;

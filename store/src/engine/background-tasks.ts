@@ -21,9 +21,10 @@ import { RangeTombstones } from "../tombstones/range-tombstones.js";
 import { TransactionCoordinator } from "../transactions/coordinator.js";
 
 const TICK_MS = 1_000;
+const WARNING_INTERVAL_MS = 60_000;
 /**
- * Retained data is deleted early while free space is below this multiple of the reserve, which is before writes are
- * refused.
+ * Retained data and dead rows are removed early while free space is below this multiple of the reserve, which is before
+ * writes are refused.
  */
 const SHORT_OF_SPACE = 2;
 
@@ -52,6 +53,7 @@ export class BackgroundTasks {
   readonly #upgradeComparisons: UpgradeComparisons;
   readonly #parts: EngineParts;
   readonly #store: Store;
+  #nextWarningMs = -Infinity;
 
   constructor(parts: EngineParts, table: PeerTable, store: Store) {
     const { options, overlay, limits, fatal } = parts;
@@ -79,7 +81,7 @@ export class BackgroundTasks {
       reserveBytes: limits.reserveBytes,
       writesIntoReserve: options.writesIntoReserve === true,
       directories: [options.logDirectory, options.snapshotDirectory],
-      onMeasured: (free, isFilling) => this.retention.tick(free < SHORT_OF_SPACE * limits.reserveBytes, isFilling),
+      onMeasured: (freeBytes) => this.#freeSpace(freeBytes < SHORT_OF_SPACE * limits.reserveBytes),
       onChanged: (space) => store.host().setDiskSpace(space),
     });
     this.pinnedStates = new PinnedStates(options.env);
@@ -131,7 +133,7 @@ export class BackgroundTasks {
     this.sizeChecker.close();
     this.transactions.router.close();
     this.#indexBuilder.close();
-    // A compaction can take long, so the engine waits for the purge only once raft has stopped.
+    // The engine waits for the purge only once raft has stopped.
     void this.tombstones.close();
     await this.retention.close();
     this.comparisons.close();
@@ -170,6 +172,17 @@ export class BackgroundTasks {
       regionsIn: (range) => ranges.overlapping(range),
       space: () => this.space.space,
     });
+  }
+
+  #freeSpace(isShort: boolean): void {
+    const { env, kv } = this.#parts.options;
+    this.retention.tick(isShort);
+    const failure = kv.reclaimer?.usage().failure;
+    if (failure !== undefined && env.clock.monotonicMs() >= this.#nextWarningMs) {
+      this.#nextWarningMs = env.clock.monotonicMs() + WARNING_INTERVAL_MS;
+      env.logger.log("warn", `could not reclaim the space of deleted rows: ${failure.message}`, { code: failure.code });
+    }
+    void kv.reclaimer?.step(isShort);
   }
 
   readonly #warnUnmeasured = (error: unknown): void => {

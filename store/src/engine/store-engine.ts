@@ -10,6 +10,8 @@ import { ChangeLogs } from "../changelog/change-logs.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { PeerTable } from "../peers/peer-table.js";
 import type { RetainedData } from "../retention/retained-data.js";
+import type { SpaceUsage } from "../kv/engine.js";
+import { addReclaimService } from "../service/reclaim-service.js";
 import { addRetentionService } from "../service/retention-service.js";
 import { HostedKeyspaces } from "../keyspaces/hosted-keyspaces.js";
 import type { Merges } from "../merge/merges.js";
@@ -219,6 +221,11 @@ export class StoreEngineCore implements StoreEngine {
     return this.#tasks.retention.clears.size;
   }
 
+  /** Undefined with the memory engine. */
+  get spaceUsage(): SpaceUsage | undefined {
+    return this.#parts.options.kv.reclaimer?.usage();
+  }
+
   get rangeTombstones(): number {
     return this.#tasks.tombstones.count;
   }
@@ -249,6 +256,7 @@ export class StoreEngineCore implements StoreEngine {
   addServices(server: RpcServer): void {
     this.host.addServices(server, { membersBy: "the placement driver (rheactl add-peer, remove-peer)" });
     this.#addKvService(server);
+    addReclaimService(server, this.#parts.overlay, this.#parts.options);
     addRetentionService(server, this.retained, this.#parts.options);
     addVerifyService(server, this.comparisons);
     this.merges.addService(server);

@@ -79,7 +79,8 @@ export class FlushPacer {
     const name = newestFile(await readdir(this.#directory), ".log");
     if (name === undefined || name === log?.name) return;
     if (log === undefined) {
-      this.#log = { name, file: await open(join(this.#directory, name), "r+"), bytes: 0 };
+      const file = await open(join(this.#directory, name), "r+");
+      this.#log = { name, file, bytes: fstatSync(file.fd).size };
       return;
     }
     await this.#syncTableUntilDeleted(log);

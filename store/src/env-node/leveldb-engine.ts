@@ -3,7 +3,7 @@
  * batch is synced. See docs/internals/storage-engine.md.
  */
 import { RheaError, type KeyRange } from "@rhea/common";
-import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { createYielder } from "../base/time-slices.js";
 import {
   LARGE_ROW_BYTES,
@@ -28,6 +28,7 @@ import { openError, writeError } from "./leveldb/errors.js";
 import { openRepaired, type RepairListener } from "./leveldb/repair.js";
 import { prepareSpills } from "./leveldb/spill.js";
 import { GET_THREADS } from "./leveldb/threads.js";
+import { LevelReclaimer, type ReclaimerEnvironment } from "./reclaim/reclaimer.js";
 
 /** How to open a directory. Sizes in bytes. */
 export interface LevelKvOptions {
@@ -49,6 +50,8 @@ export interface LevelKvOptions {
   readonly compression?: boolean;
   /** Gets the progress of the repair, if release 0.1.0 was the last to open the directory. */
   readonly onRepair?: RepairListener | undefined;
+  /** Default: Node's. */
+  readonly reclaimerEnv?: ReclaimerEnvironment;
 }
 
 const MIB = 1 << 20;
@@ -127,6 +130,7 @@ class LevelKv implements KvEngine {
   readonly #pacer: FlushPacer;
   readonly #prefetcher: Prefetcher;
   readonly writeBufferBytes: number;
+  readonly reclaimer: LevelReclaimer;
   #writing: LevelBatch | undefined;
   /** As of the last batch. */
   #level0Tables = 0;
@@ -142,6 +146,14 @@ class LevelKv implements KvEngine {
     });
     this.#pacer = new FlushPacer(options.directory);
     this.writeBufferBytes = options.writeBufferBytes ?? WRITE_BUFFER_BYTES;
+    this.reclaimer = new LevelReclaimer({
+      ...(options.reclaimerEnv ?? { clock: nodeClock, disk: nodeDisk, rng: nodeRng }),
+      database,
+      writeBufferBytes: this.writeBufferBytes,
+      compact: ({ start, end }) => this.reclaim(start, end),
+      isBehind: () =>
+        this.#level0Tables >= LEVEL_0_TABLES.behind && database.countLevel0Tables() >= LEVEL_0_TABLES.behind,
+    });
     this.#prefetcher = new Prefetcher({
       concurrency: GET_THREADS,
       read: (keys) => database.getMany(keys),
@@ -210,14 +222,16 @@ class LevelKv implements KvEngine {
   /** Must flush the memtable even if nothing was deleted: `BatchMarkers` then stops checking the earlier batches. */
   async reclaim(start: string, end: string): Promise<void> {
     try {
-      await this.#pacer.release();
-      await this.#database.compact(start, end);
+      // The pacer notices a flush by a log that has not grown since its last check.
+      await this.#pacer.check();
+      await this.#database.compact(start, end, () => void this.#pacer.check());
     } finally {
       await this.#pacer.release();
     }
   }
 
   async close(): Promise<void> {
+    await this.reclaimer.close();
     await Promise.all([this.#database.close(), this.#pacer.close()]);
     this.#rows.clear();
     await this.#undo.close();
@@ -233,7 +247,7 @@ class LevelKv implements KvEngine {
     this.#writing = batch;
     try {
       await this.#undo.record(batch.keys, { ...before, get }, commit);
-      this.#updateCache(batch);
+      this.#onWritten(batch);
       this.#level0Tables = this.#database.countLevel0Tables();
     } catch (error) {
       this.#rows.clear();
@@ -243,11 +257,12 @@ class LevelKv implements KvEngine {
     }
   }
 
-  #updateCache({ keys, values }: LevelBatch): void {
+  #onWritten({ keys, values }: LevelBatch): void {
     keys.forEach((key, at) => {
       const value = values[at] ?? null;
       const bytes = value?.length ?? 0;
       this.#prefetcher.onWritten(key, bytes);
+      this.reclaimer.onWritten(key, value);
       const isWorthCaching = value !== null && bytes <= WRITE_THROUGH_BYTES;
       if (isWorthCaching || this.#rows.mayHave(key)) this.#rows.put(key, value);
     });

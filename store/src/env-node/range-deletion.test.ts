@@ -6,6 +6,9 @@ import { createRandom } from "@rhea/testkit";
 import { checkStoppedData, withStoppedData } from "./stopped-data.js";
 import { TestCluster } from "./testing/test-cluster.js";
 
+/** Less than one MiB of dead rows is left to LevelDB. */
+const MAX_BYTES = 1.5 * 2 ** 20;
+
 describe("a large range deletion on LevelDB", function () {
   this.timeout(60_000);
   let cluster: TestCluster;
@@ -17,7 +20,6 @@ describe("a large range deletion on LevelDB", function () {
   beforeEach(async () => {
     cluster = new TestCluster("leveldb", { voters: 1 });
     await cluster.start(1);
-    cluster.kv(1).reclaim = () => Promise.reject(new Error("no purge yet"));
     const [region, random] = [await cluster.leader(2), createRandom(1)];
     const entries = Array.from({ length: 1_024 }, (_, i) => ({
       key: Buffer.from(`k${i}`),
@@ -34,8 +36,9 @@ describe("a large range deletion on LevelDB", function () {
     assert.ok(engineBytes() > 4 << 20);
     await cluster.start(1);
     await cluster.until("the purge", () => cluster.engine(1).rangeTombstones === 0 || undefined);
+    await cluster.until("the reclaim", () => (cluster.engine(1).spaceUsage?.usedBytes ?? 0) < MAX_BYTES || undefined);
     await cluster.stop(1);
-    assert.ok(engineBytes() < 100_000, `${engineBytes()} bytes`);
+    assert.ok(engineBytes() < MAX_BYTES, `${engineBytes()} bytes`);
   });
 
   it("is respected by the offline tools @slow", async () => {

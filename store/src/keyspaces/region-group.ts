@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { Group, GroupMember, Proposer, RowIterator, Rows } from "@rhea/etcd";
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
-import { KEYSPACES } from "../format/keys.js";
+import { KEYSPACES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
 import type { PrefetchPriority } from "../kv/engine.js";
 import type { Region } from "../region/region.js";
@@ -129,6 +129,12 @@ export class RegionGroup implements Group, Rows {
 
   noteRead(bytes: number): void {
     this.#region.load.read(1, bytes);
+  }
+
+  async requestReclaim(): Promise<void> {
+    const { context, descriptor } = this.#region;
+    await context.overlay.flush();
+    context.kv.reclaimer?.request(namespaceRange(KEYSPACES, descriptor.start, descriptor.end));
   }
 
   fail(error: RheaError): void {

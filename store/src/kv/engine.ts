@@ -1,18 +1,24 @@
 /**
  * The ordered map that regions live in. Keys are Latin-1 strings (one char per byte), so `<` is unsigned byte order.
  */
-import type { KeyRange } from "@rhea/common";
+import type { KeyRange, RheaError } from "@rhea/common";
 
 /** A key with its value, as iterators give them. */
 export interface KvEntry {
   readonly key: string;
   readonly value: Buffer;
+  /** See {@link KvRange.withHidden}. */
+  readonly isHidden?: boolean;
 }
 
 /** Which keys to scan. */
 export interface KvRange extends KeyRange {
   /** From the greatest key down. Default false. */
   readonly reverse?: boolean;
+  /**
+   * Also gives the rows under a range tombstone that had to be read, marked `isHidden`, so that a page can end there.
+   */
+  readonly withHidden?: boolean;
 }
 
 /** Writes gathered to become durable together or not at all. */
@@ -61,6 +67,32 @@ export type PrefetchPriority = "high" | "normal";
  */
 export const LARGE_ROW_BYTES = 128 << 10;
 
+/** An engine's disk use, in bytes after compression. It can be half a minute old. */
+export interface SpaceUsage {
+  readonly usedBytes: number;
+  /** An estimate of what a full compaction would leave. The whole write buffer counts as live. */
+  readonly liveBytes: number;
+  /** The reclaimer's compactions since the engine opened. */
+  readonly compactions: number;
+  /** Whether a requested reclaim is unfinished. */
+  readonly hasRequests: boolean;
+  /** Why the last step failed. */
+  readonly failure: RheaError | undefined;
+}
+
+/** Removes deleted and overwritten rows from an engine's files. It changes no readable state. */
+export interface Reclaimer {
+  /**
+   * Does a bounded amount of work if any is due, or joins the step in progress. Call it once a second. Never rejects.
+   */
+  step(isShortOfSpace: boolean): Promise<void>;
+  /** Has later steps reclaim a range, however little that gains. */
+  request(range: KeyRange): void;
+  /** Reports a client's scan. Dead rows in and next to scanned ranges are removed sooner. */
+  noteScan(range: KeyRange): void;
+  usage(): SpaceUsage;
+}
+
 /**
  * An ordered, durable key-value engine. Batches are atomic and durable in the order of the calls of
  * {@link KvEngine.write}: after a crash the state is that of a prefix of them which contains every resolved one. Every
@@ -69,6 +101,8 @@ export const LARGE_ROW_BYTES = 128 << 10;
 export interface KvEngine {
   /** Up to twice this many bytes of batches can be only in the engine's own log, where one can be lost silently. */
   readonly writeBufferBytes?: number | undefined;
+  /** An engine that drops dead rows by itself has none. */
+  readonly reclaimer?: Reclaimer | undefined;
   /** Reads a key, blocking. Callers must not change the result. */
   get(key: string): Buffer | undefined;
   /**
@@ -97,9 +131,9 @@ export interface KvEngine {
    */
   clearRange(start: string, end: string): Promise<void>;
   /**
-   * Gives the disk space of what was deleted in [start, end) back now, in the background; without it that comes with
-   * later writes, or not at all. An engine whose own log can silently lose a batch must also flush that log, because
-   * `BatchMarkers` then deletes the markers that would reveal the loss.
+   * Compacts [start, end) now, without the {@link Reclaimer}'s pacing or check for free space. An engine whose own log
+   * can silently lose a batch must also flush that log, because `BatchMarkers` then deletes the markers that would
+   * reveal the loss.
    */
   reclaim(start: string, end: string): Promise<void>;
   /** Releases files; pending writes are finished. Idempotent. */

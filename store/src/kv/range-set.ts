@@ -1,6 +1,8 @@
 import { InvariantError, coversRange, firstWhere, isInRange, type KeyRange } from "@rhea/common";
 
 export const ALL_KEYS: readonly KeyRange[] = [{ start: "", end: "" }];
+/** Sorts before all engine keys, so compacting it only flushes the memtable. */
+export const NO_KEYS: KeyRange = { start: "", end: "\0" };
 
 export const byStart = (a: KeyRange, b: KeyRange): number => (a.start < b.start ? -1 : a.start > b.start ? 1 : 0);
 

@@ -5,6 +5,7 @@
 import { BATCH_MARKER_RANGE, sequenceOfKey, batchMarkerKey } from "../format/keys.js";
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
+import { NO_KEYS } from "../kv/range-set.js";
 
 /**
  * A marker is obsolete after this many bytes of later batches, because its batch has then left the engine's own log.
@@ -106,7 +107,7 @@ export class BatchMarkers {
       });
     } else if (sequence - first >= MAX_MARKERS) {
       this.#forget(async () => {
-        await this.#kv.reclaim(BATCH_MARKER_RANGE.start, BATCH_MARKER_RANGE.end);
+        await this.#kv.reclaim(NO_KEYS.start, NO_KEYS.end);
         this.#beginAt(sequence);
       });
     } else if (this.#bytes >= retainedBytes(this.#kv)) {

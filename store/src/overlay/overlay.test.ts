@@ -333,7 +333,7 @@ describe("turn markers", () => {
     assert.deepEqual(reclaimed, []);
     await write(kv, Array<number[]>(31_000).fill([1]));
     assert.ok((await count()) < 20_100, `${await count()} markers`);
-    assert.deepEqual(reclaimed, ["Lm", "Lm"]);
+    assert.deepEqual(reclaimed, ["", ""]);
     assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "whole" });
   });
 

@@ -38,6 +38,7 @@ export function watchUsedSize(
  */
 async function addFiles(disk: Disk, directory: string, depth: number, found: { bytes: number; names: number }) {
   for (const name of await disk.list(directory).catch(() => [])) {
+    if (/^LOG(\.old)?$/.test(name)) continue; // LevelDB's info logs are small, but sparse
     found.names++;
     const stat = await disk.stat(`${directory}/${name}`).catch(() => undefined);
     if (stat?.kind === "file") found.bytes += stat.size;

@@ -106,7 +106,8 @@ function isFarAbove({ context }: Region, range: KvRange, limit: Extent): boolean
 
 /** All rows of the range; undefined if they are many. Flush the overlay first if the range has a tombstone. */
 async function fewRows(region: Region, range: KvRange, limit: Extent): Promise<KvEntry[] | undefined> {
-  const { overlay, tombstones } = region.context;
+  const { kv, overlay, tombstones } = region.context;
+  kv.reclaimer?.noteScan(range);
   // The few rows may lie among any number of hidden ones.
   if (tombstones.overlaps(range) && !(await isWithin(region, tombstones.rowsToScan(range), limit))) return undefined;
   const rows: KvEntry[] = [];

@@ -36,7 +36,7 @@ const SLICE_ROWS = 256;
  * charging the user.
  */
 const SMALL_VALUE = { bytes: 256 << 10, ofPage: 1 / 16, ofWork: 1 / 3 } as const;
-/** The minimum that an expired row counts against a page, which bounds the rows skipped per page. */
+/** The minimum that an expired or hidden row counts against a page, which bounds the rows skipped per page. */
 const EXPIRED_ROW_BYTES = 64;
 /** A page that takes this long (many tombstones, or overload) is charged by time, however small it is. */
 const SLOW_PAGE_MS = 250;
@@ -166,6 +166,7 @@ export async function scan(
     maxRows: read.limit === 0 ? limits.scanRows : Math.min(read.limit, limits.scanRows),
     maxBytes: limits.scanBytes,
     keysOnly: read.keysOnly,
+    withHidden: read.shortPages,
     withRevisions: read.withRevisions,
     snapshot: read.snapshot,
     expiryFilter,
@@ -188,6 +189,8 @@ export interface PageRequest extends KeyRange, RowOptions {
   readonly maxRows: number;
   readonly maxBytes: number;
   readonly keysOnly: boolean;
+  /** Rows under a range tombstone count against the page. Clients of the first release fail on an empty page. */
+  readonly withHidden?: boolean;
   /** Default: by the applied timestamp. */
   readonly expiryFilter?: ExpiryFilter;
 }
@@ -195,7 +198,7 @@ export interface PageRequest extends KeyRange, RowOptions {
 interface Page {
   readonly rows: Row[];
   readonly more: boolean;
-  /** If the page has `more` and ends at an expired row: that row's key. */
+  /** If the page has `more` and ends at an expired or hidden row: that row's key. */
   readonly lastKey?: Buffer | undefined;
   readonly workBytes: number;
 }
@@ -205,16 +208,15 @@ interface Page {
  * first await, while the caller's checks and revision still hold. Throws KEY_NOT_IN_REGION, CORRUPTION.
  */
 export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
-  const { namespace = DATA, expiryFilter = new ExpiryFilter(region.time) } = request;
+  const { namespace = DATA, withHidden = false, expiryFilter = new ExpiryFilter(region.time) } = request;
   const { start, end } = request.state ? request : clampToRegion(region, request);
-  const iterator = (request.state ?? region.context.overlay).iterate({
-    ...namespaceRange(namespace, start, end),
-    reverse: request.isReverse,
-  });
+  const range = { ...namespaceRange(namespace, start, end), reverse: request.isReverse, withHidden };
+  const iterator = (request.state ?? region.context.overlay).iterate(range);
+  region.context.kv.reclaimer?.noteScan(range);
   const { clock, scheduler } = region.context.env;
   const maybeYield = createYielder(clock, scheduler);
   const rows: Page["rows"] = [];
-  /** The row examined last, if it had expired. */
+  /** The row examined last, if it had expired or a range tombstone hid it. */
   let expired: string | undefined;
   // Rows that are marked as expired do not count for `maxRows`, or a small limit would take many pages to pass them.
   let [liveRows, bytes, workBytes, foundBytes] = [0, 0, 0, 0];
@@ -223,7 +225,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
       const wanted = expired === undefined ? request.maxRows - liveRows + 1 : SLICE_ROWS;
       const slice = await iterator.next(Math.min(wanted, SLICE_ROWS));
       if (slice.length === 0) return { rows, workBytes, more: false };
-      for (const { key, value } of slice) {
+      for (const { key, value, isHidden } of slice) {
         if (liveRows >= request.maxRows || (bytes >= request.maxBytes && bytes > 0))
           return {
             rows,
@@ -231,7 +233,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
             more: true,
             lastKey: expired === undefined ? undefined : fromLatin1(expired.slice(1)),
           };
-        const row = openRow(key, value, expiryFilter, request);
+        const row = isHidden === true ? undefined : openRow(key, value, expiryFilter, request);
         expired = row === undefined || row.expired === true ? key : undefined;
         if (row === undefined) {
           bytes += Math.max(EXPIRED_ROW_BYTES, key.length + value.length);

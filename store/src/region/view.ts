@@ -9,6 +9,7 @@ import type { WatchWaits } from "./watch/watch-waits.js";
 import type { RegionState, StoreEnvironment, StoreLimits } from "../base/api.js";
 import type { RangeHolder } from "../base/range-index.js";
 import type { Batcher } from "./batcher.js";
+import type { KvEngine } from "../kv/engine.js";
 import type { KeySample } from "../overlay/key-sample.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { Procedures } from "../procedures/procedures.js";
@@ -33,6 +34,7 @@ export interface StoreView {
   readonly storeId: number;
   readonly limits: StoreLimits;
   readonly overlay: Overlay;
+  readonly kv: Pick<KvEngine, "reclaimer">;
   readonly sample: Pick<KeySample, "bytesOf">;
   readonly ranges: { find(key: string): RegionView | undefined };
   readonly writeBatcher: Batcher;

@@ -30,8 +30,6 @@ export interface PendingClearsOptions {
 export class PendingClears {
   readonly #options: PendingClearsOptions;
   #clears: Clear[] = [];
-  /** Ranges that were cleared but not compacted yet. */
-  #uncompacted: KeyRange[] = [];
   #sequence = 0;
   #running: Promise<void> | undefined;
   #isStarted = false;
@@ -90,17 +88,6 @@ export class PendingClears {
     await Promise.all(awaited.map(({ done }) => done.promise));
   }
 
-  /** Has the engine give the space of all that was cleared back to the disk; called when the disk fills. */
-  async reclaim(): Promise<void> {
-    for (
-      let range = this.#uncompacted.shift();
-      range !== undefined && !this.#isClosed;
-      range = this.#uncompacted.shift()
-    ) {
-      for (const { start, end } of rowRanges(range)) await this.#options.kv.reclaim(start, end);
-    }
-  }
-
   /** Starts no further clear; the list is durable. Resolves when the one in progress has ended. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -117,7 +104,6 @@ export class PendingClears {
       // A waiter is about to write to the range, so the record must be durably gone first.
       await overlay.flush();
       this.#clears.shift();
-      this.#uncompacted.push({ start: clear.start, end: clear.end });
       clear.done.resolve();
     }
     this.#running = undefined;

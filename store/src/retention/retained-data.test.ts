@@ -112,9 +112,9 @@ describe("retained data", () => {
     return subject;
   }
 
-  async function pass(subject: Subject, ms: number, isShort = false, isFilling = false): Promise<void> {
+  async function pass(subject: Subject, ms: number, isShort = false): Promise<void> {
     await subject.env.time.advance(ms);
-    subject.kept.tick(isShort, isFilling);
+    subject.kept.tick(isShort);
     for (let i = 0; i < 10; i++) await over(subject.env, nodeDisk.stat(inFolder()));
   }
 
@@ -159,8 +159,6 @@ describe("retained data", () => {
       ...region,
       record: { ...region.record, descriptor: { ...region.record.descriptor, start: "x", end: "y" } },
     };
-    const reclaimed: string[] = [];
-    subject.kv.reclaim = async (start) => void reclaimed.push(start);
     subject.kept.retain(region, "it was removed");
     subject.kept.retain(elsewhere, "it was removed");
     await over(subject.env, subject.kept.retainFor(2, null));
@@ -170,20 +168,8 @@ describe("retained data", () => {
       subject.kept.list().map(({ id, leftMs }) => [id, leftMs]),
       [[2, null]],
     );
-    assert.deepEqual(reclaimed, ["db", "eb", "kb", "sb", "tb", "xb"], "the disk gets the space of what was cleared");
     await over(subject.env, subject.kept.drop(2));
     await assert.rejects(subject.kept.drop(2), { code: "NOT_FOUND" });
-  });
-
-  it("last their time on a disk that fills, which then gets their space back", async () => {
-    const subject = await keeping();
-    const reclaimed: string[] = [];
-    subject.kv.reclaim = async (start) => void reclaimed.push(start);
-    await pass(subject, 1_000, false, true);
-    assert.equal(subject.kept.list().length, 1);
-    await pass(subject, KEEP_MS, false, true);
-    await pass(subject, 1_000, false, true);
-    assert.deepEqual(reclaimed, ["db", "eb", "kb", "sb", "tb", "xb"]);
   });
 
   it("go to files when their range is needed, where they last for the rest of their time", async () => {

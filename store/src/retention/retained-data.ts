@@ -143,16 +143,16 @@ export class RetainedData {
 
   /**
    * Deletes expired data that is replicated elsewhere. Called every second. `isShort`: disk space is low, so the
-   * retention period is ignored. `isFilling`: cleared ranges are compacted now.
+   * retention period is ignored.
    */
-  tick(isShort: boolean, isFilling = false): void {
+  tick(isShort: boolean): void {
     this.#isShort = isShort;
-    if ((this.#retained.size === 0 && !isShort && !isFilling) || this.#isClosed) return;
-    if (this.#retained.size > 0 && this.#time.now() - this.#timeSavedMs >= SAVE_TIME_MS) {
+    if (this.#retained.size === 0 || this.#isClosed) return;
+    if (this.#time.now() - this.#timeSavedMs >= SAVE_TIME_MS) {
       this.#saveTime();
       this.#options.overlay.scheduleFlush();
     }
-    this.#retiring ??= this.#retireDue(isFilling)
+    this.#retiring ??= this.#retireDue()
       .catch((error: unknown) => {
         if (!this.#isClosed) this.#options.onFailed(RheaError.from(error));
       })
@@ -226,7 +226,7 @@ export class RetainedData {
     this.#options.overlay.put(RUNNING_TIME_KEY, record);
   }
 
-  async #retireDue(isFilling: boolean): Promise<void> {
+  async #retireDue(): Promise<void> {
     for (const retained of [...this.#retained.values()]) {
       const { dueMs } = retained.record;
       const nowMs = this.#time.now();
@@ -243,9 +243,9 @@ export class RetainedData {
       // Measure the freed space before deleting more data early.
       if (this.#isShort) break;
     }
-    if (!this.#isShort && !isFilling) return;
+    if (!this.#isShort) return;
     await this.#options.clears.finish({ start: "", end: "" });
-    await this.#options.clears.reclaim();
+    await this.#options.kv.reclaimer?.step(true);
   }
 
   #scheduleRecheck(retained: Retained): void {

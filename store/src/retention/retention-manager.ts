@@ -83,9 +83,9 @@ export class RetentionManager {
     return { membership: { kind: "unknown" }, isListed };
   }
 
-  /** Called once a second. `isShort`: delete retained data early. `isFilling`: compact cleared ranges now. */
-  tick(isShort: boolean, isFilling: boolean): void {
-    this.retained.tick(isShort, isFilling);
+  /** Called once a second. `isShort`: delete retained data early. */
+  tick(isShort: boolean): void {
+    this.retained.tick(isShort);
     this.#others.closeIdle();
   }
 

@@ -16,6 +16,7 @@ import {
   type KvRange,
   type KvSnapshot,
   type PrefetchPriority,
+  type Reclaimer,
 } from "../kv/engine.js";
 import { TombstoneSet, type Tombstone } from "./tombstone-set.js";
 import { getVisible, iterateVisible } from "./visible-rows.js";
@@ -48,6 +49,10 @@ export class FilteredKv implements KvEngine {
 
   get writeBufferBytes(): number | undefined {
     return this.unfiltered.writeBufferBytes;
+  }
+
+  get reclaimer(): Reclaimer | undefined {
+    return this.unfiltered.reclaimer;
   }
 
   get(key: string): Buffer | undefined {

@@ -24,7 +24,6 @@ async function start(disk: FakeKv, random: SimRandom) {
   const slow: FakeKv = {
     ...disk,
     write: (batch) => delay().then(() => disk.write(batch)),
-    reclaim: delay,
     iterate: (range) => {
       const iterator = disk.iterate(range);
       return { ...iterator, next: (max) => delay().then(() => iterator.next(max)) };

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CommandKind, RANGE_TOMBSTONES_LEVEL } from "@rhea/proto";
+import { CommandKind, RANGE_TOMBSTONES_LEVEL, ReadKind } from "@rhea/proto";
 import { createFakeKv, type FakeKv } from "../testing/fake-kv.js";
 import {
   bytes,
@@ -23,12 +23,9 @@ const keyAt = (index: number): string => `k${10_000 + index}`;
 /** A store with the keys a and z, and `rows` keys between them. `work` counts what its engine does. */
 async function filled(rows: number, { level = RANGE_TOMBSTONES_LEVEL, valueBytes = 1 } = {}) {
   const plain = createFakeKv();
-  const work = { scanned: 0, compacted: [] as string[][] };
+  const work = { scanned: 0 };
   const kv: FakeKv = {
     ...plain,
-    reclaim: async (start, end) => {
-      if (start < end) work.compacted.push([start, end]);
-    },
     iterate: (range) => {
       const iterator = plain.iterate(range);
       const next = async (max: number) => {
@@ -86,36 +83,29 @@ describe("a large range deletion", () => {
     assert.equal(subject.work.scanned, 512);
   });
 
-  it("is purged and compacted in pieces after a restart @slow", async () => {
+  it("is purged in pieces after a restart @slow", async () => {
     const subject = await filled(700, { valueBytes: 64 << 10 });
     await execute(subject, DELETION);
     await put(subject, keyAt(600), "new");
     const restarted = await restart(subject);
     await purged(restarted);
-    const middle = `d${keyAt(511)}\0`;
-    assert.deepEqual(subject.work.compacted, [
-      ["dk", middle],
-      [middle, "dl"],
-    ]);
     assert.deepEqual([await visible(restarted), await storedRows(restarted)], [["a", keyAt(600), "z"], 3]);
   });
 
-  it("is compacted in smaller pieces on a full disk, and followed by one flush @slow", async () => {
-    const subject = await filled(100, { valueBytes: 64 << 10 });
-    const { env, kv, work } = subject;
-    env.disk.space = async () => ({ freeBytes: 100 << 20, totalBytes: 1 << 30 });
-    await env.time.advance(1_500);
-    await execute(subject, DELETION);
-    await purged(subject);
-    let flushes = 0;
-    kv.reclaim = async () => {
-      flushes++;
-    };
-    await env.time.advance(100_000);
-    assert.deepEqual([work.compacted.length, flushes, await storedRows(subject)], [2, 1, 2]);
-  });
+  for (const kind of [ReadKind.READ_SCAN, ReadKind.READ_REVERSE_SCAN]) {
+    it(`ends a page of scan kind ${kind} among its hidden rows, unless the client is too old for that`, async () => {
+      const subject = await filled(1_000);
+      await execute(subject, DELETION);
+      await settled(subject.env, subject.engine.close());
+      const { env, region } = await open({ ...subject, limits: { ...limits, scanBytes: 6_400 } });
+      const read = { kind, key: bytes("k"), endKey: bytes("l") };
+      const { entries, more, lastKey } = await settled(env, region.read({ ...read, shortPages: true }));
+      assert.deepEqual([entries, more, String(lastKey)], [[], true, keyAt(kind === ReadKind.READ_SCAN ? 99 : 900)]);
+      assert.equal((await settled(env, region.read(read))).more, false);
+    });
+  }
 
-  it("is not purged while a memtable flush could find no space", async () => {
+  it("is not purged while the disk is too full for deletes", async () => {
     const subject = await filled(20);
     const { env } = subject;
     let freeBytes = 1 << 20;
@@ -153,8 +143,7 @@ describe("a large range deletion", () => {
 
   it("hides no rows of a new region in the same range", async () => {
     const subject = await filled(200);
-    const { env, engine, raft, kv } = subject;
-    kv.reclaim = () => new Promise(() => undefined); // keeps the tombstone
+    const { env, engine, raft } = subject;
     await execute(subject, DELETION);
     await leave(subject);
     await settled(env, engine.destroyPeer(subject.region.regionId, 11, subject.region.descriptor));

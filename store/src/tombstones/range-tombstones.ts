@@ -1,11 +1,11 @@
 /**
- * Creates a store's range tombstones and purges them in the background: deletes the hidden rows, compacts their range,
- * and removes the tombstone, a piece at a time. See docs/internals/range-deletion.md.
+ * Creates a store's range tombstones and purges them in the background: deletes the hidden rows and
+ * removes the tombstone, a piece at a time. See docs/internals/range-deletion.md.
  *
  * A part of a tombstone is removed only after its hidden rows are durably deleted, so a crash repeats work but never
  * brings a row back. Writes and further range deletions continue during the purge.
  */
-import { RheaError, isInRange, type KeyRange } from "@rhea/common";
+import { RheaError, type KeyRange } from "@rhea/common";
 import type { DiskSpace } from "@rhea/raft";
 import type { StoreEnvironment } from "../base/api.js";
 import { createBackgroundYielder, eachInSlices, nextTurn } from "../base/time-slices.js";
@@ -22,17 +22,11 @@ import { WrittenKeys } from "./written-keys.js";
 /** What is read for one batch of deletions. */
 const SLICE = { rows: 4_096, bytes: 4 << 20 } as const;
 const READ_ROWS = 512;
-/** The rows deleted between two compactions. Deleting takes space until then, so a full disk gets smaller pieces. */
-const PIECE_BYTES = { usual: 32 << 20, shortOfSpace: 4 << 20 } as const;
-/** A compaction flushes the memtable, so less than this is left to the engine's own compactions. */
-const MIN_COMPACTED_BYTES = 1 << 20;
+/** The hidden rows that are deleted before a tombstone is shortened. */
+const PIECE_BYTES = 32 << 20;
 /** With more tombstones than this, the purge is falling behind and no longer sleeps. */
 const MAX_PACED_TOMBSTONES = 256;
 const RETRY_MS = 60_000;
-/** LevelDB keeps compacted tables that a scan was reading until its next flush, so one follows after this time. */
-const FINAL_FLUSH_MS = 30_000;
-/** The revision of a tombstone whose range only awaits its compaction. */
-const HIDES_NOTHING = -1;
 
 interface Dependencies {
   readonly env: Pick<StoreEnvironment, "clock" | "scheduler" | "logger">;
@@ -43,11 +37,6 @@ interface Dependencies {
   readonly space: () => DiskSpace;
 }
 
-/** A part of a tombstone whose hidden rows, of this many bytes, are durably deleted. */
-interface Purged extends Tombstone {
-  readonly bytes: number;
-}
-
 /** Ranges are of engine keys, except where noted. */
 export class RangeTombstones {
   readonly #store: Dependencies;
@@ -55,9 +44,6 @@ export class RangeTombstones {
   #cursor = "";
   #purging: Promise<void> | undefined;
   #retryAtMs = -Infinity;
-  /** When the memtable is flushed, if there is nothing to purge by then. */
-  #finalFlushAtMs = Infinity;
-  #hasFlushedMemtable = false;
   #isClosed = false;
 
   constructor(store: Dependencies) {
@@ -93,20 +79,15 @@ export class RangeTombstones {
   async evacuate({ start, end }: KeyRange): Promise<void> {
     const { env, kv } = this.#store;
     for (const tombstone of kv.tombstones.within(namespaceRange(DATA, start, end))) {
-      if (tombstone.revision === HIDES_NOTHING) continue;
-      const purged = await this.#deleteHidden(tombstone, Infinity, () => nextTurn(env.scheduler));
-      for (const part of this.#unchangedParts(purged)) this.#replace(part, [{ ...part, revision: HIDES_NOTHING }]);
+      this.#remove(await this.#deleteHidden(tombstone, Infinity, () => nextTurn(env.scheduler)));
     }
   }
 
   /** Called once a second. Starts the purge, unless it is running. */
   tick(): void {
     const { clock, logger } = this.#store.env;
-    // A memtable flush that finds no space ends the process.
-    if (this.#store.space() === "none") return;
-    const dueAtMs = this.count > 0 ? this.#retryAtMs : this.#finalFlushAtMs;
-    if (this.#purging !== undefined || clock.monotonicMs() < dueAtMs) return;
-    this.#purging = (this.count > 0 ? this.#purge() : this.#flushMemtable())
+    if (this.count === 0 || this.#purging !== undefined || clock.monotonicMs() < this.#retryAtMs) return;
+    this.#purging = this.#purge()
       .catch((thrown: unknown) => {
         if (this.#isClosed) return;
         const { code, message } = RheaError.from(thrown);
@@ -116,52 +97,31 @@ export class RangeTombstones {
       .finally(() => (this.#purging = undefined));
   }
 
-  /** Waits for the batch or compaction in progress. The next start resumes the purge. */
+  /** Waits for the batch in progress. The next start resumes the purge. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#purging;
   }
 
   async #purge(): Promise<void> {
-    const { env, overlay, space } = this.#store;
+    const { env, kv, overlay, space } = this.#store;
     const maybeSleep = createBackgroundYielder(env.clock, env.scheduler);
-    const pause = (): Promise<void> =>
-      space() !== "enough" || this.count > MAX_PACED_TOMBSTONES ? nextTurn(env.scheduler) : maybeSleep();
-    // A new LevelDB puts its first table in the last level, where rows and their deletions would stay side by side.
-    if (!this.#hasFlushedMemtable) await this.#flushMemtable();
-    while (this.count > 0) {
-      const piece = await this.#deletePiece(pause);
-      if (space() === "none") return;
-      await this.#compact(piece);
-      for (const purged of piece) for (const part of this.#unchangedParts(purged)) this.#replace(part, []);
-      await overlay.flush();
-    }
-  }
-
-  async #flushMemtable(): Promise<void> {
-    this.#finalFlushAtMs = Infinity;
-    await this.#store.kv.reclaim(DATA, DATA);
-    this.#hasFlushedMemtable = true;
-  }
-
-  async #deletePiece(pause: () => Promise<void>): Promise<Purged[]> {
-    const { kv, space } = this.#store;
-    const ahead = kv.tombstones.within({ start: this.#cursor, end: "" });
-    const piece: Purged[] = [];
-    let leftBytes = space() !== "enough" ? PIECE_BYTES.shortOfSpace : PIECE_BYTES.usual;
-    for (const tombstone of ahead.length > 0 ? ahead : kv.tombstones.all) {
+    const pause = (): Promise<void> => (this.count > MAX_PACED_TOMBSTONES ? nextTurn(env.scheduler) : maybeSleep());
+    // Deleting rows takes space until they are compacted.
+    while (this.count > 0 && space() !== "none") {
+      const [tombstone = kv.tombstones.all[0]] = kv.tombstones.within({ start: this.#cursor, end: "" });
+      if (tombstone === undefined) return;
       this.#cursor = tombstone.end; // after an error, the others go first
-      const purged = await this.#deleteHidden(tombstone, leftBytes, pause);
+      const purged = await this.#deleteHidden(tombstone, space() === "enough" ? PIECE_BYTES : SLICE.bytes, pause);
       this.#cursor = purged.end;
-      piece.push(purged);
-      if ((leftBytes -= purged.bytes) <= 0) break;
+      this.#remove(purged);
     }
-    return piece;
+    await overlay.flush();
   }
 
-  /** Deletes hidden rows from the tombstone's start, until its end or about `maxBytes`. */
-  async #deleteHidden(tombstone: Tombstone, maxBytes: number, pause: () => Promise<void>): Promise<Purged> {
-    let [start, bytes] = [tombstone.revision === HIDES_NOTHING ? tombstone.end : tombstone.start, 0];
+  /** Durably deletes hidden rows from the tombstone's start, until its end or about `maxBytes`. Returns that part. */
+  async #deleteHidden(tombstone: Tombstone, maxBytes: number, pause: () => Promise<void>): Promise<Tombstone> {
+    let [start, bytes] = [tombstone.start, 0];
     while (start < tombstone.end && bytes < maxBytes) {
       this.#requireOpen();
       const slice = await this.#findHidden({ ...tombstone, start });
@@ -174,7 +134,7 @@ export class RangeTombstones {
       start = slice.end;
       bytes += slice.bytes;
     }
-    return { ...tombstone, end: start, bytes };
+    return { ...tombstone, end: start };
   }
 
   /** A key may have been written since it was found. Deleting only those that read as absent changes no state. */
@@ -208,26 +168,10 @@ export class RangeTombstones {
     return { start, end, keys, bytes };
   }
 
-  async #compact(piece: readonly Purged[]): Promise<void> {
-    const { env, kv, space } = this.#store;
-    for (const { start, end } of new RangeSet(piece).ranges) {
-      const parts = piece.filter((part) => isInRange(part.start, start, end));
-      const bytes = parts.reduce((sum, part) => sum + part.bytes, 0);
-      // An earlier process, or the removal of a replica, may have deleted any number of rows.
-      const isSizeUnknown = parts.some((part) => part.written === undefined || part.bytes === 0);
-      this.#requireOpen();
-      if (!isSizeUnknown && bytes < MIN_COMPACTED_BYTES && space() === "enough") continue;
-      await kv.reclaim(start, end);
-      this.#finalFlushAtMs = env.clock.monotonicMs() + FINAL_FLUSH_MS;
-    }
-  }
-
-  /** The parts of a purged range that no later deletion has covered meanwhile. */
-  #unchangedParts(purged: Purged): KeyRange[] {
-    return this.#store.kv.tombstones
-      .within(purged)
-      .filter(({ revision, written }) => revision === purged.revision && written === purged.written)
-      .map(({ start, end }) => ({ start, end }));
+  /** Removes the parts of a purged tombstone that no later deletion has covered meanwhile. */
+  #remove(purged: Tombstone): void {
+    for (const { start, end, revision, written } of this.#store.kv.tombstones.within(purged))
+      if (revision === purged.revision && written === purged.written) this.#replace({ start, end }, []);
   }
 
   #replace(range: KeyRange, replacements: readonly Tombstone[]): void {

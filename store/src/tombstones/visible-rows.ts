@@ -37,7 +37,10 @@ export function iterateVisible(
       for (let wanted = max; visible.length === 0;) {
         const rows = await iterators[at]?.next(wanted);
         if (rows === undefined) break;
-        visible = rows.filter(isVisible);
+        visible =
+          range.withHidden === true
+            ? rows.map((row) => (isVisible(row) ? row : { ...row, isHidden: true }))
+            : rows.filter(isVisible);
         if (rows.length === 0) at++;
         else if (visible.length === 0) {
           wanted = SLICE_ROWS;

@@ -88,6 +88,11 @@ export class Database implements KvView {
     }
   }
 
+  /** The size of the log that backs the memtable, as of the last synced batch or flush. */
+  get logBytes(): number {
+    return this.#logs.bytes;
+  }
+
   /** The number of flushed memtables that wait for a compaction. */
   countLevel0Tables(): number {
     return Number(this.#level.getProperty("leveldb.num-files-at-level0"));
@@ -120,10 +125,7 @@ export class Database implements KvView {
    * do all later writes and compactions.
    */
   write(batch: DatabaseBatch, { sync, hook }: { readonly sync: boolean; readonly hook?: WriteHook }): Promise<void> {
-    const commit = async (): Promise<void> => {
-      await batch.commit(sync);
-      if (sync) await this.#logs.afterWrite();
-    };
+    const commit = (): Promise<void> => this.#commit(batch, sync);
     return this.#enqueue("write a batch", async () => {
       if (hook === undefined) return commit();
       const snapshot = this.#level.snapshot();
@@ -135,19 +137,36 @@ export class Database implements KvView {
     });
   }
 
+  /** Writes a tombstone for each of these keys that has no row, which changes nothing that can be read. */
+  async deleteAbsent(keys: readonly string[]): Promise<void> {
+    if (keys.length === 0) return;
+    await this.#enqueue("write a batch", async () => {
+      // A failed read must not count as a failed write, which is final.
+      const values = await this.getMany(keys).catch(() => undefined);
+      if (values === undefined) return;
+      const batch = this.batch();
+      for (const [at, key] of keys.entries()) if (values[at] === undefined) batch.delete(key);
+      await this.#commit(batch, true);
+    });
+  }
+
   /**
    * Flushes the memtable and compacts [start, end], where an empty `end` is no bound. Writes wait only until the
    * memtable is switched. LevelDB reports a failed compaction at the next write.
    */
-  async compact(start: string, end: string): Promise<void> {
+  async compact(start: string, end: string, onSwitched?: () => void): Promise<void> {
     const { compaction } = await this.#enqueue("compact a range", async () => {
       await this.#logs.findNewLog();
       // A run of 0xff bytes sorts after every stored key.
       const running = this.#level.compactRange(fromLatin1(start), fromLatin1(end || "\xff".repeat(16)));
       const ended = running.then(() => true);
-      while (!(await Promise.race([ended, sleep(SWITCH_POLL_MS, false)])) && !(await this.#logs.findNewLog()));
+      for (let isDone = false; !isDone;) {
+        const hasEnded = await Promise.race([ended, sleep(SWITCH_POLL_MS, false)]);
+        isDone = (await this.#logs.findNewLog()) || hasEnded;
+      }
       return { compaction: running };
     });
+    onSwitched?.();
     await compaction;
   }
 
@@ -155,6 +174,11 @@ export class Database implements KvView {
   async close(): Promise<void> {
     await this.#tail;
     await this.#level.close();
+  }
+
+  async #commit(batch: DatabaseBatch, sync: boolean): Promise<void> {
+    await batch.commit(sync);
+    if (sync) await this.#logs.afterWrite();
   }
 
   #enqueue<T>(what: string, step: () => Promise<T>): Promise<T> {

@@ -1,12 +1,13 @@
 /** The files in LevelDB's directory, where LevelDB itself does not check or sync them. */
 import { statSync } from "node:fs";
-import { readFile, readdir, rm, stat } from "node:fs/promises";
+import { readFile, readdir, rm, stat, truncate } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { nodeDisk } from "@rhea/common/env-node";
 import { damagedError } from "./errors.js";
 
 /** The manifest with which LevelDB creates a database. It is not synced, and the first open replaces it. */
 const FIRST_MANIFEST = "MANIFEST-000001\n";
+const MAX_INFO_LOG_BYTES = 8 << 20;
 
 /** Returns the name that ends in `extension` and was created last. LevelDB numbers its files in order of creation. */
 export function newestFile(names: readonly string[], extension: string): string | undefined {
@@ -14,6 +15,19 @@ export function newestFile(names: readonly string[], extension: string): string 
   for (const name of names)
     if (name.endsWith(extension) && Number.parseInt(name) > Number.parseInt(found ?? "0")) found = name;
   return found;
+}
+
+export async function countTableFiles(directory: string): Promise<number> {
+  return (await readdir(directory)).filter((name) => name.endsWith(".ldb")).length;
+}
+
+/**
+ * LevelDB describes every compaction in the file LOG, and rotates it only when it opens. It keeps its write offset, so
+ * a truncated file becomes sparse.
+ */
+export async function truncateInfoLog(directory: string): Promise<void> {
+  const path = join(directory, "LOG");
+  if (512 * (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) > MAX_INFO_LOG_BYTES) await truncate(path);
 }
 
 /** Returns the text of a file, or undefined if there is none. */
@@ -52,6 +66,11 @@ export class LogTracker {
 
   constructor(directory: string) {
     this.#directory = directory;
+  }
+
+  /** The size of the current log. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Call it after each batch. If the known log has grown, the batch went there. */

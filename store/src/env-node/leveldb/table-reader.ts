@@ -3,6 +3,8 @@
  * doc/table_format.md.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { open, type FileHandle } from "node:fs/promises";
+import { firstWhere } from "@rhea/common";
 import { ByteCursor } from "./byte-cursor.js";
 import { maskedCrc32c } from "./crc32c.js";
 import { uncompress } from "./snappy.js";
@@ -13,6 +15,8 @@ const MAGIC = 0xdb4775248b80fb57n;
 const TAG_BYTES = 8;
 const KIND_DELETION = 0;
 const SNAPPY = 1;
+/** A byte after each block says how it is compressed, and a checksum of both follows. */
+const TRAILER_BYTES = 5;
 
 /** One version of a key. */
 export interface TableRow {
@@ -51,12 +55,10 @@ export function* readTable(path: string, scan: TableScan): Generator<TableRow, u
       const [offset, length] = [handle.varint(), handle.varint()];
       scan.onBlock(length);
       if (isSkipped) return [];
-      // A byte after the block says how it is compressed, and a checksum of both follows.
-      const stored = read(offset, length + 5);
+      const stored = read(offset, length + TRAILER_BYTES);
       if (stored.readUInt32LE(length + 1) !== maskedCrc32c(stored, length + 1))
         throw new RangeError("a checksum differs");
-      const bytes = stored.subarray(0, length);
-      return decodeBlock(stored[length] === SNAPPY ? uncompress(bytes) : bytes, path);
+      return decodeBlock(stored, path);
     };
     const unlessDamaged = (decode: () => TableRow[]): TableRow[] => {
       try {
@@ -77,6 +79,53 @@ export function* readTable(path: string, scan: TableScan): Generator<TableRow, u
   }
 }
 
+/** A row with its share of its block's compressed size. A null value is a tombstone. */
+export interface SampledRow {
+  readonly key: string;
+  readonly value: Buffer | null;
+  readonly storedBytes: number;
+}
+
+/**
+ * Yields the row at each offset of a table, without blocking. It verifies no checksums, and ends early if the table is
+ * damaged or has been deleted.
+ */
+export async function* sampleTable(path: string, offsets: readonly number[]): AsyncGenerator<SampledRow, void> {
+  let file: FileHandle | undefined;
+  try {
+    file = await open(path, "r");
+    const { size } = await file.stat();
+    const read = async (offset: number, length: number): Promise<Buffer> => {
+      if (offset < 0 || offset + length > size) throw new RangeError("a block lies outside the file");
+      const bytes = Buffer.alloc(length);
+      await file?.read(bytes, 0, length, offset);
+      return bytes;
+    };
+    const footer = indexHandle(await read(size - FOOTER_BYTES, FOOTER_BYTES));
+    const index = decodeBlock(await read(footer.varint(), footer.varint() + TRAILER_BYTES), path);
+    const blocks = index.map(({ block, valueStart }) => {
+      const handle = new ByteCursor(block, valueStart);
+      return { start: handle.varint(), length: handle.varint() + TRAILER_BYTES };
+    });
+    const dataBytes = blocks.reduce((sum, { length }) => sum + length, 0);
+    // The filter and the index follow the rows, and are attributed to them evenly.
+    for (const offset of offsets.map((inFile) => (inFile * dataBytes) / size)) {
+      const { start = 0, length = 0 } = blocks[firstWhere(blocks, (block) => block.start > offset) - 1] ?? {};
+      const rows = decodeBlock(await read(start, length), path);
+      const ratio = length / (rows.at(-1)?.valueEnd ?? 1);
+      const at = firstWhere(rows, ({ valueEnd }) => valueEnd * ratio > offset - start);
+      const row = rows[at];
+      if (row === undefined) continue;
+      const value = row.isDeletion ? null : row.block.subarray(row.valueStart, row.valueEnd);
+      yield { key: row.key, value, storedBytes: (row.valueEnd - (rows[at - 1]?.valueEnd ?? 0)) * ratio };
+    }
+  } catch (error) {
+    if (!(error instanceof RangeError) && (error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  } finally {
+    await file?.close();
+  }
+}
+
 function indexHandle(footer: Buffer): ByteCursor {
   if (footer.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC) throw new RangeError("the file has no footer");
   const cursor = new ByteCursor(footer, 0);
@@ -89,7 +138,9 @@ function indexHandle(footer: Buffer): ByteCursor {
 /**
  * Each key is stored without the prefix that it shares with the one before. The block ends with an array of offsets.
  */
-function decodeBlock(block: Buffer, table: string): TableRow[] {
+function decodeBlock(withTrailer: Buffer, table: string): TableRow[] {
+  const contents = withTrailer.subarray(0, -TRAILER_BYTES);
+  const block = withTrailer[contents.length] === SNAPPY ? uncompress(contents) : contents;
   const end = block.length - 4 * (block.readUInt32LE(block.length - 4) + 1);
   if (end < 0) throw new RangeError("a block is shorter than its trailer");
   const rows: TableRow[] = [];

@@ -92,6 +92,13 @@ describe("event recorder", () => {
     assert.equal(created.length, 28);
   });
 
+  it("records a rare event after a flood of another reason", async () => {
+    for (let i = 0; i < 100; i += 1) recorder.record(event(`note ${i}`));
+    recorder.record({ ...event("all volumes are lost"), reason: "VolumesLost" });
+    await recorder.flush();
+    assert.equal(created.at(-1)?.reason, "VolumesLost");
+  });
+
   it("never fails its caller, and writes again when the API server is back", async () => {
     failure = new RheaError("UNAVAILABLE", "no API server");
     recorder.record(event("one"));

@@ -23,6 +23,8 @@ export interface EventInput {
   readonly action: string;
   /** A human-readable message, truncated to 1,024 bytes. */
   readonly note: string;
+  /** Bypasses the rate limit. Only for events whose rate is bounded by the work that they report. */
+  readonly isExempt?: boolean;
 }
 
 export interface EventRecorderOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
@@ -51,7 +53,7 @@ interface Series {
 /**
  * Writes events. Never fails its caller: what cannot be written is logged and dropped.
  * An event that repeats (same object, type, reason, action and note) within six minutes is one object whose count goes
- * up, written at most once a minute. Each object may have 25 new events, and one more every five minutes.
+ * up, written at most once a minute. Each object may have 25 new events per reason, and one more every five minutes.
  */
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
@@ -84,8 +86,8 @@ export class EventRecorder {
       return;
     }
     if (known !== undefined) this.#flushCount(known);
-    if (!this.#takeToken(objectId(input.regarding), now)) {
-      logger.log("debug", "event dropped: too many about one object", { reason: input.reason, note: input.note });
+    if (input.isExempt !== true && !this.#takeToken(input, now)) {
+      logger.log("debug", "event dropped: too many of its reason", { reason: input.reason, note: input.note });
       return;
     }
     const series: Series = {
@@ -139,11 +141,12 @@ export class EventRecorder {
     }
   }
 
-  /** A bucket per object, as client-go's spam filter. */
-  #takeToken(object: string, now: number): boolean {
-    const bucket = this.#buckets.get(object) ?? new TokenBucket({ burst: BURST, msPerToken: REFILL_MS });
-    this.#buckets.delete(object);
-    this.#buckets.set(object, bucket);
+  /** As client-go's spam filter, but per reason too, so that frequent events cannot crowd out rare ones. */
+  #takeToken({ regarding, reason }: EventInput, now: number): boolean {
+    const key = `${objectId(regarding)}/${reason}`;
+    const bucket = this.#buckets.get(key) ?? new TokenBucket({ burst: BURST, msPerToken: REFILL_MS });
+    this.#buckets.delete(key);
+    this.#buckets.set(key, bucket);
     if (bucket.balance(now) < 1) return false;
     bucket.take(1, now);
     for (const oldest of this.#buckets.keys()) {

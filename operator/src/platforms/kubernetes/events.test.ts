@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
+import { VirtualTime } from "@rhea/testkit";
+import { RESOURCES } from "../../kube/index.js";
 import type { PdOperation } from "../../plan/index.js";
 import { operation, pdStore } from "../../plan/testing/plan-fixture.js";
-import { recordRepairEvents, recordSlowStoreEvents } from "./events.js";
+import { EventRecorder } from "../../runtime/index.js";
+import { recordActionEvents, recordRepairEvents, recordSlowStoreEvents } from "./events.js";
 import { ReconcilerState } from "./reconciler-state.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
@@ -14,6 +17,25 @@ const repair = (operationId: number, change: Partial<PdOperation> = {}) =>
     reason: `region 5 has peer ${operationId} broken: quarantined`,
     ...change,
   });
+
+describe("events of actions", () => {
+  it("are limited, except for the addition and deletion of members", async () => {
+    const api = makeFixture();
+    const { clock, scheduler } = new VirtualTime();
+    const logger = silentLogger;
+    const events = new EventRecorder({ client: api.kube, clock, scheduler, logger, controller: "c", instance: "i" });
+    const context = { deps: { events, logger }, objects: api.objects(), reconcilerState: new ReconcilerState("uid") };
+    for (const kind of ["restartProcess", "addStore", "deleteStore"] as const)
+      for (let ordinal = 0; ordinal < 40; ordinal++)
+        recordActionEvents(context, [
+          { kind, name: `demo-store-${ordinal}`, ordinal, reason: "", proof: "", undo: "" },
+        ]);
+    await events.close();
+    const { items } = await api.kube.list(RESOURCES.events, { namespace: "ns" });
+    const count = (reason: string) => items.filter((event) => event.reason === reason).length;
+    assert.deepEqual(["RestartProcess", "AddStore", "DeleteStore"].map(count), [25, 40, 40]);
+  });
+});
 
 describe("events of broken replicas", () => {
   it("are recorded once for each repair, and not of what was over long before the operator began", () => {

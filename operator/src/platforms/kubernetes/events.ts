@@ -25,6 +25,18 @@ const BLOCKED_EVENT_DELAY_MS = 10_000;
 /** Repairs that finished earlier get no event, so that a restarted operator does not repeat them. */
 const MAX_REPAIR_AGE_MS = 60_000;
 
+/** These are the history of the cluster's members, so the rate limit never drops their events. */
+const MEMBERSHIP_CHANGES: ReadonlySet<Action["kind"]> = new Set([
+  "addPd",
+  "removePdMember",
+  "deletePd",
+  "addStore",
+  "drainStore",
+  "cancelDrain",
+  "removeStore",
+  "deleteStore",
+]);
+
 type EventContext = Pick<ReconcileContext, "objects" | "reconcilerState"> & {
   readonly deps: Pick<PlatformDeps, "events" | "logger">;
 };
@@ -40,7 +52,13 @@ export function recordActionEvents(context: EventContext, actions: readonly Acti
     const note = `${what}: ${action.reason} (${action.proof})`;
     const kind = `${action.kind[0]?.toUpperCase() ?? ""}${action.kind.slice(1)}`;
     deps.logger.log("info", note, { cluster: objects.key });
-    record(context, { type: "Normal", reason: kind, action: kind, note });
+    record(context, {
+      type: "Normal",
+      reason: kind,
+      action: kind,
+      note,
+      isExempt: MEMBERSHIP_CHANGES.has(action.kind),
+    });
   }
   reconcilerState.lastActions = now;
 }

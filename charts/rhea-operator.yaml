@@ -636,6 +636,38 @@ spec:
                 required:
                 - destination
                 type: object
+              commonMetadata:
+                description: CommonMetadata adds labels and annotations to every object
+                  that the operator creates for the cluster, except Events. The metadata
+                  of a podTemplate, storage or service takes precedence. Changes apply
+                  to existing objects, and restart only the gateway's pods.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Annotations to add. The prefix rheakv.io/ is reserved.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'annotation keys must be valid and not reserved: the
+                        operator sets rheakv.io/*'
+                      rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                        && !key.startsWith('rheakv.io/'))
+                  labels:
+                    additionalProperties:
+                      maxLength: 63
+                      pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                      type: string
+                    description: Labels to add. The operator's own cannot be changed.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'label keys must be valid and not reserved: the operator
+                        sets rheakv.io/* and app.kubernetes.io/name, instance, component
+                        and managed-by'
+                      rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                        && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                type: object
               config:
                 description: ConfigSpec tunes the processes. Changes to raft and changelog
                   trigger a rolling restart; changes to logLevel and schedule apply
@@ -4516,4 +4548,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: eb477ec86c8fc568ad30ecddafca6eb3202a977944dae8c008303d07ba908213
+# checksum: 03eb433cf32932cde6019fcc2d360cc5027be2ab69caa8d1273cfcb0961d6bf0

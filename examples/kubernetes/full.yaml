@@ -10,6 +10,9 @@ spec:
   imagePullPolicy: IfNotPresent
   imagePullSecrets:
     - name: registry
+  commonMetadata: # for every object of the cluster
+    labels: { team: platform }
+    annotations: { example.com/contact: platform@example.com }
   userIds: Fixed # Platform on OpenShift
   pd:
     replicas: 3

@@ -8,6 +8,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "image",
   "imagePullPolicy",
   "imagePullSecrets",
+  "commonMetadata",
   "userIds",
   "pd.cluster",
   "pd.storage",

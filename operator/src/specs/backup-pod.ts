@@ -6,7 +6,9 @@ import { podOf, type BackupLocation, type DesiredCluster } from "../api/index.js
 import { argumentsOf, type Job } from "../backup/index.js";
 import { defined } from "../defined.js";
 import type { Pod } from "../kube/index.js";
-import { PORTS, clientSecretName, metadataOf, selectorOf, type ClusterIdentity } from "./identity.js";
+import { PORTS, clientSecretName, ownMetadataOf, selectorOf, type ClusterIdentity } from "./identity.js";
+import { imagePullAnnotations } from "./image-pull.js";
+import { DEFAULT_CONTAINER_ANNOTATION } from "./pod-metadata.js";
 import { checkLimits } from "./pod-template-rules.js";
 import { mergeTemplate, refuse, type Container, type PodSpec } from "./pod-template.js";
 import { RESTRICTED_CONTAINER, restrictedPodSpec } from "./pod.js";
@@ -68,9 +70,18 @@ export function buildBackupPod(input: BackupPodInput): Pod {
     containers: [container],
     volumes: volumes.map(({ mountPath: _path, ...volume }) => volume),
   };
-  const annotations = { "kubectl.kubernetes.io/default-container": "backup", [JOB_ANNOTATION]: hash };
-  const metadata = { ...metadataOf(cluster, name, "backup"), annotations };
-  const pod = mergeTemplate({ apiVersion: "v1", kind: "Pod", metadata, spec }, job.podTemplate ?? {}, "podTemplate");
+  const annotations = {
+    [DEFAULT_CONTAINER_ANNOTATION]: "backup",
+    [JOB_ANNOTATION]: hash,
+    ...imagePullAnnotations(desired),
+  };
+  const metadata = { ...ownMetadataOf(cluster, name, "backup"), annotations };
+  const pod = mergeTemplate(
+    { apiVersion: "v1", kind: "Pod", metadata, spec },
+    job.podTemplate ?? {},
+    "podTemplate",
+    cluster.commonMetadata,
+  );
   if (pod.spec.restartPolicy !== spec.restartPolicy) refuse("podTemplate.spec.restartPolicy", "cannot be set");
   for (const field of ["image", "command", "args", "terminationMessagePath"] as const)
     if (pod.spec.containers[0]?.[field] !== container[field])

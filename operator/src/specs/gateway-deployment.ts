@@ -16,6 +16,7 @@ import {
   type ClusterIdentity,
 } from "./identity.js";
 import { spreading } from "./placement.js";
+import { DEFAULT_CONTAINER_ANNOTATION } from "./pod-metadata.js";
 import { checkMergedPod } from "./pod-template-rules.js";
 import { mergeTemplate, refuse, type BuiltPod, type Container } from "./pod-template.js";
 import { PATHS, RESTRICTED_CONTAINER, TLS_FILES, probe, restrictedPodSpec } from "./pod.js";
@@ -46,7 +47,7 @@ export function buildGatewayServiceAccount(cluster: ClusterIdentity): ServiceAcc
 export function buildGatewayDeployment(input: GatewayInput): Deployment {
   const { cluster, desired, gateway } = input;
   const ours = defaultPod(input);
-  const template = mergeTemplate(ours, gateway.pod.template ?? {}, TEMPLATE_PATH);
+  const template = mergeTemplate(ours, gateway.pod.template ?? {}, TEMPLATE_PATH, cluster.commonMetadata);
   checkMergedPod(ours.spec, template.spec, `${TEMPLATE_PATH}.spec`);
   for (const field of ["serviceAccountName", "automountServiceAccountToken"] as const)
     if (template.spec[field] !== ours.spec[field])
@@ -90,7 +91,7 @@ function defaultPod(input: GatewayInput): BuiltPod {
     metadata: {
       labels: labelsOf(cluster, "gateway"),
       annotations: {
-        "kubectl.kubernetes.io/default-container": "gateway",
+        [DEFAULT_CONTAINER_ANNOTATION]: "gateway",
         ...defined({ [RESTARTED_AT_ANNOTATION]: restartedAt }),
       },
     },

@@ -4,8 +4,9 @@
  */
 import { RAFT_PORT_OFFSET } from "@rhea/common";
 import { createHash } from "node:crypto";
-import { API_VERSION, KIND } from "../api/index.js";
+import { API_VERSION, KIND, type MetadataSpec } from "../api/index.js";
 import type { KubeObject, ObjectMeta } from "../kube/index.js";
+import { withUserMetadata } from "./user-metadata.js";
 
 /** What every object of a cluster is derived from. */
 export interface ClusterIdentity {
@@ -19,6 +20,8 @@ export interface ClusterIdentity {
   readonly copyOf?: readonly number[];
   /** Set for a guest cluster: the name of the host cluster whose PD it uses. */
   readonly pdCluster?: string;
+  /** The user's labels and annotations for every object. */
+  readonly commonMetadata?: MetadataSpec;
 }
 
 type Named = Pick<ClusterIdentity, "name" | "pdCluster">;
@@ -258,13 +261,18 @@ export function ownedBy(cluster: Pick<ClusterIdentity, "name" | "uid">): OwnerRe
   return [{ apiVersion: API_VERSION, kind: KIND, name: cluster.name, uid: cluster.uid, controller: true }];
 }
 
-/** Returns the metadata of an object that the cluster owns. */
-export function metadataOf(
+/** Returns the metadata of an object that the cluster owns, including `spec.commonMetadata`. */
+export function metadataOf(cluster: ClusterIdentity, name: string, component?: Workload, member?: string): ObjectMeta {
+  return withUserMetadata(ownMetadataOf(cluster, name, component, member), cluster.commonMetadata);
+}
+
+/** Returns only the operator's metadata, for a builder that adds the user's itself. */
+export function ownMetadataOf(
   cluster: ClusterIdentity,
   name: string,
   component?: Workload,
   member?: string,
-): ObjectMeta & { readonly name: string; readonly namespace: string } {
+): ObjectMeta {
   return {
     name,
     namespace: cluster.namespace,

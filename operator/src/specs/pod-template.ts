@@ -7,8 +7,9 @@
  */
 import { RheaError } from "@rhea/common";
 import { isMap } from "@rhea/resources";
-import type { PodTemplate } from "../api/index.js";
+import type { MetadataSpec, PodTemplate } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
+import { podMetadata } from "./pod-metadata.js";
 
 export type PodSpec = NonNullable<Pod["spec"]>;
 export type Container = PodSpec["containers"][number];
@@ -37,28 +38,19 @@ const APPENDED_LISTS = new Set([
 const OTHER_PROBE_HANDLERS = ["exec", "tcpSocket", "grpc"];
 
 /**
- * Annotations of every pod, unless its template sets them. Without this one, cluster-autoscaler keeps any node with a
- * pod that has an emptyDir or a custom controller. Its evictions still respect the disruption budgets.
- */
-export const DEFAULT_POD_ANNOTATIONS = { "cluster-autoscaler.kubernetes.io/safe-to-evict": "true" };
-
-/**
  * Maps are merged by key, and null removes a key. Lists that are neither keyed nor appended are replaced.
  *
  * @param path of the template in the RheaCluster, for messages
+ * @param common the cluster's commonMetadata
  * @throws {RheaError} INVALID_CONFIG if the template is malformed
  */
-export function mergeTemplate(pod: BuiltPod, template: PodTemplate, path: string): BuiltPod {
+export function mergeTemplate(pod: BuiltPod, template: PodTemplate, path: string, common?: MetadataSpec): BuiltPod {
   const { metadata = {}, spec = {} } = template;
   allowOnly(template, ["metadata", "spec"], path);
   allowOnly(metadata, ["labels", "annotations"], `${path}.metadata`);
   return {
     ...pod,
-    metadata: {
-      ...pod.metadata,
-      labels: { ...metadata.labels, ...pod.metadata?.labels },
-      annotations: { ...DEFAULT_POD_ANNOTATIONS, ...metadata.annotations, ...pod.metadata?.annotations },
-    },
+    metadata: podMetadata(pod.metadata, template, common),
     spec: merge(pod.spec, spec, "spec", `${path}.spec`) as PodSpec,
   };
 }

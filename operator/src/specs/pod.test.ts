@@ -63,6 +63,7 @@ const STORE_POD = {
     annotations: {
       "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
       "kubectl.kubernetes.io/default-container": "store",
+      "rheakv.io/image-pull": "IfNotPresent [registry]",
       "rheakv.io/intent": JSON.stringify({
         resources: "",
         nodeSelector: "",

@@ -10,15 +10,17 @@ import {
   PORTS,
   claimName,
   memberAddress,
-  metadataOf,
+  ownMetadataOf,
   pdTrustSecretName,
   serviceName,
   tlsSecretName,
   type ClusterIdentity,
   type Component,
 } from "./identity.js";
+import { imagePullAnnotations } from "./image-pull.js";
 import { templateOf, type PodSettings } from "./pod-settings.js";
 import { placement } from "./placement.js";
+import { DEFAULT_CONTAINER_ANNOTATION } from "./pod-metadata.js";
 import { checkMergedPod } from "./pod-template-rules.js";
 import { mergeTemplate, type BuiltPod, type Container, type PodSpec } from "./pod-template.js";
 
@@ -102,7 +104,7 @@ export function buildPod(options: PodOptions): Pod {
   const { template, hasFixedIds } = templateOf(options.podSettings);
   const path = `spec.${options.component === "pd" ? "pd" : "stores"}.podTemplate`;
   const ours = defaultPod(options, hasFixedIds);
-  const { spec, ...pod } = mergeTemplate(ours, template, path);
+  const { spec, ...pod } = mergeTemplate(ours, template, path, options.cluster.commonMetadata);
   checkMergedPod(ours.spec, spec, `${path}.spec`);
   const containers = spec.containers.map((each) => (each.name === options.component ? withNodeOptions(each) : each));
   return { ...pod, spec: { ...spec, containers, volumes: withReadableSecrets(spec) } };
@@ -131,10 +133,11 @@ function withReadableSecrets({ securityContext, volumes = [] }: PodSpec): NonNul
 function defaultPod(options: PodOptions, hasFixedIds: boolean): BuiltPod {
   const { cluster, desired, component, name, image, podSettings, initialState } = options;
   const desiredPod = component === "pd" ? desired.pdPod : desired.storePod;
-  const metadata = metadataOf(cluster, name, component, name);
+  const metadata = ownMetadataOf(cluster, name, component, name);
   const annotations = {
-    "kubectl.kubernetes.io/default-container": component,
+    [DEFAULT_CONTAINER_ANNOTATION]: component,
     [POD_SETTINGS_ANNOTATION]: JSON.stringify({ ...podSettings, image }),
+    ...imagePullAnnotations(desired),
     ...(initialState === undefined ? {} : { [INITIAL_STATE_ANNOTATION]: initialState }),
   };
   return {

@@ -1,5 +1,6 @@
 import type { Secret } from "../kube/index.js";
-import { CLUSTER_KEY_ANNOTATION, metadataOf, serviceAddress, type ClusterIdentity } from "./identity.js";
+import { CLUSTER_KEY_ANNOTATION, ownMetadataOf, serviceAddress, type ClusterIdentity } from "./identity.js";
+import { withUserMetadata } from "./user-metadata.js";
 import { PRUNE_PROTECTION } from "./volume-claim.js";
 
 /**
@@ -12,11 +13,11 @@ export function buildSecret(
   data: Readonly<Record<string, string>>,
   annotations?: Readonly<Record<string, string>>,
 ): Secret {
-  const metadata = metadataOf(cluster, name);
+  const metadata = { ...ownMetadataOf(cluster, name), ...(annotations && { annotations }) };
   return {
     apiVersion: "v1",
     kind: "Secret",
-    metadata: annotations === undefined ? metadata : { ...metadata, annotations: { ...annotations } },
+    metadata: withUserMetadata(metadata, cluster.commonMetadata),
     type: "Opaque",
     data: secretData(data),
   };

@@ -1,4 +1,4 @@
-import type { DesiredEtcd, DesiredGateway, MetadataSpec } from "../api/index.js";
+import type { DesiredCluster, DesiredEtcd, DesiredGateway } from "../api/index.js";
 import { defined } from "../defined.js";
 import type { Service } from "../kube/index.js";
 import { etcdPorts } from "./etcd-ports.js";
@@ -7,18 +7,18 @@ import {
   PORTS,
   etcdServiceName,
   gatewayName,
-  metadataOf,
+  ownMetadataOf,
   selectorOf,
   serviceName,
   type ClusterIdentity,
   type Component,
   type Workload,
 } from "./identity.js";
-import { withUserMetadata } from "./user-metadata.js";
+import { mergeMetadata, withUserMetadata } from "./user-metadata.js";
 
 /**
  * Builds a component's headless Service. It publishes unready pods too, because members must reach each other to become
- * ready.
+ * ready. Without `appProtocol`, a service mesh takes a port named `grpc` for plaintext HTTP/2.
  *
  * @param nextOrdinal persisted as an annotation, so that ordinals are never reused
  */
@@ -26,10 +26,15 @@ export function buildService(
   cluster: ClusterIdentity,
   component: Component,
   nextOrdinal: number,
-  user?: MetadataSpec,
+  { tls, pdPod, storePod }: DesiredCluster,
 ): Service {
-  const metadata = metadataOf(cluster, serviceName(cluster, component), component);
-  const port = (name: string, number: number) => ({ name, port: number, targetPort: number, protocol: "TCP" });
+  const metadata = ownMetadataOf(cluster, serviceName(cluster, component), component);
+  const user = mergeMetadata(cluster.commonMetadata, (component === "pd" ? pdPod : storePod).serviceMetadata);
+  const ports = [
+    { name: "grpc", port: PORTS[component], appProtocol: tls.isEnabled ? "tls" : "grpc" },
+    { name: "status", port: PORTS[`${component}Status`], appProtocol: "http" },
+    { name: "raft", port: PORTS[`${component}Raft`], appProtocol: tls.isEnabled ? "tls" : "tcp" },
+  ];
   return {
     apiVersion: "v1",
     kind: "Service",
@@ -40,7 +45,7 @@ export function buildService(
       publishNotReadyAddresses: true,
       ipFamilyPolicy: "PreferDualStack",
       selector: selectorOf(cluster, component),
-      ports: [port("grpc", PORTS[component]), port("status", PORTS[`${component}Status`])],
+      ports: ports.map((each) => ({ ...each, targetPort: each.port, protocol: "TCP" })),
     },
   };
 }
@@ -69,10 +74,13 @@ function clientService(
   { type = "ClusterIP", metadata, ...fields }: DesiredGateway["service"] = {},
 ): Service {
   const { nodePort, externalTrafficPolicy, loadBalancerClass, loadBalancerSourceRanges: ranges } = fields;
+  const user = mergeMetadata(cluster.commonMetadata, metadata);
+  // For `https`, Azure's load balancer replaces its TCP health probe with a request for /, which must return 200.
+  const appProtocol = workload === "gateway" && type !== "LoadBalancer" ? "https" : "tls";
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: withUserMetadata(metadataOf(cluster, objectName, workload), metadata, Object.keys(fields)),
+    metadata: withUserMetadata(ownMetadataOf(cluster, objectName, workload), user, Object.keys(fields)),
     spec: {
       type,
       ...defined({ externalTrafficPolicy, loadBalancerClass, loadBalancerSourceRanges: ranges && [...ranges] }),
@@ -83,6 +91,7 @@ function clientService(
         port,
         targetPort: name,
         protocol: "TCP",
+        appProtocol,
         ...(index === 0 ? defined({ nodePort }) : {}),
       })),
     },

@@ -1,4 +1,4 @@
-/** The user's labels and annotations on claims and Services. */
+/** The user's labels and annotations on the objects of a cluster. */
 import type { MetadataSpec } from "../api/index.js";
 import type { ObjectMeta } from "../kube/index.js";
 
@@ -8,6 +8,26 @@ import type { ObjectMeta } from "../kube/index.js";
 export const USER_KEYS_ANNOTATION = "rheakv.io/user-keys";
 
 const MAPS = ["labels", "annotations"] as const;
+
+/** Combines two sets of labels and annotations. Those of `specific` win. */
+export function mergeMetadata(common: MetadataSpec = {}, specific: MetadataSpec = {}): Required<MetadataSpec> {
+  return {
+    labels: { ...common.labels, ...specific.labels },
+    annotations: { ...common.annotations, ...specific.annotations },
+  };
+}
+
+/** Returns the labels and annotations whose keys `other` does not have. */
+export function withoutKeysOf(metadata: MetadataSpec = {}, other: MetadataSpec = {}): Required<MetadataSpec> {
+  const rest = (map: (typeof MAPS)[number]) =>
+    Object.fromEntries(Object.entries(metadata[map] ?? {}).filter(([key]) => !Object.hasOwn(other[map] ?? {}, key)));
+  return { labels: rest("labels"), annotations: rest("annotations") };
+}
+
+/** Whether two versions of an object got the same keys from the RheaCluster, whatever their values. */
+export function hasSameUserKeys(one: ObjectMeta = {}, other: ObjectMeta = {}): boolean {
+  return one.annotations?.[USER_KEYS_ANNOTATION] === other.annotations?.[USER_KEYS_ANNOTATION];
+}
 
 /**
  * Adds the user's metadata. The operator's own keys win.
@@ -31,10 +51,12 @@ export function withUserMetadata(
 
 /**
  * Returns the merge patch that sets the wanted keys and removes the user's former ones; undefined if nothing differs.
+ *
+ * @param earlier the version that lists the former keys, if a write has since replaced that list
  */
-export function metadataPatch(wanted: ObjectMeta, live: ObjectMeta = {}): object | undefined {
+export function metadataPatch(wanted: ObjectMeta, live: ObjectMeta = {}, earlier = live): object | undefined {
   const former = [
-    ...(live.annotations?.[USER_KEYS_ANNOTATION]?.split(",") ?? []),
+    ...(earlier.annotations?.[USER_KEYS_ANNOTATION]?.split(",") ?? []),
     `annotations:${USER_KEYS_ANNOTATION}`,
   ];
   const changes = MAPS.flatMap((map) => {

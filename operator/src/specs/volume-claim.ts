@@ -19,7 +19,7 @@ import {
   type ClusterIdentity,
   type Component,
 } from "./identity.js";
-import { withUserMetadata } from "./user-metadata.js";
+import { mergeMetadata, withUserMetadata, withoutKeysOf } from "./user-metadata.js";
 
 /**
  * A retained object has no owner, so a GitOps tool that tracks objects by label takes it for one that was removed from
@@ -33,9 +33,11 @@ export const PRUNE_PROTECTION = {
 
 /**
  * Returns the metadata of a claim that the operator does not depend on: the user's, over the protection from pruning.
+ * Only the claim's own `user` metadata can lift that protection, not `commonMetadata`.
  */
-export function extraClaimMetadata(user: MetadataSpec | undefined): ObjectMeta {
-  const metadata = withUserMetadata({}, user);
+export function extraClaimMetadata({ commonMetadata }: ClusterIdentity, user: MetadataSpec | undefined): ObjectMeta {
+  const common = withoutKeysOf(commonMetadata, { annotations: PRUNE_PROTECTION });
+  const metadata = withUserMetadata({}, mergeMetadata(common, user));
   return { ...metadata, annotations: { ...PRUNE_PROTECTION, ...metadata.annotations } };
 }
 
@@ -52,7 +54,7 @@ export function buildVolumeClaim(
   { size, className, metadata }: DesiredStorage,
   isOwned: boolean,
 ): PersistentVolumeClaim {
-  const extra = extraClaimMetadata(metadata);
+  const extra = extraClaimMetadata(cluster, metadata);
   return {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",

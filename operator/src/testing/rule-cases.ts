@@ -84,6 +84,7 @@ function everywhere(metadata: object): object {
   const shared = { storage: { metadata }, service: { metadata }, podTemplate: { metadata } };
   const podTemplate = { metadata };
   return {
+    commonMetadata: metadata,
     pd: shared,
     backup: { destination: BUCKET, podTemplate },
     restoreFrom: { podTemplate },

@@ -174,6 +174,30 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 253
+                commonMetadata:
+                  description: CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods.
+                  type: object
+                  properties:
+                    labels:
+                      description: Labels to add. The operator's own cannot be changed.
+                      type: object
+                      x-kubernetes-validations:
+                        - rule: "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))"
+                          message: "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                      maxProperties: 64
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
+                    annotations:
+                      description: Annotations to add. The prefix rheakv.io/ is reserved.
+                      type: object
+                      x-kubernetes-validations:
+                        - rule: "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))"
+                          message: "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                      maxProperties: 64
+                      additionalProperties:
+                        type: string
                 userIds:
                   description: Fixed runs pods as user and group 65532. Platform omits runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them. A change restarts the pods one at a time. Defaults to Fixed.
                   type: string

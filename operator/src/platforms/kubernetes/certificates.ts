@@ -14,10 +14,12 @@ import type {
 import { RESOURCES, type Secret } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import {
+  USER_KEYS_ANNOTATION,
   buildSecret,
   caSecretName,
   clientFiles,
   clientSecretName,
+  labelsOf,
   pdTrustSecretName,
   secretTexts,
   userSecretName,
@@ -149,8 +151,12 @@ function userSecretsOf({ deps: { caches }, objects }: ReconcileContext): Map<str
   return found;
 }
 
+/** Has only the operator's own state among the annotations, because they are written back. */
 function contentOf(secret: Pick<Secret, "data" | "metadata">): SecretContent {
-  return { data: secretTexts(secret), annotations: secret.metadata?.annotations ?? {} };
+  const annotations = Object.entries(secret.metadata?.annotations ?? {}).filter(
+    ([each]) => each.startsWith("rheakv.io/") && each !== USER_KEYS_ANNOTATION,
+  );
+  return { data: secretTexts(secret), annotations: Object.fromEntries(annotations) };
 }
 
 async function writeSecret(
@@ -182,8 +188,7 @@ async function syncClientFiles(
   const { identity } = objects;
   const { "ca.crt": ca = "", "tls.crt": cert = "", "tls.key": key = "" } = content.data;
   const data = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, ...clientFiles(identity, true) };
-  const annotations = Object.entries(content.annotations).filter(([each]) => each.startsWith("rheakv.io/"));
-  const wanted = withRetention(objects, buildSecret(identity, name, data, Object.fromEntries(annotations)));
+  const wanted = withRetention(objects, buildSecret(identity, name, data, content.annotations));
   await ensureObject(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
 }
 
@@ -196,7 +201,7 @@ async function relabelIfUncached(
 ): Promise<boolean> {
   const live = await kube.find(RESOURCES.secrets, { namespace: identity.namespace, name });
   if (live === undefined || isOwnedByPredecessor(live, identity.uid) || isForeign(live, identity.name)) return false;
-  const { labels } = buildSecret(identity, name, {}).metadata ?? {};
+  const labels = labelsOf(identity);
   await writer.patch(RESOURCES.secrets, live, { metadata: { labels } });
   return true;
 }

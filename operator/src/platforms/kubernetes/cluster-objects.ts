@@ -1,5 +1,6 @@
 import { RheaError } from "@rhea/common";
 import { BACKUP_KIND, resolveCluster, type DesiredCluster, type RheaCluster } from "../../api/index.js";
+import { defined } from "../../defined.js";
 import type { KubeObject, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import {
   CLUSTER_LABEL,
@@ -118,7 +119,7 @@ export function gatherObjects(
   return {
     key,
     object,
-    identity: { name, namespace, uid, ...ids, ...(pdCluster === undefined ? {} : { pdCluster }) },
+    identity: { name, namespace, uid, ...ids, ...defined({ pdCluster, commonMetadata: object.spec.commonMetadata }) },
     desired,
     defaultImage: settings.defaultImage,
     podSettings: {

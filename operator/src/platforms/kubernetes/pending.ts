@@ -1,4 +1,5 @@
 /** Diagnoses why a pod is not running yet. Each message, shown in the status, ends with the fix. */
+import type { DesiredCluster } from "../../api/index.js";
 import {
   rheaContainer,
   rheaContainerStatus,
@@ -7,6 +8,7 @@ import {
   type StorageClass,
 } from "../../kube/index.js";
 import type { ProcessState } from "../../plan/index.js";
+import { describePullChange } from "../../specs/index.js";
 
 type Problem = Pick<Extract<ProcessState, { kind: "pending" }>, "cause" | "why">;
 
@@ -86,6 +88,13 @@ export function findInitProblem(pod: Pod): Problem | undefined {
   return ((state?.terminated ?? lastState?.terminated)?.exitCode ?? 0) === 0
     ? { cause: "starting", why: `it waits for its init container ${name}: if this lasts, ${hint}` }
     : { cause: "config", why: `its init container ${name} fails: ${hint}` };
+}
+
+/** Describes changed pull settings, but only while the image of one of the pod's containers cannot be pulled. */
+export function outdatedPullSettings(pod: Pod, desired: DesiredCluster): string | undefined {
+  const statuses = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
+  const lacksImage = statuses.some(({ state }) => IMAGE_REASONS.has(state?.waiting?.reason ?? ""));
+  return lacksImage ? describePullChange(pod, desired) : undefined;
 }
 
 function imageProblem(pod: Pod): Problem | undefined {

@@ -20,6 +20,7 @@ import type { ContainerRun } from "./reconciler-state.js";
 import { findInitProblem, findProblem } from "./pending.js";
 import type { Times } from "./times.js";
 import { isRheaReady, unreadyOthers } from "./readiness.js";
+import { awaitsVolumeRestore, unfinishedInitContainers } from "./restored-pods.js";
 
 /** A container that runs this long is no longer in a crash loop. */
 const STABLE_RUN_MS = 30_000;
@@ -35,6 +36,8 @@ export interface ProcessStateInput {
   readonly storageClasses: readonly StorageClass[];
   /** Describes the pod's outdated settings, if any. */
   readonly outdated: string | undefined;
+  /** Set if the pod has the arguments of another cluster. See restored-pods.ts. */
+  readonly wrongIdentity?: string | undefined;
   readonly times: Times;
   /** Runs by uid of the pod; this function keeps it up to date. */
   readonly runs: Map<string, ContainerRun>;
@@ -47,14 +50,21 @@ type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"
  * leaf-certificates.ts tests for the key before it issues a user's first certificate.
  */
 export function processState(input: ProcessStateInput): ProcessState {
-  const { pod, times } = input;
+  const { pod, times, wrongIdentity } = input;
   if (pod === undefined) return { kind: "stopped" };
   const { deletionTimestamp, deletionGracePeriodSeconds = 0, creationTimestamp } = pod.metadata ?? {};
   if (deletionTimestamp !== undefined || isOwnedByPredecessor(pod, input.clusterUid)) {
     const end = times.since(deletionTimestamp) ?? times.nowMs;
     return { kind: "stopping", sinceMs: Math.min(times.nowMs, end - deletionGracePeriodSeconds * 1000) };
   }
-  const outdated = input.outdated === undefined ? {} : { outdated: input.outdated };
+  const createdMs = times.since(creationTimestamp) ?? times.nowMs;
+  if (wrongIdentity !== undefined && unfinishedInitContainers(pod).length === 0) {
+    // Whatever its container does, it is not this member's process: no quorum needs it, and its exit proves nothing.
+    const why = "its pod was restored from another cluster, and is recreated: wait";
+    return { kind: "pending", sinceMs: createdMs, cause: "starting", why, outdated: wrongIdentity };
+  }
+  const isBeingRestored = wrongIdentity !== undefined || awaitsVolumeRestore(pod);
+  const outdated = isBeingRestored ? {} : defined({ outdated: input.outdated });
   const container = rheaContainerStatus(pod);
   const phase = pod.status?.phase;
   if (phase === "Failed" || phase === "Succeeded") return { ...ended(input, pod, container), ...outdated };
@@ -70,7 +80,7 @@ export function processState(input: ProcessStateInput): ProcessState {
   if (isStartingAgain) return { ...ended(input, pod, container), ...outdated, restartsByItself: true };
   return {
     kind: "pending",
-    sinceMs: times.since(creationTimestamp) ?? times.nowMs,
+    sinceMs: createdMs,
     ...(problem ?? { cause: "starting" as const, why: "its container is starting: wait" }),
     ...outdated,
   };

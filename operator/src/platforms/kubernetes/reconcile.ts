@@ -35,6 +35,7 @@ import { syncSecretCopies } from "./secret-copies.js";
 import { SHARED_PD_FINALIZER, observeSharedPd } from "./shared-pd.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 import { clusterStatus, storeStatus } from "./status.js";
+import { syncCommonMetadata } from "./sync-common-metadata.js";
 import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
@@ -222,6 +223,7 @@ async function applyPlan(context: ReconcileContext): Promise<Outcome> {
   const hasGuestsWaiting =
     isPdReachable && (await syncGuests(deps, objects, reconcilerState, () => pdAdmin(deps, objects, reconcilerState)));
   const copies = await syncSecretCopies(context);
+  failed.push(...(await syncCommonMetadata(deps.caches, objects, withSyncBudget(context.writer, deps.clock))));
   return {
     failures: failed.length + Number(hasGuestsWaiting),
     blocked: [...planned.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed, ...copies],

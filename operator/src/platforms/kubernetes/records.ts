@@ -29,10 +29,12 @@ import type { Caches } from "./deps.js";
 import { hostOf } from "./member-node.js";
 import { claimsOf, outdatedStorageOf, volumesOf } from "./member-volumes.js";
 import type { ContainerRun } from "./reconciler-state.js";
+import { outdatedPullSettings } from "./pending.js";
 import { processState } from "./process-state.js";
 import type { Times } from "./times.js";
 import { imageForPods } from "./cluster-image.js";
 import { isRheaReady } from "./readiness.js";
+import { describeWrongIdentity } from "./restored-pods.js";
 import { volumeConstraints } from "./volume-nodes.js";
 
 export interface RecordSources {
@@ -136,6 +138,7 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     claims,
     storageClasses: [...caches.storageclasses.store.values()],
     outdated: isPaused(objects, component, isReplaced) ? undefined : outdated(objects, component, pod),
+    wrongIdentity: describeWrongIdentity(pod, objects.identity),
     times,
     runs,
   });
@@ -164,12 +167,17 @@ function isPaused(
 
 function outdated(objects: ClusterObjects, component: Component, pod: Pod | undefined): string | undefined {
   const image = rheaContainer(pod)?.image;
-  if (image === undefined) return undefined;
-  const recorded = parsePodSettings(pod?.metadata?.annotations?.[POD_SETTINGS_ANNOTATION]);
+  if (pod === undefined || image === undefined) return undefined;
+  const recorded = parsePodSettings(pod.metadata?.annotations?.[POD_SETTINGS_ANNOTATION]);
   // Without an image in the spec, running pods keep theirs. One that cannot start gets the cluster's.
   const isWaiting = recorded?.["image"] !== undefined && rheaContainerStatus(pod)?.state?.waiting !== undefined;
   const wanted = objects.podSettings[component];
-  return describeDifference(recorded, image, isWaiting ? { ...wanted, image: imageForPods(objects) } : wanted);
+  const difference = describeDifference(
+    recorded,
+    image,
+    isWaiting ? { ...wanted, image: imageForPods(objects) } : wanted,
+  );
+  return difference ?? outdatedPullSettings(pod, objects.desired);
 }
 
 /** Whether there is any evidence that the member has served. If so, an empty volume means a lost disk. */

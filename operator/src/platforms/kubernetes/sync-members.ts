@@ -6,7 +6,6 @@ import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
 import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../plan/index.js";
 import {
   DEFAULT_CLASS,
-  DEFAULT_POD_ANNOTATIONS,
   INITIALISED_ANNOTATION,
   INITIAL_STATE_ANNOTATION,
   LOG_VOLUME_ANNOTATION,
@@ -19,6 +18,7 @@ import {
   metadataPatch,
   annotatedClusterId,
   ownedBy,
+  podMetadataPatch,
   type Component,
 } from "../../specs/index.js";
 import { isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
@@ -51,18 +51,20 @@ export async function syncMembers(
       const record = buildRheaStore(objects.identity, name, ordinal);
       if (component === "store" && !hasLeft(observed.view, name))
         others.push(...(await attempt(name, () => ensureObject(caches.rheastores.store, STORES, record, writer))));
-      others.push(...(await attempt(name, () => syncPod(objects, component, { name, initialised }, writer))));
+      others.push(...(await syncPod(objects, component, { name, initialised }, writer)));
       for (const { volume, storage } of volumesOf(objects, component, name)) {
         const claim = objects.claims[component].get(claimName(name, volume));
         if (claim === undefined || claim.metadata?.deletionTimestamp !== undefined) continue;
         const patch = (change: object) =>
           attempt(name, () => writer.patch(RESOURCES.persistentVolumeClaims, claim, change));
         const metadata = claimMetadata(objects, component, { name, initialised }, claim, storage.className);
-        const extra = metadataPatch(extraClaimMetadata(storage.metadata), claim.metadata);
+        const extra = metadataPatch(extraClaimMetadata(objects.identity, storage.metadata), claim.metadata);
         const resize = resizeOf(claim, storage.size, caches.storageclasses.store);
         if (resize.kind === "impossible") others.push({ object: name, reason: resize.why });
         // Patch the metadata before the size, and separately, because a quota may refuse the size.
-        if (metadata !== undefined) unpersisted.push(...(await patch({ metadata })));
+        // A policy may refuse every other patch until the claim has the user's labels.
+        if (metadata !== undefined)
+          unpersisted.push(...(await patchFirstAccepted(patch, [{ metadata }, extra && { metadata: extra }])));
         else {
           const size = "patch" in resize ? resize.patch : undefined;
           const refused = await patchFirstAccepted(patch, [size, extra && { metadata: extra }]);
@@ -95,24 +97,24 @@ async function syncPod(
   component: Component,
   { name, initialised }: Pick<MemberRecord, "name" | "initialised">,
   writer: Writer,
-): Promise<void> {
+): Promise<readonly Blocked[]> {
+  const { identity, desired } = objects;
   const pod = objects.pods[component].get(name);
-  if (pod === undefined || isOwnedByPredecessor(pod, objects.identity.uid)) return;
+  if (pod === undefined || isOwnedByPredecessor(pod, identity.uid)) return [];
   const { metadata = {} } = pod;
-  if (metadata.deletionTimestamp !== undefined) return;
-  const wanted = {
-    labels: labelsOf(objects.identity, component, name),
-    annotations: {
-      ...DEFAULT_POD_ANNOTATIONS,
-      ...metadata.annotations,
-      // Otherwise the first member, restarted on a wiped volume, would bootstrap a second PD.
-      ...(component === "pd" && initialised ? { [INITIAL_STATE_ANNOTATION]: "existing" } : {}),
-    },
+  if (metadata.deletionTimestamp !== undefined) return [];
+  const hasOwner = metadata.ownerReferences?.some(({ uid }) => uid === identity.uid) === true;
+  const own = {
+    labels: labelsOf(identity, component, name),
+    // Otherwise the first member, restarted on a wiped volume, would bootstrap a second PD.
+    ...(component === "pd" && initialised ? { annotations: { [INITIAL_STATE_ANNOTATION]: "existing" } } : {}),
+    ...(hasOwner ? {} : { ownerReferences: ownedBy(identity) }),
   };
-  const hasOwner = metadata.ownerReferences?.some(({ uid }) => uid === objects.identity.uid) === true;
-  if (hasOwner && isSubset(wanted, metadata)) return;
-  const ownerReferences = ownedBy(objects.identity);
-  await writer.patch(RESOURCES.pods, pod, { metadata: { ...wanted, ...(hasOwner ? {} : { ownerReferences }) } });
+  const { template } = component === "pd" ? desired.pdPod : desired.storePod;
+  return patchFirstAccepted(
+    (change) => attempt(name, () => writer.patch(RESOURCES.pods, pod, change)),
+    [isSubset(own, metadata) ? undefined : { metadata: own }, podMetadataPatch(pod, template, identity.commonMetadata)],
+  );
 }
 
 /** Returns what has to change in a claim's metadata; undefined if nothing has. */

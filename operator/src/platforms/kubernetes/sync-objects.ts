@@ -2,11 +2,11 @@
 import { RESOURCES, objectKey, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import {
-  USER_KEYS_ANNOTATION,
   buildDisruptionBudget,
   buildEtcdService,
   buildNetworkPolicy,
   buildService,
+  hasSameUserKeys,
 } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
@@ -24,11 +24,8 @@ export async function syncServices(
   { nextPdOrdinal, nextOrdinal }: Observed,
   writer: Writer,
 ): Promise<readonly Blocked[]> {
-  const ofPd =
-    identity.pdCluster === undefined
-      ? [buildService(identity, "pd", nextPdOrdinal, desired.pdPod.serviceMetadata)]
-      : [];
-  const wanted = [...ofPd, buildService(identity, "store", nextOrdinal, desired.storePod.serviceMetadata)];
+  const ofPd = identity.pdCluster === undefined ? [buildService(identity, "pd", nextPdOrdinal, desired)] : [];
+  const wanted = [...ofPd, buildService(identity, "store", nextOrdinal, desired)];
   return ensureAll(services.store, RESOURCES.services, wanted, writer);
 }
 
@@ -98,11 +95,11 @@ export async function ensureObject<T extends KubeObject>(
 ): Promise<void> {
   const live = store.get(objectKey(wanted));
   if (live?.metadata?.deletionTimestamp !== undefined) return; // made again when it is gone
-  if (live === undefined || !isUpToDate(wanted, live)) await writer.apply(resource, wanted);
+  if (!isUpToDate(wanted, live)) await writer.apply(resource, wanted);
 }
 
-function isUpToDate(wanted: KubeObject, live: KubeObject): boolean {
+/** Whether the live object has all of the wanted one, and nothing that the user has since removed from the spec. */
+export function isUpToDate(wanted: KubeObject, live: KubeObject | undefined): boolean {
   const { apiVersion: _version, kind: _kind, ...rest } = wanted; // lists leave these out
-  const userKeys = ({ metadata }: KubeObject) => metadata?.annotations?.[USER_KEYS_ANNOTATION];
-  return isSubset(rest, live) && userKeys(wanted) === userKeys(live);
+  return live !== undefined && isSubset(rest, live) && hasSameUserKeys(wanted.metadata, live.metadata);
 }

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
-import { RESOURCES } from "../../kube/index.js";
+import { RESOURCES, type KubeObject } from "../../kube/index.js";
 import { record } from "../../plan/testing/plan-fixture.js";
-import { buildVolumeClaim } from "../../specs/index.js";
+import { buildSecret, buildStorePod, buildVolumeClaim } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
+import { withRetention } from "./retention.js";
+import { syncCommonMetadata } from "./sync-common-metadata.js";
 import { syncMembers } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
 import { makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
@@ -21,9 +23,75 @@ async function change(fixture: Fixture, spec: object): Promise<void> {
     await syncServices(caches, fixture.objects(), observed, writer);
     await syncObjects(caches, fixture.objects(), { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } }, writer);
     await syncMembers(caches, fixture.objects(), observed, writer);
+    await syncCommonMetadata(caches, fixture.objects(), writer);
   }
   assert.deepEqual(writes, []);
 }
+
+describe("spec.commonMetadata", () => {
+  /** Creates the objects that `change` only updates. */
+  function setUp(spec: Parameters<typeof makeFixture>[0]): Fixture {
+    const fixture = makeFixture({ etcd: { enabled: true }, ...spec });
+    const objects = fixture.objects();
+    const { identity: cluster, desired, podSettings } = objects;
+    const name = "demo-store-0";
+    fixture.put(CLAIMS, buildVolumeClaim(cluster, "store", name, "data", desired.storeStorage, false));
+    fixture.put(
+      RESOURCES.pods,
+      buildStorePod({ cluster, desired, name, image: "rhea:1", podSettings: podSettings.store }),
+    );
+    for (const secret of ["demo-ca", `${name}-tls`])
+      fixture.put(RESOURCES.secrets, withRetention(objects, buildSecret(cluster, secret, {})));
+    return fixture;
+  }
+
+  function ownedObjects({ caches: { rheaclusters: _clusters, ...caches } }: Fixture): KubeObject[] {
+    return Object.values(caches).flatMap(({ store }): KubeObject[] => [...store.values()]);
+  }
+
+  function assertEverywhere(fixture: Fixture, team?: string, note?: string): void {
+    for (const { metadata: { name, labels, annotations } = {} } of ownedObjects(fixture))
+      assert.deepEqual([labels?.["team"], annotations?.["note"]], [team, note], name);
+  }
+
+  it("is on every object from its creation, and follows the spec", async () => {
+    const fixture = setUp({ commonMetadata: metadata });
+    assertEverywhere(fixture, "a", "b");
+    await change(fixture, {});
+    assert.equal(new Set(ownedObjects(fixture).map(({ kind }) => kind)).size, 7);
+    assertEverywhere(fixture, "a", "b");
+    await change(fixture, { commonMetadata: { labels: { team: "c" }, annotations: null } });
+    assertEverywhere(fixture, "c");
+    await change(fixture, { commonMetadata: null });
+    assertEverywhere(fixture);
+  });
+
+  it("neither overrides nor removes the metadata of a template, a claim or a Service", async () => {
+    const own = { metadata: { labels: { team: "own" } } };
+    const fixture = setUp({
+      commonMetadata: metadata,
+      stores: { replicas: 3, podTemplate: own, storage: own, service: own },
+    });
+    for (const spec of [{}, { commonMetadata: null }]) {
+      await change(fixture, spec);
+      const kept = ownedObjects(fixture).filter((each) => each.metadata?.labels?.["team"] === "own");
+      assert.deepEqual(
+        kept.map(({ kind }) => kind),
+        ["Pod", "PersistentVolumeClaim", "Service"],
+      );
+    }
+  });
+
+  it("cannot expose claims or the CA to pruning", async () => {
+    const key = "argocd.argoproj.io/sync-options";
+    const fixture = setUp({ commonMetadata: { annotations: { [key]: "ServerSideApply=true" } } });
+    for (const spec of [{}, { commonMetadata: null }]) {
+      await change(fixture, spec);
+      for (const retained of [fixture.get(CLAIMS, CLAIM), fixture.get(RESOURCES.secrets, "demo-ca")])
+        assert.equal(retained?.metadata?.annotations?.[key], "Prune=false,Delete=false");
+    }
+  });
+});
 
 describe("metadata of claims", () => {
   it("protects new and existing claims from Argo CD and Flux", async () => {

@@ -5,6 +5,7 @@
 import { RheaError } from "@rhea/common";
 import { keyOf, type CallOptions, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
+import { hasSameUserKeys, metadataPatch } from "../../specs/index.js";
 import { isForeign, isForeignClaim } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import { failedWrite } from "./refusals.js";
@@ -58,6 +59,10 @@ export class Writer {
     this.#requireLeader();
     const applied = await this.#deps.kube.apply(resource, object, this.#options());
     this.#wrote(resource, applied);
+    if (live === undefined || hasSameUserKeys(object.metadata, live.metadata)) return applied;
+    // An apply removes only keys that no create or patch has set.
+    const metadata = metadataPatch(object.metadata ?? {}, applied.metadata, live.metadata);
+    if (metadata !== undefined) await this.patch(resource, applied, { metadata });
     return applied;
   }
 

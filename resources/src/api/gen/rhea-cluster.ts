@@ -29,6 +29,14 @@ export interface SecretName {
   readonly name: string;
 }
 
+/** CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods. */
+export interface CommonMetadata {
+  /** Labels to add. The operator's own cannot be changed. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Annotations to add. The prefix rheakv.io/ is reserved. */
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
 /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
 export interface MetadataSpec {
   /** Labels to add. The operator's own cannot be changed. */
@@ -579,6 +587,8 @@ export interface RheaClusterSpec {
   readonly imagePullPolicy?: "Always" | "IfNotPresent" | "Never";
   /** Secrets that hold registry credentials. */
   readonly imagePullSecrets?: readonly SecretName[];
+  /** CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods. */
+  readonly commonMetadata?: CommonMetadata;
   /** Fixed runs pods as user and group 65532. Platform omits runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them. A change restarts the pods one at a time. Defaults to Fixed. */
   readonly userIds?: "Fixed" | "Platform";
   /** PdSpec configures the placement driver (PD). */
@@ -981,6 +991,16 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)",
     "message": "restoreFrom requires a PD of the cluster's own: remove pd.cluster, or create the cluster empty and run rheactl restore",
     "fieldPath": ".restoreFrom"
+  },
+  {
+    "path": "spec.commonMetadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.commonMetadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
   },
   {
     "path": "spec.pd",
@@ -1546,6 +1566,42 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "type": "string",
                 "minLength": 1,
                 "maxLength": 253
+              }
+            }
+          }
+        },
+        "commonMetadata": {
+          "description": "CommonMetadata adds labels and annotations to every object that the operator creates for the cluster, except Events. The metadata of a podTemplate, storage or service takes precedence. Changes apply to existing objects, and restart only the gateway's pods.",
+          "type": "object",
+          "properties": {
+            "labels": {
+              "description": "Labels to add. The operator's own cannot be changed.",
+              "type": "object",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                  "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                }
+              ],
+              "maxProperties": 64,
+              "additionalProperties": {
+                "type": "string",
+                "maxLength": 63,
+                "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
+              }
+            },
+            "annotations": {
+              "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+              "type": "object",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                  "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                }
+              ],
+              "maxProperties": 64,
+              "additionalProperties": {
+                "type": "string"
               }
             }
           }

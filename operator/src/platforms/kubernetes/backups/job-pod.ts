@@ -12,19 +12,19 @@ import { secretsOf } from "../../../api/index.js";
 import { describeFailure, parseResult, secretProblem, type Job, type JobState } from "../../../backup/index.js";
 import { RESOURCES, rheaContainerStatus, type ObjectMeta, type Pod } from "../../../kube/index.js";
 import {
-  DEFAULT_POD_ANNOTATIONS,
   JOB_ANNOTATION,
   RESTARTED_AT_ANNOTATION,
   buildBackupNetworkPolicy,
   buildBackupPod,
+  podMetadataPatch,
   secretTexts,
 } from "../../../specs/index.js";
 import { currentImage, imageForPods } from "../cluster-image.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
-import { findInitProblem, findProblem } from "../pending.js";
+import { findInitProblem, findProblem, outdatedPullSettings } from "../pending.js";
 import { isQuotaRefusal } from "../refusals.js";
-import { isSubset } from "../subset.js";
+import { awaitsVolumeRestore } from "../restored-pods.js";
 import { ensureObject } from "../sync-objects.js";
 import { abortsReconcile, attempt, type Writer } from "../writer.js";
 
@@ -106,12 +106,14 @@ export async function ensureJobPod(
       return { kind: "starting" };
     }
     const state = jobStateOf(pod);
-    const isOutdated = pod.metadata?.annotations?.[JOB_ANNOTATION] !== wanted.metadata?.annotations?.[JOB_ANNOTATION];
+    const isOutdated =
+      pod.metadata?.annotations?.[JOB_ANNOTATION] !== wanted.metadata?.annotations?.[JOB_ANNOTATION] ||
+      outdatedPullSettings(pod, objects.desired) !== undefined;
     // A node's shutdown leaves even an agent's pod Succeeded.
     const hasEnded = pod.status?.phase === "Failed" || (job.kind === "agent" && pod.status?.phase === "Succeeded");
-    const isReplaceable = job.kind !== "once" || state.kind === "blocked";
+    const isReplaceable = (job.kind !== "once" || state.kind === "blocked") && !awaitsVolumeRestore(pod);
     if (!isReplaceable || (!isOutdated && !hasEnded)) {
-      await addDefaultAnnotations(writer, pod);
+      await syncMetadata(context, pod, job);
       return state;
     }
     if (state.kind === "running") await requireValid(context, wanted);
@@ -124,11 +126,10 @@ export async function ensureJobPod(
   }
 }
 
-/** For a pod of an earlier operator. A refusal is retried, and says nothing about the job. */
-async function addDefaultAnnotations(writer: Writer, pod: Pod): Promise<void> {
-  const annotations = { ...DEFAULT_POD_ANNOTATIONS, ...pod.metadata?.annotations };
-  if (isSubset(annotations, pod.metadata?.annotations)) return;
-  await attempt(pod.metadata?.name ?? "", () => writer.patch(RESOURCES.pods, pod, { metadata: { annotations } }));
+/** A refusal is retried, and says nothing about the job. */
+async function syncMetadata({ objects, writer }: JobContext, pod: Pod, job: Job): Promise<void> {
+  const patch = podMetadataPatch(pod, job.podTemplate, objects.identity.commonMetadata);
+  if (patch !== undefined) await attempt(pod.metadata?.name ?? "", () => writer.patch(RESOURCES.pods, pod, patch));
 }
 
 /**

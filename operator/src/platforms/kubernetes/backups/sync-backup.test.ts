@@ -74,6 +74,27 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
 }
 
 describe("spec.backup", () => {
+  it("labels a running agent with the commonMetadata, without a restart", async () => {
+    const { api, reconcile } = setUp({ backup });
+    await reconcile();
+    api.edit(CLUSTERS, "demo", { spec: { commonMetadata: { labels: { team: "a" } } } });
+    await reconcile();
+    assert.deepEqual(api.writes, ["apply networkpolicies demo.backup", "patch pods demo-backup"]);
+    assert.equal(api.get(RESOURCES.pods, "demo-backup")?.metadata?.labels?.["team"], "a");
+  });
+
+  it("replaces the agent for another imagePullPolicy only if it waits for its image", async () => {
+    const { api, reconcile } = setUp({ backup, imagePullPolicy: "Never" });
+    await reconcile();
+    api.edit(CLUSTERS, "demo", { spec: { imagePullPolicy: null } });
+    await reconcile();
+    assert.equal(api.writes.length, 0);
+    const container = containerWith({ name: "backup", state: { waiting: { reason: "ErrImageNeverPull" } } });
+    api.edit(RESOURCES.pods, "demo-backup", { status: { containerStatuses: [container] } });
+    await reconcile();
+    assert.deepEqual(api.writes, ["delete pods demo-backup"]);
+  });
+
   it("runs one agent that no selector of members matches, and then writes nothing", async () => {
     const { api, reconcile } = setUp({ backup });
     await reconcile();

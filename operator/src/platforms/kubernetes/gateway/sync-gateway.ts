@@ -20,7 +20,7 @@ import { isForeign } from "../cluster-objects.js";
 import { isRheaReady } from "../readiness.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { isSubset } from "../subset.js";
-import { ensureOrDelete } from "../sync-objects.js";
+import { ensureOrDelete, isUpToDate } from "../sync-objects.js";
 import { Writer, attempt } from "../writer.js";
 import { rolloutProblem, type GatewayOutcome } from "./status.js";
 import { setTokenReviewer } from "./token-reviewers.js";
@@ -74,7 +74,7 @@ async function applyGateway(context: ReconcileContext, gateway: DesiredGateway):
     ...(await ensure(networkpolicies, buildGatewayNetworkPolicy(identity, desired), desired.networkPolicy.isEnabled)),
     ...(await attempt(name, async () => {
       const account = buildGatewayServiceAccount(identity);
-      if (!isSubset(account.metadata, (await find(context, RESOURCES.serviceAccounts))?.metadata))
+      if (!isUpToDate(account, await find(context, RESOURCES.serviceAccounts)))
         await uncachedWriter(context).apply(RESOURCES.serviceAccounts, account);
       await setTokenReviewer(deps, identity, hasAccounts);
     })),

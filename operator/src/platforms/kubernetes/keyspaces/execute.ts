@@ -15,7 +15,6 @@ import {
   KEYSPACE_FINALIZER,
   KEYSPACE_ID_ANNOTATION,
   clientFilesOfKeyspace,
-  keyspaceLabels,
   keyspaceOwner,
   keyspaceSecretNames,
   secretData,
@@ -27,6 +26,7 @@ import {
   REASONS,
   ownerText,
   readiness,
+  secretMetadataPatch,
   type ObservedKeyspace,
   type SecretRole,
   type Step,
@@ -174,7 +174,7 @@ async function writeSecret(
   const ownerReferences = [...(live?.ownerReferences ?? []).filter(({ uid }) => uid !== owner.uid), owner];
   const metadata = {
     ...key,
-    labels: keyspaceLabels(object),
+    ...secretMetadataPatch(observed, role),
     ownerReferences,
     ...defined({ resourceVersion: live?.resourceVersion }),
   };

@@ -1,11 +1,16 @@
 /** The input and output types of the RheaKeyspace planner: observed state, steps and readiness. */
 import type { KeyspaceChange, KeyspaceInfo, KeyspaceRef, KeyspaceSettingsInit } from "@rhea/client";
-import { KEYSPACE_KIND, type RheaKeyspaceSpec, type RheaKeyspaceStatus } from "../../../api/index.js";
+import {
+  KEYSPACE_KIND,
+  type MetadataSpec,
+  type RheaKeyspaceSpec,
+  type RheaKeyspaceStatus,
+} from "../../../api/index.js";
 import { gateOf } from "../../../backup/index.js";
 import { trustBundle, type KeyPair } from "../../../certificates/index.js";
 import { RESOURCES, objectKey, type KubeObject, type Resource, type Secret } from "../../../kube/index.js";
 import { modeNow } from "../../../plan/index.js";
-import { PORTS, etcdUrl, keyspaceLabels, secretTexts } from "../../../specs/index.js";
+import { PORTS, etcdUrl, keyspaceLabels, metadataPatch, secretTexts, withUserMetadata } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import type { Caches } from "../deps.js";
@@ -35,6 +40,7 @@ export interface ObservedCluster {
   /** The CAs of its stores, in PEM; empty while it has none. */
   readonly trust: string;
   readonly leafValidMs: number;
+  readonly commonMetadata?: MetadataSpec | undefined;
 }
 
 /** The result of looking up the keyspace in its cluster. `absent` is certain; `unknown` proves nothing. */
@@ -130,14 +136,15 @@ export function ownerText(object: RheaKeyspaceObject): string {
 
 /**
  * A Secret's ownership. `terminating`: it is being deleted, or belongs to an earlier object of the same name.
- * `isMarked`: its labels and owner are right.
+ * `isMarked`: its labels, annotations and owner are right.
  */
 export type SecretState =
   | { readonly kind: "absent" | "terminating" | "foreign" }
   | { readonly kind: "ours"; readonly texts: Readonly<Record<string, string>>; readonly isMarked: boolean };
 
 /** A Secret without an owner, as a backup tool restores it, is recognized by its labels. */
-export function secretState({ object, secrets }: ObservedKeyspace, role: SecretRole): SecretState {
+export function secretState(observed: ObservedKeyspace, role: SecretRole): SecretState {
+  const { object, secrets } = observed;
   const secret = secrets[role];
   if (secret === undefined) return { kind: "absent" };
   const { labels, ownerReferences, deletionTimestamp } = secret.metadata ?? {};
@@ -148,7 +155,17 @@ export function secretState({ object, secrets }: ObservedKeyspace, role: SecretR
   if (!isOfName) return { kind: "foreign" };
   if (deletionTimestamp !== undefined || (owner !== undefined && owner.uid !== object.metadata?.uid))
     return { kind: "terminating" };
-  return { kind: "ours", texts: secretTexts(secret), isMarked: hasLabels && owner !== undefined };
+  const isMarked = owner !== undefined && secretMetadataPatch(observed, role) === undefined;
+  return { kind: "ours", texts: secretTexts(secret), isMarked };
+}
+
+/** Returns the merge patch for a Secret's labels and annotations, or all of them if the Secret does not exist. */
+export function secretMetadataPatch(
+  { object, cluster, secrets }: ObservedKeyspace,
+  role: SecretRole,
+): object | undefined {
+  const wanted = withUserMetadata({ labels: keyspaceLabels(object) }, cluster?.commonMetadata);
+  return metadataPatch(wanted, secrets[role]?.metadata);
 }
 
 export function observeCluster(
@@ -174,5 +191,6 @@ export function observeCluster(
     url: etcdUrl(identity),
     trust: trustBundle(authoritiesOf(caches, objects)),
     leafValidMs: desired.tls.leafValidMs,
+    commonMetadata: identity.commonMetadata,
   };
 }

@@ -24,6 +24,16 @@ function opens({ info }: KeyspaceFixture, pem: string | undefined): boolean {
 }
 
 describe("a RheaKeyspace", () => {
+  it("has its cluster's commonMetadata on both Secrets", async () => {
+    const fixture = await ready();
+    for (const team of ["a", null]) {
+      fixture.api.edit(CLUSTERS, "demo", { spec: { commonMetadata: { labels: { team } } } });
+      assert.equal(await fixture.reconcile(), "Ready");
+      for (const name of ["a-etcd", ISSUER])
+        assert.equal(fixture.api.get(RESOURCES.secrets, name)?.metadata?.labels?.["team"] ?? null, team);
+    }
+  });
+
   it("gets a keyspace with its settings, and a Secret that opens it", async () => {
     const fixture = await ready({ quota: "8Gi", history: "90s" });
     const { "tls.crt": crt = "", "tls.key": key = "", "ca.crt": ca, ...rest } = fixture.secret();

@@ -1,6 +1,5 @@
 /**
- * Admission control as on OpenShift with a service mesh, for one namespace. It needs the cluster tool's network and
- * pause image.
+ * Admission control for one namespace. The webhook needs the cluster tool's network and pause image.
  */
 import { once } from "node:events";
 import { createServer } from "node:https";
@@ -56,34 +55,25 @@ async function startWebhook(): Promise<object> {
 
 /**
  * Gives every new pod a sidecar as its first container, assigns the IDs that it leaves unset, and rejects IDs below the
- * range.
+ * range, as on OpenShift with a service mesh.
  */
 export async function enforcePlatformAdmission(lane: Lane): Promise<void> {
-  const name = lane.namespace;
-  const { uid } = (await lane.get<KubeObject>("Namespace", name))?.metadata ?? {};
-  const metadata = { name, ownerReferences: [{ apiVersion: "v1", kind: "Namespace", name, uid }] };
-  const namespaceSelector = { matchLabels: { "kubernetes.io/metadata.name": name } };
   const webhook = {
     name: "inject.test.rheakv.io",
     admissionReviewVersions: ["v1"],
     sideEffects: "None",
     clientConfig: await startWebhook(),
-    namespaceSelector,
+    namespaceSelector: selectorOf(lane),
     rules: POD_CREATION,
   };
   const validations = ID_FIELDS.map((field) => ({
     expression: `object.spec.?securityContext.?${field}.orValue(${FIRST_UID}) >= ${FIRST_UID}`,
     message: `${field} must be in the namespace's range`,
   }));
-  const items = [
+  await createForNamespace(lane, [
     { kind: "MutatingWebhookConfiguration", webhooks: [webhook] },
-    { kind: "ValidatingAdmissionPolicy", spec: { matchConstraints: { resourceRules: POD_CREATION }, validations } },
-    {
-      kind: "ValidatingAdmissionPolicyBinding",
-      spec: { policyName: name, validationActions: ["Deny"], matchResources: { namespaceSelector } },
-    },
-  ].map((item) => ({ apiVersion: "admissionregistration.k8s.io/v1", metadata, ...item }));
-  await lane.kubectl(["create", "-f", "-"], { input: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+    ...policyOf(lane, POD_CREATION, validations),
+  ]);
 
   const dryRun = (securityContext: object) => {
     const spec = { securityContext, containers: [{ ...CONTAINER, name: "main" }] };
@@ -92,4 +82,46 @@ export async function enforcePlatformAdmission(lane: Lane): Promise<void> {
   };
   await until("the webhook is called", async () => (await dryRun({})).includes(SIDECAR), 30_000);
   await until("the policy applies", async () => (await dryRun({ runAsUser: 65_532 })).includes("'s range"), 30_000);
+}
+
+/** Refuses the creation of these resources without the label, as Kyverno's and Gatekeeper's required labels do. */
+export async function requireLabel(lane: Lane, label: string, resources: readonly string[]): Promise<void> {
+  const rule = {
+    apiGroups: ["*"],
+    apiVersions: ["*"],
+    operations: ["CREATE"],
+    resources: [...resources, "limitranges"],
+  };
+  const message = `the label ${label} is required`;
+  await createForNamespace(
+    lane,
+    policyOf(lane, [rule], [{ expression: `object.metadata.?labels.?${label}.hasValue()`, message }]),
+  );
+  const input = JSON.stringify({ apiVersion: "v1", kind: "LimitRange", metadata: { name: "probe" } });
+  const probe = () => lane.kubectl(["create", "--dry-run=server", "-f", "-"], { input }).catch(String);
+  await until("the policy applies", async () => (await probe()).includes(message), 30_000);
+}
+
+function selectorOf({ namespace }: Lane): object {
+  return { matchLabels: { "kubernetes.io/metadata.name": namespace } };
+}
+
+function policyOf(lane: Lane, resourceRules: readonly object[], validations: readonly object[]): object[] {
+  const matchResources = { namespaceSelector: selectorOf(lane) };
+  return [
+    { kind: "ValidatingAdmissionPolicy", spec: { matchConstraints: { resourceRules }, validations } },
+    {
+      kind: "ValidatingAdmissionPolicyBinding",
+      spec: { policyName: lane.namespace, validationActions: ["Deny"], matchResources },
+    },
+  ];
+}
+
+/** Creates admission objects that are named after the namespace, and deleted with it. */
+async function createForNamespace(lane: Lane, objects: readonly object[]): Promise<void> {
+  const name = lane.namespace;
+  const { uid } = (await lane.get<KubeObject>("Namespace", name))?.metadata ?? {};
+  const metadata = { name, ownerReferences: [{ apiVersion: "v1", kind: "Namespace", name, uid }] };
+  const items = objects.map((item) => ({ apiVersion: "admissionregistration.k8s.io/v1", metadata, ...item }));
+  await lane.kubectl(["create", "-f", "-"], { input: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
 }

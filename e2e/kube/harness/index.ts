@@ -37,7 +37,7 @@ export {
   startOperatorKiller,
 } from "./operator.js";
 export { brokenImage, image, previousChart, previousImage } from "./images.js";
-export { enforcePlatformAdmission, FIRST_UID, SIDECAR } from "./admission.js";
+export { enforcePlatformAdmission, FIRST_UID, requireLabel, SIDECAR } from "./admission.js";
 export { startFlux, type Flux } from "./flux.js";
 export { startGitServer, type GitServer } from "./git-server.js";
 export { startS3, type S3Server } from "./s3.js";
@@ -47,3 +47,4 @@ export type { KeyspaceFiles } from "./keyspace.js";
 export { startNumberedWrites } from "./numbered-writes.js";
 export type { NumberedWrites } from "./numbered-writes.js";
 export { applyGatewayExample, getFromPod } from "./gateway-example.js";
+export { useVolumeCopies } from "./volume-copies.js";

@@ -1,8 +1,5 @@
 /** `kubectl rhea recover` after two of three volumes are lost, and on volume copies of a running cluster. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import {
   checksum,
@@ -10,8 +7,6 @@ import {
   etcdGet,
   etcdPut,
   keyspaceFiles,
-  killContainer,
-  mustRun,
   needsNodes,
   note,
   runProgram,
@@ -19,10 +14,9 @@ import {
   startNumberedWrites,
   timed,
   useLane,
+  useVolumeCopies,
   type Checksum,
-  type KubeObject,
   type Manifest,
-  type Pod,
 } from "../harness/index.js";
 
 const PLUGIN = fileURLToPath(new URL("../../../cli/bin/kubectl-rhea.mjs", import.meta.url));
@@ -37,14 +31,10 @@ const DATA = { start: "data/", end: "data0" };
 /** Long enough for the later copies to record that the earlier ones are stale. */
 const COPY_GAP_MS = 2_000;
 
-type Claim = KubeObject & { readonly spec: { readonly volumeName: string } };
-type Volume = KubeObject & { readonly spec: { readonly local: { readonly path: string } } };
-
 describe("forced recovery", () => {
   const lane = useLane({ operator: true });
   const demo = lane.rheaCluster("demo");
-  const copies = mkdtempSync(join(tmpdir(), "rhea-copies-"));
-  const volumes: string[] = [];
+  const copyVolume = useVolumeCopies(lane);
   let data: Checksum;
   let lastNumber = -1;
 
@@ -75,39 +65,6 @@ describe("forced recovery", () => {
     assert.deepEqual(await etcdGet(files, "k"), ["kept"]);
     await etcdPut(files, "latest", String(start));
   }
-
-  /**
-   * Copies a pod's volume at one instant, like a snapshot. Returns a volume and a claim for the copy, without UIDs,
-   * owners or status.
-   */
-  async function copyVolume(pod: Pod): Promise<Manifest[]> {
-    const claim = await lane.get<Claim>("PersistentVolumeClaim", `data-${pod.metadata.name}`);
-    const volume = await lane.get<Volume>("PersistentVolume", claim?.spec.volumeName ?? "");
-    assert.ok(claim && volume);
-    const { name, labels = {}, annotations = {} } = claim.metadata;
-    const [path, volumeName] = [join(copies, name), `${lane.namespace}-${name}`];
-    await killContainer(pod, "SIGSTOP");
-    await mustRun("cp", ["-a", volume.spec.local.path, path]).finally(() => killContainer(pod, "SIGCONT"));
-    volumes.push(volumeName);
-    const ours = Object.fromEntries(Object.entries(annotations).filter(([key]) => !key.includes("kubernetes.io/")));
-    // Reserved, or a claim of a spec that runs beside this one could bind it.
-    const claimRef = { namespace: lane.namespace, name };
-    const spec = { ...volume.spec, local: { path }, claimRef, persistentVolumeReclaimPolicy: "Retain" };
-    return [
-      { apiVersion: "v1", kind: "PersistentVolume", metadata: { name: volumeName }, spec },
-      {
-        apiVersion: "v1",
-        kind: "PersistentVolumeClaim",
-        metadata: { name, labels, annotations: ours },
-        spec: { ...claim.spec, volumeName },
-      },
-    ];
-  }
-
-  after(async () => {
-    for (const name of volumes) await lane.remove("PersistentVolume", name);
-    rmSync(copies, { recursive: true, force: true });
-  });
 
   it("a healthy cluster has nothing to recover", async () => {
     await demo.apply(SPEC);

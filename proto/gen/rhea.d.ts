@@ -582,6 +582,7 @@ export interface KeyspaceRecord {
   replaced: ReplacedKeyspace | null;
   originId: number | null;
   isAlarmManual: boolean;
+  revisionSamples: RevisionSample[];
 }
 export interface KeyspaceRecordInit {
   readonly state?: KeyspaceState | undefined;
@@ -602,8 +603,18 @@ export interface KeyspaceRecordInit {
   readonly replaced?: ReplacedKeyspaceInit | null | undefined;
   readonly originId?: number | null | undefined;
   readonly isAlarmManual?: boolean | undefined;
+  readonly revisionSamples?: readonly RevisionSampleInit[] | undefined;
 }
 export declare const KeyspaceRecord: MessageCodec<KeyspaceRecord, KeyspaceRecordInit>;
+export interface RevisionSample {
+  atMs: number;
+  revision: number;
+}
+export interface RevisionSampleInit {
+  readonly atMs?: number | undefined;
+  readonly revision?: number | undefined;
+}
+export declare const RevisionSample: MessageCodec<RevisionSample, RevisionSampleInit>;
 export interface KeyspaceLease {
   ttlSeconds: number;
   endsAt: number;

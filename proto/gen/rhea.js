@@ -1050,6 +1050,7 @@ function readKeyspaceRecord(r) {
   let $replaced = null;
   let $originId = null;
   let $isAlarmManual = false;
+  let $revisionSamples = [];
   let $replayed = null;
   let $follows = null;
   let $cutoverId = null;
@@ -1071,6 +1072,7 @@ function readKeyspaceRecord(r) {
       case 98: { const end = r.enter(); $replaced = readReplacedKeyspace(r); r.leave(end); break; }
       case 104: $originId = r.uint64(); break;
       case 112: $isAlarmManual = r.bool(); break;
+      case 122: { const end = r.enter(); $revisionSamples.push(readRevisionSample(r)); r.leave(end); break; }
       case 242: { const end = r.enter(); $replayed = readReplayPosition(r); r.leave(end); break; }
       case 250: $follows = r.stringVerify(); break;
       case 256: $cutoverId = r.uint64(); break;
@@ -1078,9 +1080,9 @@ function readKeyspaceRecord(r) {
       default: r.skipField(tag);
     }
   }
-  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, openedRevision: $openedRevision, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual };
+  return { state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, openedRevision: $openedRevision, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual, revisionSamples: $revisionSamples };
 }
-function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, openedRevision: $openedRevision }, w = new Writer()) {
+function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owner: $owner, compactedRevision: $compactedRevision, sweepFrom: $sweepFrom, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, authRevision: $authRevision, tokenSecret: $tokenSecret, sweepsAgain: $sweepsAgain, replaced: $replaced, originId: $originId, isAlarmManual: $isAlarmManual, revisionSamples: $revisionSamples, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, openedRevision: $openedRevision }, w = new Writer()) {
   if ($state != null && $state !== 0) w.uint32(8).int32($state);
   if ($id != null && $id !== 0) w.uint32(16).uint64($id);
   if ($settings != null) writeKeyspaceSettings($settings, w.uint32(26).fork()).ldelim();
@@ -1095,6 +1097,7 @@ function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owne
   if ($replaced != null) writeReplacedKeyspace($replaced, w.uint32(98).fork()).ldelim();
   if ($originId != null) w.uint32(104).uint64($originId);
   if ($isAlarmManual != null && $isAlarmManual !== false) w.uint32(112).bool($isAlarmManual);
+  if ($revisionSamples != null) for (let i = 0; i < $revisionSamples.length; i++) writeRevisionSample($revisionSamples[i], w.uint32(122).fork()).ldelim();
   if ($replayed != null) writeReplayPosition($replayed, w.uint32(242).fork()).ldelim();
   if ($follows != null) w.uint32(250).string($follows);
   if ($cutoverId != null) w.uint32(256).uint64($cutoverId);
@@ -1102,6 +1105,26 @@ function writeKeyspaceRecord({ state: $state, id: $id, settings: $settings, owne
   return w;
 }
 export const KeyspaceRecord = { encode: writeKeyspaceRecord, decode: (bytes) => readKeyspaceRecord(readerOf(bytes)) };
+
+function readRevisionSample(r) {
+  let $atMs = 0;
+  let $revision = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $atMs = r.uint64(); break;
+      case 16: $revision = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { atMs: $atMs, revision: $revision };
+}
+function writeRevisionSample({ atMs: $atMs, revision: $revision }, w = new Writer()) {
+  if ($atMs != null && $atMs !== 0) w.uint32(8).uint64($atMs);
+  if ($revision != null && $revision !== 0) w.uint32(16).uint64($revision);
+  return w;
+}
+export const RevisionSample = { encode: writeRevisionSample, decode: (bytes) => readRevisionSample(readerOf(bytes)) };
 
 function readKeyspaceLease(r) {
   let $ttlSeconds = 0;

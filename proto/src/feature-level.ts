@@ -59,6 +59,8 @@ export const KEYSPACE_REPLACE_LEVEL = 9;
 export const KEYSPACE_REPLAY_LEVEL = 10;
 /** From this level on a NOSPACE alarm that a client has activated stays until a client disarms it. */
 export const MANUAL_ALARM_LEVEL = 10;
+/** From this level on a keyspace replicates the ages of its revisions, for auto-compaction. */
+export const REVISION_SAMPLES_LEVEL = 11;
 /** From this level on counters can be raised, and a cluster can be closed for a restore. */
 export const RAISE_LEVEL = 8;
 /** From this level on users and keyspaces can have weights. Older members would drop them from replicated records. */

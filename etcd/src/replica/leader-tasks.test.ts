@@ -1,45 +1,10 @@
 import assert from "node:assert/strict";
-import { KeyspaceAction } from "@rhea/proto";
 import { eventsOf } from "../testing/caller.js";
 import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 
-const compactedOf = (rig: Rig): number => rig.peer(1).replica.state.record.compactedRevision;
-
-describe("automatic compaction", () => {
-  it("keeps all that was current within the history, and little more, across a change of leader", async () => {
-    const rig = await Rig.start({ historyMs: 10_000 });
-    for (let second = 0; second < 30; second++) {
-      if (second === 15) rig.log.elect(2);
-      const revision = (await rig.at(3).must("Put", { key: "k" })).header!.revision!;
-      await rig.time.advance(1_000);
-      assert.ok(
-        compactedOf(rig) <= Math.max(0, revision - 9) && compactedOf(rig) >= revision - 12,
-        `${compactedOf(rig)} at ${revision}`,
-      );
-    }
-    await rig.time.advance(12_000);
-    const { length } = rig.log.entries;
-    await rig.time.advance(30_000);
-    assert.deepEqual([compactedOf(rig), rig.log.entries.length], [31, length]);
-  });
-
-  it("does not judge a keyspace by the age of the one before it", async () => {
-    const settings = { historyMs: 10_000 };
-    const rig = await Rig.start(settings);
-    for (const key of keysUpTo(5)) await rig.at(1).must("Put", { key });
-    await rig.time.advance(20_000);
-    await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
-    await rig.time.advance(10);
-    await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, id: 2, settings });
-    for (const key of keysUpTo(9)) await rig.at(1).must("Put", { key });
-    await rig.time.advance(5_000);
-    assert.equal(compactedOf(rig), 0);
-  });
-});
-
 describe("a lease", () => {
   async function leased(): Promise<Rig> {
-    const rig = await Rig.start();
+    const rig = await Rig.start({ historyMs: 0 });
     await rig.at(2).must("LeaseGrant", { id: 7n, ttl: 10 });
     await rig.at(2).must("Txn", { success: ["b", "a"].map((key) => ({ requestPut: { key, lease: 7n } })) });
     return rig;

@@ -14,6 +14,7 @@ import type { KeyspaceState } from "./keyspace-state.js";
 import { expireLease, grantLease, renewLease, revokeLease } from "./lease-commands.js";
 import { manage } from "./manage.js";
 import { deleteOperation, putOperation, readTransaction, type Operation } from "./requests.js";
+import { sampleRevision } from "./revision-samples.js";
 import { Authorizer } from "./authorizer.js";
 import { beginRun, execute, prefetchOperands } from "./transaction.js";
 
@@ -47,6 +48,7 @@ const COMMANDS = {
   setAlarm: [6, setAlarm],
   manage: [7, manage],
   raiseManualAlarm: [8, raiseManualAlarm],
+  sampleRevision: [9, sampleRevision],
   grantLease: [10, grantLease],
   renewLease: [11, renewLease],
   revokeLease: [12, revokeLease],

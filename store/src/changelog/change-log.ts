@@ -9,11 +9,13 @@ import {
   encodeChunk,
   isBefore,
   positionAfter,
+  positionAt,
   sizeOf,
   type ChangeLogRecord,
   type Chunk,
   type KeyChange,
   type LogPosition,
+  type StepAge,
 } from "../format/changes.js";
 import { changeChunkKey, changeLogKey, positionOfChunkKey } from "../format/keys.js";
 import { inSlices, type KvEngine, type KvSnapshot } from "../kv/engine.js";
@@ -39,6 +41,7 @@ export class ChangeLog implements OverlayParticipant {
   readonly #storage: LogStorage;
   #start: LogPosition;
   #bytes: number;
+  #ages: readonly StepAge[];
   /** The newest chunks, without a gap up to the tail. Invariant: all others are in the engine. */
   readonly #recent: Chunk[] = [];
   /** The recent chunks that are not in an engine batch yet. */
@@ -54,6 +57,7 @@ export class ChangeLog implements OverlayParticipant {
     this.#start = record.start;
     this.#tailFrom = record.end;
     this.#bytes = record.bytes;
+    this.#ages = record.ages ?? [];
   }
 
   /** Changes before it are gone. */
@@ -91,7 +95,7 @@ export class ChangeLog implements OverlayParticipant {
   collect(put: (key: string, value: LocalRecord) => void): () => void {
     if (this.#tail.length > 0) this.#seal(put);
     const { regionId, start, end, bytes } = this;
-    put(changeLogKey(this.id), encodeChangeLog({ regionId, start, end, bytes }));
+    put(changeLogKey(this.id), encodeChangeLog({ regionId, start, end, bytes, ages: this.#ages }));
     const batched = this.#unbatched;
     this.#unbatched = [];
     return () => {
@@ -109,6 +113,21 @@ export class ChangeLog implements OverlayParticipant {
     this.#tail = [];
     this.#tailFrom = chunk.to;
     this.#tailBytes = 0;
+  }
+
+  /**
+   * Adds `elapsedMs` to the age of all changes, which is tracked in units of `resolutionMs`. Returns the position before
+   * which they have newly reached `maxAgeMs`.
+   */
+  age(elapsedMs: number, resolutionMs: number, maxAgeMs: number): LogPosition {
+    const { start, end } = this;
+    if (!isBefore(start, end)) return start;
+    const ages = this.#ages.map(([step, ageMs]): StepAge => [step, ageMs + elapsedMs]);
+    const [lastStep, lastAgeMs] = ages.at(-1) ?? [-1, Infinity];
+    if (lastStep < end.step && lastAgeMs >= resolutionMs) ages.push([end.step, 0]);
+    this.#ages = ages.filter(([, ageMs]) => ageMs < maxAgeMs);
+    const [step] = ages.findLast(([, ageMs]) => ageMs >= maxAgeMs) ?? [];
+    return step === undefined ? start : positionAt(step + 1);
   }
 
   forgetOldest(): void {

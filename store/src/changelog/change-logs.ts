@@ -20,6 +20,8 @@ const RECENT_BYTES = { all: 8 << 20, chunk: 8 << 10, change: 256 } as const;
  * low.
  */
 const SHARE = 1 / 16;
+/** The most that a restart takes off the age of an idle log's changes. */
+const MAX_UNSAVED_AGE_MS = 60_000;
 
 interface Options {
   readonly env: Pick<StoreEnvironment, "clock" | "rng" | "logger">;
@@ -36,16 +38,14 @@ export class ChangeLogs {
   readonly #options: Options;
   readonly #storage: LogStorage;
   readonly #logs = new Map<number, ChangeLog>();
-  /**
-   * Samples of each log's end position over monotonic time, oldest first. Ages restart with the process, so downtime
-   * expires nothing.
-   */
-  readonly #ages = new WeakMap<ChangeLog, { readonly atMs: number; readonly end: LogPosition }[]>();
+  /** When each log was last aged. Only running time counts, so downtime expires nothing. */
+  readonly #agedAtMs = new WeakMap<ChangeLog, number>();
   /** Logs that a snapshot is filling: no region names them yet. */
   readonly #installing = new Set<ChangeLog>();
   /** The durable chunks that are still in memory, oldest first. */
   readonly #recent: { readonly log: ChangeLog; readonly bytes: number }[] = [];
   #recentBytes = 0;
+  #agesSavedAtMs = -Infinity;
   #trimming: Promise<void> | undefined;
   #isClosed = false;
 
@@ -124,7 +124,18 @@ export class ChangeLogs {
       else await log.trim((to) => log.bytes > maxBytes || !isBefore(agedEnd, to));
       hasTruncated = true;
     }
-    if (hasTruncated) await overlay.flush();
+    if (this.#saveAges() || hasTruncated) await overlay.flush();
+  }
+
+  /** Adds the logs' records to the next batch if that is due, and returns whether it added any. */
+  #saveAges(): boolean {
+    const { env, limits, overlay } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    if (nowMs - this.#agesSavedAtMs < Math.min(SHARE * limits.changelogMs, MAX_UNSAVED_AGE_MS)) return false;
+    this.#agesSavedAtMs = nowMs;
+    const ageing = [...this.#logs.values()].filter((log) => log.bytes > 0 && !this.#installing.has(log));
+    for (const log of ageing) overlay.markDirty(log);
+    return ageing.length > 0;
   }
 
   async #remove(log: ChangeLog): Promise<void> {
@@ -139,14 +150,11 @@ export class ChangeLogs {
   /** The position before which the log's changes are too old. Notes where it ends now, for later. */
   #agedEnd(log: ChangeLog): LogPosition {
     const { env, limits } = this.#options;
-    const nowMs = env.clock.monotonicMs();
-    const ages = this.#ages.get(log) ?? [];
-    this.#ages.set(log, ages);
-    if (nowMs - (ages.at(-1)?.atMs ?? -Infinity) >= SHARE * limits.changelogMs)
-      ages.push({ atMs: nowMs, end: log.end });
+    const nowMs = Math.floor(env.clock.monotonicMs());
+    const elapsedMs = nowMs - (this.#agedAtMs.get(log) ?? nowMs);
+    this.#agedAtMs.set(log, nowMs);
     // Add the long-poll time, because even a synced watcher's position can be that old.
-    const aged = ages.findLastIndex(({ atMs }) => nowMs - atMs >= limits.changelogMs + WATCH_LIMITS.waitMs);
-    return ages.splice(0, aged + 1).at(-1)?.end ?? log.start;
+    return log.age(elapsedMs, SHARE * limits.changelogMs, limits.changelogMs + WATCH_LIMITS.waitMs);
   }
 
   #onDurable(log: ChangeLog, chunk: Chunk, rowBytes: number): void {

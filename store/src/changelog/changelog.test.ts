@@ -343,6 +343,24 @@ describe("transaction IDs in a changelog", () => {
   });
 });
 
+describe("the age of a change", () => {
+  it("adds up over restarts that are more frequent than the retention, without the downtime", async () => {
+    const limits = { changelogMs: 60_000 };
+    let subject = await openAtLevel(FEATURE_LEVEL, { limits });
+    await page(subject);
+    await put(subject, "a", "1");
+    const isKept: boolean[] = [];
+    for (let run = 0; run < 3; run++) {
+      await subject.env.time.advance(29_000);
+      isKept.push(subject.engine.changeLogs.bytes > 0);
+      await settled(subject.env, subject.engine.close());
+      await subject.env.time.advance(100_000);
+      subject = await open({ ...subject, limits });
+    }
+    assert.deepEqual(isKept, [true, true, false]);
+  });
+});
+
 describe("a page of a changelog", () => {
   it("is consistent only if it reaches the head and its range has no unresolved write", async () => {
     const subject = await openAtLevel(FEATURE_LEVEL);

@@ -50,7 +50,12 @@ export interface ChangeLogRecord {
   readonly start: LogPosition;
   readonly end: LogPosition;
   readonly bytes: number;
+  /** Oldest first. Older builds ignore and drop it, which only delays trimming. */
+  readonly ages?: readonly StepAge[] | undefined;
 }
+
+/** The store has run for at least `ageMs` since a log reached `step`. */
+export type StepAge = readonly [step: number, ageMs: number];
 
 export function isBefore(a: LogPosition, b: LogPosition): boolean {
   return a.step === b.step ? a.key < b.key : a.step < b.step;

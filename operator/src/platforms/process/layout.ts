@@ -32,6 +32,7 @@ export interface Layout {
   logFile(name: string): string;
   /** A process's audit log, which survives too. */
   auditFile(name: string): string;
+  readonly logsDir: string;
 }
 
 /** Computes the paths without creating anything. */
@@ -50,6 +51,7 @@ export function layoutOf(dataDir: string, commands = CHECKOUT_COMMANDS): Layout 
     configFile: (name) => join(operatorDir, "config", `${name}.yaml`),
     storeDir: (name) => join(root, "stores", name),
     pdDir: (name) => join(root, "pd", name),
+    logsDir: join(root, "logs"),
     logFile: (name) => join(root, "logs", `${name}.log`),
     auditFile: (name) => join(root, "logs", `${name}.audit.jsonl`),
   };

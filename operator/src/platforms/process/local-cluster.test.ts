@@ -1,5 +1,17 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { InvariantError } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
@@ -30,6 +42,34 @@ describe("local cluster", () => {
     await assert.rejects(cluster.stop(), InvariantError);
     const again = await start({ source: { cluster: { ...DEMO, spec: { ...DEMO.spec, mode: "Paused" } } } });
     await again.stop();
+  });
+
+  it("rotates a log that a process has open, but no audit log, and warns once if it cannot @slow", async () => {
+    const lines: string[] = [];
+    const cluster = await start({
+      onEvent: (line) => lines.push(line),
+      decide: (observed, desired, now) => ({ ...plan(observed, desired, now), actions: [] }),
+    });
+    const reconcile = () => cluster.until("a reconcile", 60_000, () => true);
+    const layout = layoutOf(at("data"));
+    const [log, audit, large] = [layout.logFile("a"), layout.auditFile("a"), Buffer.alloc(17 << 20, "line\n")];
+    mkdirSync(`${log}.1`, { recursive: true });
+    writeFileSync(audit, large);
+    const file = openSync(log, "a");
+    try {
+      writeSync(file, large);
+      await reconcile().then(reconcile);
+      assert.equal(lines.filter((line) => line.includes("cannot be rotated")).length, 1);
+      rmSync(`${log}.1`, { recursive: true });
+      await reconcile();
+      writeSync(file, "later\n");
+      await reconcile();
+      assert.ok(readFileSync(`${log}.1`).equals(large));
+      assert.deepEqual([readFileSync(log, "utf8"), statSync(audit).size], ["later\n", large.length]);
+    } finally {
+      closeSync(file);
+      await cluster.stop();
+    }
   });
 
   it("shows --status the problems that only its operator knows, while that runs", async () => {

@@ -24,6 +24,7 @@ import { LocalGateway } from "./local-gateway.js";
 import type { LocalClusterOptions } from "./local-options.js";
 import { describeCluster, withPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, type DataDirLock } from "./lock.js";
+import { rotateLogs } from "./log-rotation.js";
 import { BUILT_PROGRAMS } from "./platform-options.js";
 import { reportWriter, type OperatorReport } from "./operator-report.js";
 import { Platform } from "./platform.js";
@@ -114,6 +115,7 @@ class Operator implements LocalCluster {
   #looping = Promise.resolve();
   #isClosing = false;
   #hasBeenReady = false;
+  #isRotationFailing = false;
   #ending: Promise<void> | undefined;
 
   constructor(
@@ -252,8 +254,20 @@ class Operator implements LocalCluster {
     }
   }
 
+  /** A failure, such as a full disk, is reported once and must not stop the reconcile. */
+  async #rotateLogs(): Promise<void> {
+    try {
+      await rotateLogs(this.#layout.logsDir);
+      this.#isRotationFailing = false;
+    } catch (error) {
+      if (!this.#isRotationFailing) this.#emit(`warning: a log cannot be rotated: ${RheaError.from(error).message}`);
+      this.#isRotationFailing = true;
+    }
+  }
+
   async #reconcile(): Promise<Plan> {
     const iteration = ++this.#iterations;
+    await this.#rotateLogs();
     await this.#reloadFile();
     const observed = await this.#platform.observe(this.#desired);
     // Checked between observing and planning: if the directory was moved, the observation shows every disk as lost.

@@ -1,7 +1,7 @@
 /** Runs the operating system processes of a local cluster, and tracks their exits. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdirSync, openSync, renameSync, statSync } from "node:fs";
+import { closeSync, mkdirSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { RheaError, type Clock } from "@rhea/common";
 import type { ProcessState } from "../../plan/index.js";
@@ -10,8 +10,6 @@ import type { Watchdog } from "./watchdog.js";
 
 /** A process that runs this long is no longer in a crash loop. */
 const STABLE_RUN_MS = 30_000;
-/** A larger log file is rotated when its process starts. */
-const LOG_LIMIT_BYTES = 16 * 2 ** 20;
 const POLL_MS = 100;
 
 /** How to start a process. */
@@ -208,7 +206,5 @@ async function spawnDetached(
 
 function openLog(path: string): number {
   mkdirSync(dirname(path), { recursive: true });
-  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  if (size > LOG_LIMIT_BYTES) renameSync(path, `${path}.1`);
   return openSync(path, "a");
 }

@@ -157,7 +157,11 @@ export class LocalJobs {
   #ended(name: string, exit: string | number | null): void {
     const run = this.#runs.get(name);
     if (run === undefined) return;
-    const read = (file: string, offset = 0) => (existsSync(file) ? readFileSync(file).toString("utf8", offset) : "");
+    const read = (file: string, offset = 0): string => {
+      const bytes = existsSync(file) ? readFileSync(file) : Buffer.alloc(0);
+      // A log that is shorter than the offset was rotated during the run.
+      return bytes.toString("utf8", offset <= bytes.length ? offset : 0);
+    };
     run.state =
       exit === 0
         ? { kind: "succeeded", result: parseResult(read(this.#fileOf(name, "result.json"))) }

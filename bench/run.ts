@@ -1,6 +1,7 @@
 /**
  * `npm run bench -- [NAME] [flags]`: runs one benchmark; without a name, `cluster`. README.md says what each measures.
- * All of them end with exit code 1 when they fail; only `cluster` also does when a figure is not even half met.
+ * All of them end with exit code 1 when they fail; `cluster` also does when a figure is not even half met, and `age`
+ * when one is over its bound.
  */
 const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   cluster: () => import("./cluster.js"),
@@ -17,7 +18,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   commands: () => import("./commands.js"),
   scale: () => import("./scale.js"),
   scan: () => import("./scan.js"),
-  soak: () => import("./soak.js"),
+  age: () => import("./age.js"),
   timestamps: () => import("./timestamps.js"),
   transactions: () => import("./transactions.js"),
   regions: () => import("./regions.js"),

@@ -9,9 +9,12 @@ import {
   PutRequest,
   RangeRequest,
   RangeResponse,
+  TxnRequest,
+  TxnResponse,
   WatchRequest,
   WatchResponse,
   type RangeRequestInit,
+  type TxnRequestInit,
   type WatchCreateRequestInit,
 } from "@rhea/proto/etcd";
 import { dial } from "./proxy.js";
@@ -78,9 +81,11 @@ export class Connection {
   }
 
   async range(request: RangeRequestInit): Promise<RangeResponse> {
-    const chunks: Buffer[] = [];
-    await this.#call("KV/Range", RangeRequest.encode(request), (chunk) => chunks.push(chunk));
-    return RangeResponse.decode(Buffer.concat(chunks).subarray(GRPC_PREFIX_BYTES));
+    return RangeResponse.decode(await this.#ask("KV/Range", RangeRequest.encode(request)));
+  }
+
+  async txn(request: TxnRequestInit): Promise<TxnResponse> {
+    return TxnResponse.decode(await this.#ask("KV/Txn", TxnRequest.encode(request)));
   }
 
   /** Resolves when `count` watchers are created on one stream. Without `onResponse`, what follows is not decoded. */
@@ -106,6 +111,12 @@ export class Connection {
 
   close(): void {
     this.#session.destroy();
+  }
+
+  async #ask(method: string, request: Encoded): Promise<Buffer> {
+    const chunks: Buffer[] = [];
+    await this.#call(method, request, (chunk) => chunks.push(chunk));
+    return Buffer.concat(chunks).subarray(GRPC_PREFIX_BYTES);
   }
 
   #call(method: string, request: Encoded, onData: (chunk: Buffer) => void): Promise<void> {

@@ -1,0 +1,124 @@
+/**
+ * The local cluster of `npm start` with continuous backup, in which a keyspace, a queue and expiring keys replace their
+ * live data again and again. Every read is checked. `age.test.ts` and `npm run bench -- age` drive and measure it.
+ */
+import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { startLocalCluster, type LocalCluster, type LocalStatus } from "@rhea/operator/env-node";
+import { EtcdClient, KeyspaceWorkload } from "./keyspace-workload.js";
+import { queueWorkload, ttlWorkload } from "./native-workloads.js";
+import { PATIENCE_MS, type Size, type Workload } from "./workload.js";
+
+export const WORKLOADS = 3;
+
+type Options = Pick<Parameters<typeof startLocalCluster>[0], "programs" | "gateway">;
+
+const storesOf = ({ processes }: LocalStatus) => processes.filter(({ role }) => role === "store");
+
+export class AgeingCluster {
+  /** The bytes of all current values. Every store has a replica of each. */
+  readonly liveBytes: number;
+  readonly #file: string;
+  readonly #dataDir: string;
+  readonly #options: Options;
+  readonly #keyspace: KeyspaceWorkload;
+  readonly #native: readonly Workload<RheaClient>[];
+  #cluster: LocalCluster | undefined;
+  #clients: { readonly kv: RheaClient; readonly etcd: EtcdClient } | undefined;
+  #generation = -1;
+  #restarts = 0;
+
+  /** `folder` is empty, and gets the data and the backup. `size` is that of each workload. */
+  constructor(folder: string, size: Size, options: Options) {
+    this.liveBytes = WORKLOADS * size.keys * size.valueBytes;
+    this.#file = join(folder, "cluster.yaml");
+    this.#dataDir = join(folder, "data");
+    this.#options = options;
+    this.#keyspace = new KeyspaceWorkload(size);
+    this.#native = [queueWorkload(size), ttlWorkload(size)];
+  }
+
+  get stores(): LocalStatus["processes"] {
+    return storesOf(this.#running.status());
+  }
+
+  /** Starts the cluster, and writes the live data once. */
+  async start(): Promise<void> {
+    await this.#launch({});
+    await this.replaceData();
+  }
+
+  /** Replaces all live data, and reads it back. */
+  async replaceData(): Promise<void> {
+    const { kv, etcd } = this.#clients ?? assert.fail("not started");
+    const generation = ++this.#generation;
+    await Promise.all([
+      this.#keyspace.replace(etcd, generation),
+      ...this.#native.map((each) => each.replace(kv, generation)),
+    ]);
+    await this.#verify();
+  }
+
+  /** Has the operator restart one store after another, by changing a setting that the workloads do not use. */
+  async rollingRestart(): Promise<void> {
+    const before = new Set(this.stores.map(({ pid }) => pid));
+    this.#writeSpec({ config: { changelog: { keepSeconds: 3_600 + ++this.#restarts } } });
+    await this.#running.until(
+      "every store has restarted",
+      PATIENCE_MS,
+      (status) => status.isReady && storesOf(status).every(({ pid }) => pid !== undefined && !before.has(pid)),
+    );
+  }
+
+  /** Deletes the cluster, restores its backup into a new one with one store, and checks all data. */
+  async verifyRestore(): Promise<void> {
+    const writtenMs = Date.now();
+    await this.#running.until(
+      "the last write is archived",
+      PATIENCE_MS,
+      ({ cluster }) => Date.parse(cluster.backup?.latestRestorableTime ?? "") > writtenMs,
+    );
+    await this.stop();
+    rmSync(this.#dataDir, { recursive: true });
+    await this.#launch({ restoreFrom: {}, stores: { replicas: 1 }, regions: { replicas: 1 } });
+    await this.#verify();
+  }
+
+  async stop(): Promise<void> {
+    this.#clients?.etcd.close();
+    await this.#clients?.kv.close();
+    await this.#cluster?.stop();
+  }
+
+  get #running(): LocalCluster {
+    return this.#cluster ?? assert.fail("not started");
+  }
+
+  async #verify(): Promise<void> {
+    const { kv, etcd } = this.#clients ?? assert.fail("not started");
+    const generation = this.#generation;
+    await Promise.all([
+      this.#keyspace.verify(etcd, generation),
+      ...this.#native.map((each) => each.verify(kv, generation)),
+    ]);
+  }
+
+  async #launch(changes: object): Promise<void> {
+    this.#writeSpec(changes);
+    const paths = { dataDir: this.#dataDir, source: { file: this.#file } };
+    this.#cluster = await startLocalCluster({ ...this.#options, ...paths, ports: "free", killOnExit: true });
+    const { pd } = await this.#cluster.ready(PATIENCE_MS);
+    const etcd = new EtcdClient(this.stores.flatMap(({ etcdAddress }) => etcdAddress ?? []));
+    this.#clients = { kv: await connect({ pd, timeoutMs: PATIENCE_MS }), etcd };
+  }
+
+  #writeSpec(changes: object): void {
+    const backup = { destination: { directory: { path: "backups" } } };
+    const spec = { pd: { replicas: 1 }, stores: { replicas: 3 }, backup, ...changes };
+    const cluster = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", metadata: { name: "demo" }, spec };
+    writeFileSync(this.#file, JSON.stringify(cluster));
+  }
+}

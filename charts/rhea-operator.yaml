@@ -4548,4 +4548,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 03eb433cf32932cde6019fcc2d360cc5027be2ab69caa8d1273cfcb0961d6bf0
+# checksum: 76001abf7710fd6a7fb5683e16846990139f1d8de3bef2a431f5cd19132cbf65

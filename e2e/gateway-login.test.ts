@@ -8,6 +8,7 @@ import { json, text } from "node:stream/consumers";
 import type { TlsFiles } from "@rhea/common";
 import { listenOn, nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "@rhea/operator";
+import { exportedExpiry, expiryIn } from "./harness/certificate-expiry.js";
 import { areInstalled } from "./harness/helm.js";
 import { startNginx } from "./harness/nginx.js";
 import { PROGRAMS, launch, run, until, type Running } from "./harness/process.js";
@@ -215,6 +216,8 @@ describe("a gateway under TLS", function () {
     const renewed = await fromOtherCa();
     writePair("extra", renewed.pair);
     await untilGets({ ...ada, ca: renewed.ca, servername: "kv.example.com" }, /^200 ada/);
+    const [, status = ""] = await gateway.says(/status (\S+)\n/, 60_000);
+    assert.equal(await exportedExpiry(status, at("extra.crt")), expiryIn(at("extra.crt")));
     assert.equal(await get(ada), "200 ada");
   });
 

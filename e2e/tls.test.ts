@@ -13,6 +13,7 @@ import { nodeClock, nodeRng } from "@rhea/common/env-node";
 import { createCa, describeCertificate, issue, type KeyPair } from "@rhea/operator";
 import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
+import { exportedExpiry, expiryIn } from "./harness/certificate-expiry.js";
 import { launchMember, ready } from "./harness/members.js";
 import { killAll, PROGRAMS, run, until } from "./harness/process.js";
 import { CLUSTER_ID, STORES, untilReplicated } from "./harness/tls-cluster.js";
@@ -113,10 +114,13 @@ describe("a cluster under TLS", function () {
   it("serves, rotates certificates and CA under writes without a failed one, and refuses strangers", async () => {
     const [first, second, stranger] = await Promise.all([newCa("first"), newCa("second"), newCa("stranger")]);
     const everyone = ["pd-0", ...STORES];
+    const statusAddresses = new Map<string, string>();
 
     const start = async (role: "pd" | "store", name: string, more: readonly string[]): Promise<void> => {
       const flags = ["--log-level", "warn", ...flagsOf(await install(name, first, [first])), ...more];
-      addresses.set(name, (await ready(launchMember(role, at(name), flags), 30_000)).address);
+      const { address, status } = await ready(launchMember(role, at(name), flags), 30_000);
+      addresses.set(name, address);
+      statusAddresses.set(name, status);
     };
     await start("pd", "pd-0", ["--cluster-id", String(CLUSTER_ID)]);
     const pd = [addresses.get("pd-0") ?? ""];
@@ -162,6 +166,9 @@ describe("a cluster under TLS", function () {
     await step(second, [second]);
     load.isOver = true;
     await working;
+    for (const [name, status] of statusAddresses)
+      for (const file of [at("tls", name, "tls.crt"), at("tls", name, "ca.crt")])
+        assert.equal(await exportedExpiry(status, file), expiryIn(file), file);
     assert(load.writes > 150, `${load.writes} writes`);
     assert.equal((await kv.get("key/0/0"))?.toString(), "0");
     assert.equal((await kv.get("by/rheactl"))?.toString(), "1");

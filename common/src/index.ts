@@ -80,3 +80,5 @@ export { DURATION_BOUNDS_MS, Durations, histogramFamily } from "./durations.js";
 export { AUDIT_CONFIG } from "./audit/config.js";
 export { auditActorOf, auditAddressOf } from "./audit/event.js";
 export type { AuditActor, AuditCounts, AuditEvent, AuditLog, AuditResult, AuditTarget } from "./audit/event.js";
+export { CERTIFICATE_EXPIRY } from "./certificate-expiry.js";
+export type { CertificateExpiry } from "./certificate-expiry.js";

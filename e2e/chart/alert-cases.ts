@@ -24,6 +24,17 @@ function threshold(name: string, firing: number | string, quiet: number | string
   return { firing: [{ ...others, [name]: firing }], quiet: [{ ...others, [name]: quiet }] };
 }
 
+/** promtool's clock starts at 0. */
+function expiry(kind: string, seconds: number): Cases {
+  const at = (server: string, time: number, ofKind = kind): Input => ({
+    [store(`rhea_${server}_certificate_expiry_timestamp_seconds`, `kind="${ofKind}"`, 'file="a.crt"')]: time,
+  });
+  return {
+    firing: [at("store", 0.9 * seconds), at("pd", 0.9 * seconds), at("gateway", 0)],
+    quiet: [at("store", 1.1 * seconds), at("store", 0, "other")],
+  };
+}
+
 /** A histogram in which `slow` of 1,000 observations per minute take over a second. */
 const latency = (name: string, slow: number, ...labels: string[]): Input =>
   Object.fromEntries(
@@ -68,6 +79,8 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   // promtool's clock starts at 0.
   RheaBackupNotVerified: { firing: [{ [VERIFIED]: 0 }, { [VERIFIED]: -DAY }], quiet: [{ [VERIFIED]: -DAY / 4 }] },
   RheaBackupFailing: threshold(cluster("rhea_cluster_backup_failing"), 1, "0+0x60 1+0x10"),
+  RheaServerCertificateExpires: expiry("certificate", 7 * DAY),
+  RheaServerCaExpires: expiry("ca", 30 * DAY),
   RheaCertificateExpires: threshold(cluster("rhea_cluster_certificate_expiry_seconds"), 6 * DAY, 8 * DAY),
   RheaCaExpires: threshold(cluster("rhea_cluster_ca_expiry_seconds"), 29 * DAY, 31 * DAY),
   RheaWritesSlow: {

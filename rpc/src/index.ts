@@ -14,5 +14,5 @@ export { ConnectionLimit } from "./limits/connection-limit.js";
 export { checkServerIdentity } from "./tls/server-identity.js";
 export { checkChainLimits, parseUntrustedCertificate } from "./tls/certificate-limits.js";
 export { throttleTlsReads } from "./tls/read-throttle.js";
-export { TlsSource } from "./tls/tls-source.js";
+export { TlsSource, certificateExpiries } from "./tls/tls-source.js";
 export { setReadableHighWaterMark } from "./internals/node-streams.js";

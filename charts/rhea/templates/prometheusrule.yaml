@@ -189,6 +189,18 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "Store {{ $labels.store }} of RheaCluster {{ $labels.namespace }}/{{ $labels.rheakv_io_cluster }} has sent no heartbeat for {{ $value | humanizeDuration }}." | quote }}
+        - alert: RheaServerCertificateExpires
+          expr: (rhea_store_certificate_expiry_timestamp_seconds{kind="certificate"} or rhea_pd_certificate_expiry_timestamp_seconds{kind="certificate"} or rhea_gateway_certificate_expiry_timestamp_seconds{kind="certificate"}) - time() < 7 * 86400
+          for: 1h
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "The certificate that pod {{ $labels.namespace }}/{{ $labels.pod }} has loaded from {{ $labels.file }} expires in {{ $value | humanizeDuration }}. If the file was renewed, the pod's log says why it was refused." | quote }}
+        - alert: RheaServerCaExpires
+          expr: (rhea_store_certificate_expiry_timestamp_seconds{kind="ca"} or rhea_pd_certificate_expiry_timestamp_seconds{kind="ca"} or rhea_gateway_certificate_expiry_timestamp_seconds{kind="ca"}) - time() < 30 * 86400
+          for: 1h
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "The CA that pod {{ $labels.namespace }}/{{ $labels.pod }} has loaded from {{ $labels.file }} expires in {{ $value | humanizeDuration }}. If the file was renewed, the pod's log says why it was refused." | quote }}
         - alert: RheaAuditLinesDropped
           expr: increase(rhea_store_audit_dropped_lines_total[10m]) > 0 or increase(rhea_pd_audit_dropped_lines_total[10m]) > 0 or increase(rhea_gateway_audit_dropped_lines_total[10m]) > 0
           for: 1m

@@ -2,7 +2,8 @@
  * The Prometheus metrics of `rhea-gateway`. An alert in the Helm chart refers to the dropped audit lines by the
  * metric's name.
  */
-import { DURATION_BOUNDS_MS, type AuditCounts } from "@rhea/common";
+import { CERTIFICATE_EXPIRY, DURATION_BOUNDS_MS, type AuditCounts } from "@rhea/common";
+import { certificateExpiries } from "@rhea/rpc";
 import type { onResponseHookHandler } from "fastify";
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Exchanges } from "../http/exchange.js";
@@ -50,6 +51,7 @@ export function createMetrics(
     () => exchanges.bufferedBytes,
   );
   countAuditLines(registry, audit);
+  registry.registerMetric(certificateExpiryGauge());
   gauge("process_resident_memory_bytes", "resident memory", () => process.memoryUsage.rss());
   return {
     registry,
@@ -61,6 +63,19 @@ export function createMetrics(
       done();
     },
   };
+}
+
+function certificateExpiryGauge(): Gauge {
+  return new Gauge<string>({
+    name: `rhea_gateway_${CERTIFICATE_EXPIRY.name}`,
+    help: CERTIFICATE_EXPIRY.help,
+    labelNames: CERTIFICATE_EXPIRY.labels,
+    registers: [],
+    collect() {
+      this.reset();
+      for (const [labels, seconds] of certificateExpiries()) this.labels(...labels).set(seconds);
+    },
+  });
 }
 
 function countAuditLines(registry: Registry, audit: AuditCounts | undefined): void {

@@ -1,5 +1,6 @@
 /** The Prometheus metrics of `rhea-pd`. The chart's alerts and dashboard query them by name. */
-import type { AuditCounts } from "@rhea/common";
+import { CERTIFICATE_EXPIRY, type AuditCounts } from "@rhea/common";
+import { certificateExpiries } from "@rhea/rpc";
 import { Registry } from "prom-client";
 import { storeHealth } from "../cluster/index.js";
 import type { Coordinator, Pd } from "../service/index.js";
@@ -28,6 +29,7 @@ export const MEMBER_METRICS: readonly Metric<ProcessStats & { member: Pd | undef
     ({ refusals }) => [...refusals].map(([method, count]) => [[method], count]),
     ["method"],
   ),
+  gauge(`rhea_pd_${CERTIFICATE_EXPIRY.name}`, CERTIFICATE_EXPIRY.help, certificateExpiries, CERTIFICATE_EXPIRY.labels),
   counter("rhea_pd_audit_lines_total", "Lines written to the audit log.", ({ audit }) => audit?.written ?? 0),
   counter(
     "rhea_pd_audit_dropped_lines_total",

@@ -12,6 +12,8 @@ export interface Holder {
   readonly keys: KeyPairKeyObjectResult;
   readonly digest?: string;
   readonly padding?: number;
+  /** Its certificate expires as this year begins: 2010 to 2049, the default. */
+  readonly year?: number;
 }
 
 export const holder = (name: string): Holder => ({ name, keys: generateKeyPairSync("ed25519") });
@@ -23,7 +25,10 @@ const IS_CA = onlyExtension("551d13", "0101ff");
 /** As PEM. It always names Ed25519 as its algorithm, which only OpenSSL's verification would mind. */
 export function certificate(subject: Holder, issuer: Holder, extensions = IS_CA): string {
   const nameOf = ({ name }: Holder) => der(0x30, der(0x31, der(0x30, "0603550403", der(0x0c, Buffer.from(name)))));
-  const [algorithm, time] = [der(0x30, "06032b6570"), der(0x17, Buffer.from("490101000000Z"))];
+  const [algorithm, time] = [
+    der(0x30, "06032b6570"),
+    der(0x17, Buffer.from(`${(subject.year ?? 2049) % 100}0101000000Z`)),
+  ];
   const key = subject.keys.publicKey.export({ type: "spki", format: "der" });
   const names = [nameOf(issuer), der(0x30, time, time), nameOf(subject)];
   const signed = der(0x30, "a003020102020101", algorithm, ...names, key, extensions);

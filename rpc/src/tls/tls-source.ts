@@ -13,10 +13,12 @@ import {
   decodeLeniently,
   silentLogger,
   type Caller,
+  type CertificateExpiry,
   type Logger,
   type TlsFiles,
 } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
+import { expiriesOf } from "./certificate-expiry.js";
 import { FILTERED_TLS } from "./handshake-filter.js";
 
 /** The default polling interval. */
@@ -32,6 +34,7 @@ interface TlsMaterial {
   readonly context: SecureContext;
   readonly trusted: readonly X509Certificate[];
   readonly certificate: X509Certificate;
+  readonly expiries: readonly CertificateExpiry[];
   /** Serial number, issuer and expiry of this process's certificate, for messages. */
   readonly identity: string;
   /** The identity in this process's certificate; undefined if it names no role. */
@@ -66,7 +69,8 @@ function certificates(file: string, text: string): X509Certificate[] {
 
 function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   const trusted = certificates(files.caFile, ca);
-  const [leaf] = certificates(files.certFile, cert);
+  const chain = certificates(files.certFile, cert);
+  const [leaf] = chain;
   let privateKey;
   try {
     privateKey = createPrivateKey(key);
@@ -80,11 +84,16 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   const options: SecureContextOptions = { ca, cert, key, ...FILTERED_TLS, ecdhCurve: "X25519:P-256" };
   const identity = `serial ${leaf.serialNumber}, issuer ${leaf.issuer.replaceAll("\n", ", ")}, valid to ${leaf.validTo}`;
   try {
+    const expiries = expiriesOf(chain, trusted);
     return {
       options,
       context: createSecureContext(options),
       trusted,
       certificate: leaf,
+      expiries: [
+        [["certificate", files.certFile], expiries.certificate],
+        [["ca", files.caFile], expiries.ca],
+      ],
       identity,
       owner: callerOf(leaf.subjectAltName),
     };
@@ -95,6 +104,18 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
 
 function signature(stats: readonly Stats[]): string {
   return stats.map((each) => [each.dev, each.ino, each.size, each.mtimeMs, each.ctimeMs].join(" ")).join("; ");
+}
+
+const retainedSources = new Set<TlsSource>();
+
+/** For each file that a listener or connection of this process uses, the expiry of what was last loaded from it. */
+export function certificateExpiries(): CertificateExpiry[] {
+  const earliest = new Map<string, CertificateExpiry>();
+  for (const [labels, seconds] of [...retainedSources].flatMap(({ material }) => material.expiries)) {
+    const key = labels.join();
+    earliest.set(key, [labels, Math.min(seconds, earliest.get(key)?.[1] ?? Infinity)]);
+  }
+  return [...earliest.values()];
 }
 
 /** Watches the files only while it is retained; its timer does not keep the process alive. */
@@ -133,6 +154,7 @@ export class TlsSource {
       this.#pollSync();
       this.#timer = setInterval(() => void this.#poll(), this.#reloadMs);
       this.#timer.unref();
+      retainedSources.add(this);
     }
     // One entry per caller, also when two pass the same function.
     const own = (material: TlsMaterial): void => {
@@ -141,7 +163,9 @@ export class TlsSource {
     this.#listeners.add(own);
     return () => {
       this.#listeners.delete(own);
-      if (this.#listeners.size === 0) clearInterval(this.#timer);
+      if (this.#listeners.size > 0) return;
+      clearInterval(this.#timer);
+      retainedSources.delete(this);
     };
   }
 

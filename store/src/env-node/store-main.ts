@@ -13,7 +13,7 @@ import {
   openAuditLog,
   type ProcessAuditLog,
 } from "@rhea/common/env-node";
-import { memberNet, startStatusServer } from "@rhea/rpc";
+import { certificateExpiries, memberNet, startStatusServer } from "@rhea/rpc";
 import { SLAB_BYTES } from "@rhea/etcd";
 import { bcryptInWorker, openEtcdPort } from "@rhea/etcd/env-node";
 import { auditedNet } from "../audit/audited-net.js";
@@ -58,7 +58,13 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const served: { store?: RunningStore | undefined } = {};
   let phase = "begins";
   const lag = watchLoopLag(env);
-  const processStats = { refusals, loopLag: lag.times, cpuSeconds, residentBytes: () => process.memoryUsage.rss() };
+  const processStats = {
+    refusals,
+    certificateExpiries,
+    loopLag: lag.times,
+    cpuSeconds,
+    residentBytes: () => process.memoryUsage.rss(),
+  };
   const [storeNow, phaseNow] = [() => served.store, () => phase];
   const routes = createPages(storeNow, env, phaseNow, { ...processStats, audit: audit?.counts });
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });

@@ -3,7 +3,15 @@
  * are asked for.
  */
 import { AggregatorRegistry, Counter, Gauge, Registry } from "prom-client";
-import { histogramFamily, type Clock, type Disk, type Durations, type AuditCounts } from "@rhea/common";
+import {
+  CERTIFICATE_EXPIRY,
+  histogramFamily,
+  type CertificateExpiry,
+  type Clock,
+  type Disk,
+  type Durations,
+  type AuditCounts,
+} from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import type { HostStats } from "@rhea/raft";
 import { READ_NAMES, WRITE_NAMES } from "../base/operation-names.js";
@@ -18,6 +26,7 @@ export interface ProcessStats {
   readonly refusals: ReadonlyMap<string, number>;
   /** Absent while auditing is off. */
   readonly audit?: AuditCounts | undefined;
+  readonly certificateExpiries?: () => readonly CertificateExpiry[];
   readonly loopLag: Durations;
   readonly cpuSeconds: () => number;
   readonly residentBytes: () => number;
@@ -74,6 +83,12 @@ export const STORE_METRICS = [
     "audit_dropped_lines_total",
     "Audit lines lost to a slow or broken destination",
     ({ audit }) => audit?.dropped ?? 0,
+  ),
+  gauge(
+    CERTIFICATE_EXPIRY.name,
+    CERTIFICATE_EXPIRY.help,
+    ({ certificateExpiries }) => certificateExpiries?.() ?? [],
+    ...CERTIFICATE_EXPIRY.labels,
   ),
   gauge("uptime_seconds", "Time since the start", ({ uptimeMs }) => uptimeMs / 1_000),
   gauge("feature_level", "Feature level in force, as this store knows it", ({ engine }) => engine.featureLevel),

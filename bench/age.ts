@@ -17,6 +17,8 @@ const MIB = 2 ** 20;
 const GENERATIONS_PER_QUARTER = 5;
 const DISK_SLACK_MIB = 512;
 const MAX_GROWTH = 1.25;
+/** Makes the TTL about as long as a replacement takes. */
+const TTL_MS_PER_MIB = 80;
 const SAMPLE_MS = 500;
 
 const { values: flags } = parseArgs({
@@ -28,12 +30,13 @@ const { values: flags } = parseArgs({
 });
 const valueBytes = wholeNumber("value-bytes", flags["value-bytes"]);
 if (valueBytes > MIB) refuse("value-bytes", flags["value-bytes"], `at most ${MIB}`);
-const keys = Math.ceil((wholeNumber("mib", flags.mib) * MIB) / WORKLOADS / valueBytes);
+const mib = wholeNumber("mib", flags.mib);
+const keys = Math.ceil((mib * MIB) / WORKLOADS / valueBytes);
 const programs = programsIn(resolve(flags.checkout));
 if (!existsSync(programs.store)) refuse("checkout", flags.checkout, "a built checkout of Rhea");
 
 const folder = mkdtempSync(join(tmpdir(), "rhea-age-"));
-const cluster = new AgeingCluster(folder, { keys, valueBytes }, { programs, gateway: true });
+const cluster = new AgeingCluster(folder, { keys, valueBytes }, TTL_MS_PER_MIB * mib, { programs, gateway: true });
 const peaks = new Map<string, DiskUsage>();
 const memorySamples: number[] = [];
 const sum = (values: Iterable<number>): number => [...values].reduce((total, each) => total + each, 0);

@@ -9,36 +9,41 @@ import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster, type LocalStatus } from "@rhea/operator/env-node";
 import { EtcdClient, KeyspaceWorkload } from "./keyspace-workload.js";
-import { queueWorkload, ttlWorkload } from "./native-workloads.js";
-import { PATIENCE_MS, type Size, type Workload } from "./workload.js";
+import { QueueWorkload, TtlWorkload } from "./native-workloads.js";
+import { PATIENCE_MS, type Size } from "./workload.js";
 
 export const WORKLOADS = 3;
+const DAY_MS = 86_400_000;
 
 type Options = Pick<Parameters<typeof startLocalCluster>[0], "programs" | "gateway">;
 
 const storesOf = ({ processes }: LocalStatus) => processes.filter(({ role }) => role === "store");
 
 export class AgeingCluster {
-  /** The bytes of all current values. Every store has a replica of each. */
+  /** The bytes of one generation of values. Every store has a replica of each. */
   readonly liveBytes: number;
   readonly #file: string;
   readonly #dataDir: string;
   readonly #options: Options;
   readonly #keyspace: KeyspaceWorkload;
-  readonly #native: readonly Workload<RheaClient>[];
+  readonly #queue: QueueWorkload;
+  readonly #expiring: TtlWorkload;
+  readonly #ttlMs: number;
   #cluster: LocalCluster | undefined;
   #clients: { readonly kv: RheaClient; readonly etcd: EtcdClient } | undefined;
   #generation = -1;
   #restarts = 0;
 
   /** `folder` is empty, and gets the data and the backup. `size` is that of each workload. */
-  constructor(folder: string, size: Size, options: Options) {
+  constructor(folder: string, size: Size, ttlMs: number, options: Options) {
     this.liveBytes = WORKLOADS * size.keys * size.valueBytes;
     this.#file = join(folder, "cluster.yaml");
     this.#dataDir = join(folder, "data");
     this.#options = options;
     this.#keyspace = new KeyspaceWorkload(size);
-    this.#native = [queueWorkload(size), ttlWorkload(size)];
+    this.#queue = new QueueWorkload(size);
+    this.#expiring = new TtlWorkload(size);
+    this.#ttlMs = ttlMs;
   }
 
   get stores(): LocalStatus["processes"] {
@@ -53,13 +58,13 @@ export class AgeingCluster {
 
   /** Replaces all live data, and reads it back. */
   async replaceData(): Promise<void> {
-    const { kv, etcd } = this.#clients ?? assert.fail("not started");
+    const { kv, etcd } = this.#connected;
     const generation = ++this.#generation;
     await Promise.all([
-      this.#keyspace.replace(etcd, generation),
-      ...this.#native.map((each) => each.replace(kv, generation)),
+      this.#keyspace.replace(etcd, generation).then(() => this.#keyspace.verify(etcd, generation)),
+      this.#queue.replace(kv, generation).then(() => this.#queue.verify(kv, generation)),
+      this.#expiring.replace(kv, generation, this.#ttlMs).then(() => this.#expiring.verify(kv)),
     ]);
-    await this.#verify();
   }
 
   /** Has the operator restart one store after another, by changing a setting that the workloads do not use. */
@@ -75,6 +80,8 @@ export class AgeingCluster {
 
   /** Deletes the cluster, restores its backup into a new one with one store, and checks all data. */
   async verifyRestore(): Promise<void> {
+    // These keys outlast the restore.
+    await this.#expiring.replace(this.#connected.kv, this.#generation + 1, DAY_MS);
     const writtenMs = Date.now();
     await this.#running.until(
       "the last write is archived",
@@ -84,7 +91,10 @@ export class AgeingCluster {
     await this.stop();
     rmSync(this.#dataDir, { recursive: true });
     await this.#launch({ restoreFrom: {}, stores: { replicas: 1 }, regions: { replicas: 1 } });
-    await this.#verify();
+    const { kv, etcd } = this.#connected;
+    await this.#keyspace.verify(etcd, this.#generation);
+    await this.#queue.verify(kv, this.#generation);
+    await this.#expiring.verify(kv);
   }
 
   async stop(): Promise<void> {
@@ -97,13 +107,8 @@ export class AgeingCluster {
     return this.#cluster ?? assert.fail("not started");
   }
 
-  async #verify(): Promise<void> {
-    const { kv, etcd } = this.#clients ?? assert.fail("not started");
-    const generation = this.#generation;
-    await Promise.all([
-      this.#keyspace.verify(etcd, generation),
-      ...this.#native.map((each) => each.verify(kv, generation)),
-    ]);
+  get #connected() {
+    return this.#clients ?? assert.fail("not started");
   }
 
   async #launch(changes: object): Promise<void> {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CompareTarget } from "@rhea/proto/etcd";
 import { Connection, below } from "../harness/etcd-connection.js";
-import { PATIENCE_MS, assertValue, batchesOf, keyOf, valueOf, type Size, type Workload } from "./workload.js";
+import { PATIENCE_MS, assertValue, batchesOf, keyOf, valueOf, type Size } from "./workload.js";
 
 const PREFIX = "/registry/pods";
 const CONCURRENT_UPDATES = 64;
@@ -44,7 +44,7 @@ export class EtcdClient {
   }
 }
 
-export class KeyspaceWorkload implements Workload<EtcdClient> {
+export class KeyspaceWorkload {
   readonly #size: Size;
   readonly #modRevisions = new Map<string, number>();
   #revision = 0;

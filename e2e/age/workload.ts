@@ -1,4 +1,7 @@
-/** What the workloads of an ageing cluster share. */
+/**
+ * What the workloads of an ageing cluster share. Each has `replace`, which writes a generation of its data in place of
+ * the one before, and `verify`, which reads all of it. Generation 0 fills an empty cluster.
+ */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 
@@ -6,13 +9,6 @@ import { createHash } from "node:crypto";
 export interface Size {
   readonly keys: number;
   readonly valueBytes: number;
-}
-
-export interface Workload<Client> {
-  /** Writes a generation of the data in place of the one before. Generation 0 fills an empty cluster. */
-  replace(client: Client, generation: number): Promise<void>;
-  /** Reads all of its keys, and rejects unless they are exactly that generation. */
-  verify(client: Client, generation: number): Promise<void>;
 }
 
 /** For anything that must happen eventually. It only ends a run that is stuck. */

@@ -64,6 +64,18 @@ async function useOldRow(kv: RheaClient): Promise<void> {
   await snapshot.close();
 }
 
+/** A transaction across regions writes back the TTL that it has read, while the key is renewed. */
+async function updateBesideRenewal(kv: RheaClient): Promise<void> {
+  await kv.put("a/session", "", { ttlMs: 600_000 });
+  let runs = 0;
+  await kv.transaction(async (tx) => {
+    tx.put("a/session", "new", { ttlMs: (await tx.getEntry("a/session"))?.ttlMs });
+    tx.put("z/9", "");
+    if (++runs === 1) await kv.renew("a/session", { ttlMs: 3_600_000 });
+  });
+  assert((await kv.ttl("a/session"))! > 600_000, "the renewal was undone");
+}
+
 describe("an upgrade from the feature level before", function () {
   this.timeout(600_000);
   const folder = mkdtempSync(join(tmpdir(), "rhea-upgrade-"));
@@ -172,6 +184,11 @@ describe("an upgrade from the feature level before", function () {
     assert.notEqual(previous.connect, connect, "the previous client is this build's");
     return both;
   };
+  // Only the session, with its long TTL, is left to expire.
+  const isSwept = async () =>
+    (await Promise.all(STORES.map(regionsOf)))
+      .flat()
+      .every(({ earliestExpiry = Infinity }) => earliestExpiry > Date.now() + 60_000);
   const untilLevel = (wanted: number) =>
     until(`level ${wanted} is in force`, async () =>
       (await Promise.all(STORES.map(levelOf))).every((level) => level === wanted),
@@ -188,17 +205,22 @@ describe("an upgrade from the feature level before", function () {
     await kv.getSequence("z/used", 5);
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
     const watch = await kv.watch({ key: "z/7" });
+    await assert.rejects(kv.put("z/8", "", { keepTtl: true }), { code: "VERSION_UNSUPPORTED", message: /level 11/ });
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
       await mixed.untilProgress();
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
+      await updateBesideRenewal(kv);
       await start(name, PROGRAMS);
     }
     await untilLevel(FEATURE_LEVEL);
     await mixed.useSnapshots();
     await useOldRow(kv);
+    await updateBesideRenewal(kv);
+    await kv.put("a/session", "kept", { keepTtl: true });
+    assert(Number.isFinite(await previous.ttl("a/session")));
     await mixed.untilProgress();
     await kv.put("z/7", "new", { ttlMs: 1_000 });
     for (let i = 1; i < COUNTERS; i += 7) await split(counters.keyOf(i));
@@ -216,8 +238,6 @@ describe("an upgrade from the feature level before", function () {
     const kinds: string[] = [];
     for await (const { kind } of watch) if (kinds.push(kind) === 2) break;
     assert.deepEqual(kinds, ["put", "expire"]);
-    const isSwept = async () =>
-      (await Promise.all(STORES.map(regionsOf))).flat().every(({ earliestExpiry }) => earliestExpiry === undefined);
     await until("its row is swept", isSwept, 60_000);
     await mixed.judge();
     const { calls: counted, wrong } = await counters.judge();

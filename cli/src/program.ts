@@ -144,6 +144,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--if-absent", "fail with ALREADY_EXISTS if the key has a value")
     .option("--if-version <version>", "fail with CONDITION_FAILED unless the key has this version")
     .option("--ttl <time>", "expire after this time, such as 30s, 1h30m or 7d; default: never")
+    .option("--keep-ttl", "keep the key's expiry, if it has one")
     .action(run(put));
   program
     .command("append <key> [value]")
@@ -238,6 +239,7 @@ function addTxnCommand(program: Command, run: Runner): void {
     .description(`run operations atomically: ${TXN_OPERATIONS}; exit code 1 if a check fails`)
     .option("--base64", "values are given and printed in base64; keys are not")
     .option("--ttl <time>", "the keys that it puts expire after this time; default: never")
+    .option("--keep-ttl", "the keys that it puts keep their expiry, if they have one")
     .option("--with-version", "also print the versions that it read and wrote")
     .action(run(txn));
 }

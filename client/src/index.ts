@@ -9,7 +9,14 @@ export type { ClientStats, RheaClient } from "./client.js";
 export { RheaError } from "@rhea/common";
 export type { ErrorCode, ErrorDetails, RegionDetail, TlsFiles } from "@rhea/common";
 export type { ClientEnvironment, StoreCache } from "./environment.js";
-export type { CallOptions, ConnectOptions, ConsistentReadOptions, ReadOptions, WriteOptions } from "./options.js";
+export type {
+  CallOptions,
+  ConnectOptions,
+  ConsistentReadOptions,
+  ReadOptions,
+  TtlOptions,
+  WriteOptions,
+} from "./options.js";
 export type { ReadFrom, ReadModeOptions } from "./read-mode.js";
 export type { Key, KeyRange, Value } from "./keys.js";
 export type { Sequence, SingleKeyCalls, VersionedEntry } from "./calls/single-key.js";

@@ -91,6 +91,17 @@ export interface WriteOptions extends CallOptions {
   readonly ttlMs?: number | undefined;
 }
 
+/** The TTL that a put gives its key. Without either option the key never expires. */
+export interface TtlOptions {
+  /** As in {@link WriteOptions}. */
+  readonly ttlMs?: number | undefined;
+  /**
+   * Default false. True, in place of `ttlMs`: the key keeps its expiry, including all renewals. An absent key is
+   * created without a TTL. Needs feature level 11.
+   */
+  readonly keepTtl?: boolean | undefined;
+}
+
 export interface ReadOptions extends CallOptions, ReadModeOptions {}
 
 /** Whether it is `host:port`. */

@@ -154,6 +154,18 @@ describe("coordination on a cluster", function () {
     }
   });
 
+  it("lets rheactl keep and check a TTL", async () => {
+    await kv.put("kept", "v", { ttlMs: 3_600_000 });
+    for (const [line, code] of [
+      ["put kept 1 --keep-ttl", 0],
+      ["txn max-ttl kept 1h put kept 2 --keep-ttl", 0],
+      ["txn max-ttl kept 1m del kept", 1],
+      ["put kept 3 --keep-ttl --if-absent", 2],
+    ] as const)
+      assert.equal((await start(PROGRAMS.rheactl, line).ended).code, code, line);
+    assert.deepEqual([String(await kv.get("kept")), Number.isFinite(await kv.ttl("kept"))], ["2", true]);
+  });
+
   it("lets rheactl list, follow and break a lock, and keep a key alive", async () => {
     const rheactl = (line: string) => start(PROGRAMS.rheactl, line);
     const lock = kv.lock("jobs/nightly", { leaseMs: 86_400_000 });

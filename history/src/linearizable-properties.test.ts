@@ -16,6 +16,7 @@ const opArb = (keys: readonly string[]): fc.Arbitrary<RegisterOp> => {
   return fc.oneof(
     fc.record({ kind: fc.constantFrom("get", "contains", "ttl"), key }),
     fc.record({ kind: fc.constant("put" as const), key, value: valueArb, ttlMs }),
+    fc.record({ kind: fc.constant("put" as const), key, value: valueArb, keepTtl: fc.constant(true) }),
     fc.record({ kind: fc.constant("merge" as const), key, value: valueArb, ttlMs }),
     fc.record({ kind: fc.constant("delete" as const), key }),
     fc.record({ kind: fc.constant("getAndPut" as const), key, value: valueArb, ttlMs }),
@@ -36,7 +37,7 @@ function answersOf(ops: readonly RegisterOp[]): RegisterResult[] {
       if (value === null) held.delete(op.key);
       else held.set(op.key, value);
       if ("ttlMs" in op && op.ttlMs !== undefined && op.value !== null) ttls.set(op.key, op.value);
-      else if (op.kind !== "merge") ttls.delete(op.key);
+      else if (op.kind !== "merge" && !("keepTtl" in op)) ttls.delete(op.key);
     };
     switch (op.kind) {
       case "get":

@@ -716,6 +716,8 @@ export declare const TxnOp: {
   readonly TXN_CHECK_REVISION: 16;
   readonly TXN_CHECK_LOCK: 32;
   readonly TXN_CHECK_RANGE: 64;
+  readonly TXN_CHECK_TTL: 128;
+  readonly TXN_KEEP_TTL: 256;
 };
 export type TxnOp = (typeof TxnOp)[keyof typeof TxnOp];
 export interface RangeSummary {
@@ -806,6 +808,7 @@ export interface TxnIntent {
   token: number;
   write: KeyValue | null;
   shares: TxnShare[];
+  kept: KeptExpiry | null;
 }
 export interface TxnIntentInit {
   readonly id?: string | undefined;
@@ -813,8 +816,18 @@ export interface TxnIntentInit {
   readonly token?: number | undefined;
   readonly write?: KeyValueInit | null | undefined;
   readonly shares?: readonly TxnShareInit[] | undefined;
+  readonly kept?: KeptExpiryInit | null | undefined;
 }
 export declare const TxnIntent: MessageCodec<TxnIntent, TxnIntentInit>;
+export interface KeptExpiry {
+  expiresAt: number;
+  version: number;
+}
+export interface KeptExpiryInit {
+  readonly expiresAt?: number | undefined;
+  readonly version?: number | undefined;
+}
+export declare const KeptExpiry: MessageCodec<KeptExpiry, KeptExpiryInit>;
 export interface TxnShare {
   id: string;
   primaryKey: Uint8Array;
@@ -844,6 +857,7 @@ export declare const TxnShareKind: {
   readonly SHARE_ABSENCE: 1;
   readonly SHARE_LOCK: 2;
   readonly SHARE_RANGE: 3;
+  readonly SHARE_TTL: 4;
 };
 export type TxnShareKind = (typeof TxnShareKind)[keyof typeof TxnShareKind];
 export interface TxnRecord {

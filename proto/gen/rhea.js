@@ -1232,7 +1232,7 @@ function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $rem
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
 
-export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16,"TXN_CHECK_LOCK":32,"TXN_CHECK_RANGE":64};
+export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8,"TXN_CHECK_REVISION":16,"TXN_CHECK_LOCK":32,"TXN_CHECK_RANGE":64,"TXN_CHECK_TTL":128,"TXN_KEEP_TTL":256};
 
 function readRangeSummary(r) {
   let $keys = 0;
@@ -1375,6 +1375,7 @@ function readTxnIntent(r) {
   let $token = 0;
   let $write = null;
   let $shares = [];
+  let $kept = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1383,20 +1384,42 @@ function readTxnIntent(r) {
       case 24: $token = r.uint64(); break;
       case 34: { const end = r.enter(); $write = readKeyValue(r); r.leave(end); break; }
       case 82: { const end = r.enter(); $shares.push(readTxnShare(r)); r.leave(end); break; }
+      case 90: { const end = r.enter(); $kept = readKeptExpiry(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { id: $id, primaryKey: $primaryKey, token: $token, write: $write, shares: $shares };
+  return { id: $id, primaryKey: $primaryKey, token: $token, write: $write, shares: $shares, kept: $kept };
 }
-function writeTxnIntent({ id: $id, primaryKey: $primaryKey, token: $token, write: $write, shares: $shares }, w = new Writer()) {
+function writeTxnIntent({ id: $id, primaryKey: $primaryKey, token: $token, write: $write, shares: $shares, kept: $kept }, w = new Writer()) {
   if ($id != null && $id !== "") w.uint32(10).string($id);
   if ($primaryKey != null && $primaryKey.length > 0) w.uint32(18).bytes($primaryKey);
   if ($token != null && $token !== 0) w.uint32(24).uint64($token);
   if ($write != null) writeKeyValue($write, w.uint32(34).fork()).ldelim();
   if ($shares != null) for (let i = 0; i < $shares.length; i++) writeTxnShare($shares[i], w.uint32(82).fork()).ldelim();
+  if ($kept != null) writeKeptExpiry($kept, w.uint32(90).fork()).ldelim();
   return w;
 }
 export const TxnIntent = { encode: writeTxnIntent, decode: (bytes) => readTxnIntent(readerOf(bytes)) };
+
+function readKeptExpiry(r) {
+  let $expiresAt = 0;
+  let $version = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $expiresAt = r.uint64(); break;
+      case 16: $version = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { expiresAt: $expiresAt, version: $version };
+}
+function writeKeptExpiry({ expiresAt: $expiresAt, version: $version }, w = new Writer()) {
+  if ($expiresAt != null && $expiresAt !== 0) w.uint32(8).uint64($expiresAt);
+  if ($version != null && $version !== 0) w.uint32(16).uint64($version);
+  return w;
+}
+export const KeptExpiry = { encode: writeKeptExpiry, decode: (bytes) => readKeptExpiry(readerOf(bytes)) };
 
 function readTxnShare(r) {
   let $id = "";
@@ -1447,7 +1470,7 @@ function writeSharedRange({ endKey: $endKey, expiresAt: $expiresAt, version: $ve
 }
 export const SharedRange = { encode: writeSharedRange, decode: (bytes) => readSharedRange(readerOf(bytes)) };
 
-export const TxnShareKind = {"SHARE_VALUE":0,"SHARE_ABSENCE":1,"SHARE_LOCK":2,"SHARE_RANGE":3};
+export const TxnShareKind = {"SHARE_VALUE":0,"SHARE_ABSENCE":1,"SHARE_LOCK":2,"SHARE_RANGE":3,"SHARE_TTL":4};
 
 function readTxnRecord(r) {
   let $id = "";

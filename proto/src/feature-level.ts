@@ -79,6 +79,8 @@ export const SNAPSHOTS_LEVEL = 9;
 export const VERSIONS_LEVEL = 9;
 /** From this level on transactions can check ranges, and return versions. */
 export const RANGE_CHECKS_LEVEL = 10;
+/** From this level on transactions can check a key's TTL, and puts can keep it. */
+export const TTL_CHECKS_LEVEL = 11;
 /** From this level on changelogs record which transaction made a change. */
 export const TRANSACTION_IDS_LEVEL = 9;
 /** Stores that support this level answer round-trip probes. */

@@ -64,10 +64,12 @@ export async function put(
   context: CommandContext,
   key: string,
   value: string | undefined,
-  options: WriteOptions & VersionOptions & { readonly ifAbsent?: boolean },
+  options: WriteOptions & VersionOptions & { readonly ifAbsent?: boolean; readonly keepTtl?: boolean },
 ): Promise<void> {
   if (options.ifAbsent === true && options.ifVersion !== undefined)
     throw new RheaError("INVALID_ARGUMENT", "put: --if-absent and --if-version are mutually exclusive");
+  if (options.keepTtl === true && (options.ttl !== undefined || options.ifAbsent === true))
+    throw new RheaError("INVALID_ARGUMENT", "put: --keep-ttl cannot be combined with --ttl or --if-absent");
   const ttlMs = ttlMsOf(options);
   const bytes = await valueOf(context, "put", value, options);
   const client = await context.client();
@@ -77,7 +79,7 @@ export async function put(
       throw new RheaError("ALREADY_EXISTS", `key ${JSON.stringify(key)}: it has a value of ${previous.length} bytes`);
     }
   } else {
-    await client.put(key, bytes, { ttlMs, ...conditionOf(options) });
+    await client.put(key, bytes, { ttlMs, keepTtl: options.keepTtl, ...conditionOf(options) });
   }
   await printText(context, { key, bytes: bytes.length }, "");
 }

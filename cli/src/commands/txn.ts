@@ -7,12 +7,13 @@ import type { BytesOptions } from "./data.js";
 import { durationMs } from "./duration.js";
 
 export const TXN_OPERATIONS =
-  "check KEY VALUE, absent KEY, version KEY VERSION, locked NAME TOKEN, range TOKEN, get KEY, put KEY VALUE, del KEY";
+  "check KEY VALUE, absent KEY, version KEY VERSION, max-ttl KEY TIME, locked NAME TOKEN, range TOKEN, get KEY, put KEY VALUE, del KEY";
 
 type Operation =
   | { readonly verb: "check" | "put"; readonly key: string; readonly value: Buffer }
   | { readonly verb: "version"; readonly key: string; readonly version: string }
   | { readonly verb: "locked"; readonly key: string; readonly fencingToken: number }
+  | { readonly verb: "max-ttl"; readonly key: string; readonly ttlMs: number }
   | { readonly verb: "range"; readonly token: string }
   | { readonly verb: "absent" | "get" | "del"; readonly key: string };
 
@@ -38,6 +39,8 @@ function parseOperations(words: readonly string[], isBase64: boolean): Operation
       if (!/^\d+$/.test(token)) throw invalid(`${JSON.stringify(token)} is not a fencing token`);
       operations.push({ verb, key, fencingToken: Number(token) });
     } else if (verb === "version") operations.push({ verb, key: take("key"), version: take("version") });
+    else if (verb === "max-ttl")
+      operations.push({ verb, key: take("key"), ttlMs: durationMs(take("time"), "txn: max-ttl") });
     else if (verb === "range") operations.push({ verb, token: take("token") });
     else if (verb === "absent" || verb === "get" || verb === "del") operations.push({ verb, key: take("key") });
     else throw invalid(`${JSON.stringify(verb)} is not an operation`);
@@ -49,13 +52,16 @@ function parseOperations(words: readonly string[], isBase64: boolean): Operation
 export async function txn(
   context: CommandContext,
   words: readonly string[],
-  options: BytesOptions & { readonly ttl?: string; readonly withVersion?: boolean },
+  options: BytesOptions & { readonly ttl?: string; readonly keepTtl?: boolean; readonly withVersion?: boolean },
 ): Promise<void> {
   const isBase64 = options.base64 === true;
   const operations = parseOperations(words, isBase64);
   const ttlMs = options.ttl === undefined ? undefined : durationMs(options.ttl, "--ttl");
-  if (ttlMs !== undefined && !operations.some(({ verb }) => verb === "put"))
-    throw new RheaError("INVALID_ARGUMENT", "txn: --ttl is given, but there is no put");
+  const { keepTtl = false } = options;
+  if (keepTtl && ttlMs !== undefined)
+    throw new RheaError("INVALID_ARGUMENT", "txn: --keep-ttl and --ttl are mutually exclusive");
+  if ((keepTtl || ttlMs !== undefined) && !operations.some(({ verb }) => verb === "put"))
+    throw new RheaError("INVALID_ARGUMENT", `txn: ${keepTtl ? "--keep-ttl" : "--ttl"} is given, but there is no put`);
   const transaction = (await context.client()).atomic();
   for (const operation of operations) {
     if (operation.verb === "range") {
@@ -63,10 +69,11 @@ export async function txn(
       continue;
     }
     const { verb, key } = operation;
-    if (verb === "put") transaction.put(key, operation.value, { ttlMs });
+    if (verb === "put") transaction.put(key, operation.value, { ttlMs, keepTtl });
     else if (verb === "del") transaction.delete(key);
     else if (verb === "get") transaction.get(key);
     else if (verb === "version") transaction.check(key, { version: operation.version });
+    else if (verb === "max-ttl") transaction.checkTtl(key, operation.ttlMs);
     else if (verb === "locked") transaction.checkLock(operation);
     else transaction.check(key, verb === "check" ? operation.value : undefined);
   }

@@ -69,7 +69,10 @@ export class MapStore {
       get: this.#call("get", (key) => this.#read(key)),
       containsKey: this.#call("containsKey", (key) => values.has(key)),
       ttl: this.#call("ttl", (key) => (values.has(key) ? (this.#expiring.has(key) ? 1 : Infinity) : undefined)),
-      put: this.#call("put", (key, value: Value, options?: WriteOptions) => void this.#swap(key, value, options)),
+      put: (key, value, options) =>
+        options?.keepTtl === true
+          ? this.#call("putKeepingTtl", (name) => void values.set(name, String(value)))(key)
+          : this.#call("put", (name) => void this.#swap(name, value, options))(key),
       delete: this.#call("delete", (key) => void this.#swap(key, undefined)),
       getAndPut: this.#call("getAndPut", (key, value: Value, options?: WriteOptions) =>
         this.#swap(key, value, options),

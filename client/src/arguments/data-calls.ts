@@ -4,8 +4,10 @@
  * itself. A string beside a check lists wrong names for that field, which are refused with the right one.
  */
 import { RheaError } from "@rhea/common";
+import { LIMITS } from "@rhea/proto";
 import {
   arrayOf,
+  boolean,
   bytes,
   callback,
   isObject,
@@ -28,6 +30,7 @@ const ttlMs = [unchecked, options.TTL_ALIASES] as const;
 
 /** An undefined `expect` or `update` has a meaning, so a misnamed one would write or delete the wrong thing. */
 const COMPARISON: readonly UnsupportedOption[] = [
+  options.NO_KEEP_TTL,
   ...STATE_CONDITIONS,
   {
     names: "expected expectValue expectedValue old oldValue prev prevValue previous compare",
@@ -42,7 +45,7 @@ const COMPARISON: readonly UnsupportedOption[] = [
 ];
 const PUT_ENTRY = shape(
   { key: [bytes, "k"], value: [bytes, "v val update"], ttlMs: [milliseconds, options.TTL_ALIASES] },
-  exceptRecordFields(ENTRY_CONDITIONS),
+  [options.NO_KEEP_TTL, ...exceptRecordFields(ENTRY_CONDITIONS)],
   ["key", "value"],
 );
 const COMPARE_ENTRY = shape({ key: bytes, expect: bytes, update: bytes, ttlMs }, exceptRecordFields(COMPARISON), [
@@ -57,6 +60,11 @@ const PROCEDURE_CALL = shape(
   ],
 );
 
+const MAX_TTL: Check = (ms, path) => {
+  if (typeof ms !== "number" || !Number.isInteger(ms) || ms < 1 || ms > LIMITS.ttlMs)
+    throw mismatch(path, ms, `a whole number of ms from 1 to ${LIMITS.ttlMs}`);
+};
+
 const LOCK_GRANT = shape({ key: [bytes, "name"], fencingToken: [unsigned, "token"] }, [], ["key", "fencingToken"]);
 
 const PER_BATCH: UnsupportedOption = {
@@ -64,17 +72,16 @@ const PER_BATCH: UnsupportedOption = {
   advice: "pass it in the options of the batch",
 };
 const KEY_OPERATION = shape({ key }, [PER_BATCH, ...options.rangeRefusals("scan")]);
-const PUT_OPERATION = shape({ key, value, ttlMs }, [PER_BATCH, ...ENTRY_CONDITIONS]);
 
 /** By type. Wrong values are left to each operation, which fails on its own. */
 const BATCH_OPERATIONS = {
   get: KEY_OPERATION,
   containsKey: KEY_OPERATION,
   ttl: KEY_OPERATION,
-  put: shape({ key, value, ttlMs, version }, [PER_BATCH, ...ENTRY_CONDITIONS]),
+  put: shape({ key, value, ttlMs, keepTtl: boolean, version }, [PER_BATCH, ...ENTRY_CONDITIONS]),
   putIfAbsent: shape({ key, value, ttlMs }, [PER_BATCH, ...exceptIfAbsent(ENTRY_CONDITIONS)]),
-  getAndPut: PUT_OPERATION,
-  merge: PUT_OPERATION,
+  getAndPut: shape({ key, value, ttlMs }, [PER_BATCH, options.NO_KEEP_TTL, ...ENTRY_CONDITIONS]),
+  merge: shape({ key, value, ttlMs }, [PER_BATCH, ...ENTRY_CONDITIONS]),
   compareAndPut: shape({ key, expect: value, update: value, ttlMs }, [PER_BATCH, ...COMPARISON]),
   delete: shape({ key, version }, [PER_BATCH, ...ENTRY_CONDITIONS, ...options.rangeRefusals("deleteRange")]),
   getSequence: shape({ key, step: [unchecked, "steps count by increment"] }, [
@@ -118,6 +125,7 @@ export const TRANSACTION_CALLS = {
   check: syncCall({ key, value }),
   checkLock: syncCall({ lock: LOCK_GRANT }),
   checkRange: syncCall({ rangeToken: unchecked }),
+  checkTtl: syncCall({ key, maxTtlMs: MAX_TTL }),
   get: syncCall({ key }),
   put: syncCall({ key, value, options: options.TRANSACTION_PUT }),
   delete: syncCall({ key }),

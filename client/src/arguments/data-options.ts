@@ -65,11 +65,11 @@ const READS: readonly UnsupportedOption[] = [
     when: (value, { readOnlySafe, maxStalenessMs }) => value === true && (readOnlySafe ?? maxStalenessMs) === undefined,
   },
 ];
-const WRITES = [
-  ENCODING,
-  DRY_RUN,
-  { names: "keepTtl ignoreLease", advice: "read the TTL with ttl and pass it as ttlMs" },
-];
+export const NO_KEEP_TTL: UnsupportedOption = {
+  names: "keepTtl ignoreLease",
+  advice: "pass keepTtl to put, alone or in a transaction",
+};
+const WRITES = [ENCODING, DRY_RUN, NO_KEEP_TTL];
 const PUTS = [...WRITES, ...CONDITIONS, PREVIOUS];
 const OTHER_RANGE: UnsupportedOption = {
   names: "range key",
@@ -123,7 +123,7 @@ export const CALL = shape(CALL_FIELDS);
 export const READ = shape(READ_FIELDS, [...READS, ...rangeRefusals("scan")]);
 export const MULTI_GET = shape({ consistent: boolean, ...READ_FIELDS }, [...READS, ...rangeRefusals("scan")]);
 export const PUT = shape(WRITE_FIELDS, PUTS);
-export const VERSIONED_PUT = shape({ ...WRITE_FIELDS, version: unchecked }, PUTS);
+export const VERSIONED_PUT = shape({ ...WRITE_FIELDS, keepTtl: boolean, version: unchecked }, PUTS);
 export const PUT_IF_ABSENT = shape(WRITE_FIELDS, [...WRITES, ...exceptIfAbsent(CONDITIONS)]);
 export const GET_AND_PUT = shape(WRITE_FIELDS, [...WRITES, ...CONDITIONS]);
 export const COMPARE = shape(WRITE_FIELDS, PUTS);
@@ -159,7 +159,7 @@ export const RESET_SEQUENCE = shape(CALL_FIELDS, [
 export const NO_PROCEDURE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "a call of a procedure takes no TTL" };
 export const EXECUTE = shape(CALL_FIELDS, [DRY_RUN, NO_PROCEDURE_TTL, ...CONDITIONS]);
 const AS_CHECKS = CONDITIONS.map((condition) => ({ ...condition, advice: "add a check to the transaction" }));
-export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
+export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs, keepTtl: boolean }, [
   ...WRITES,
   ...AS_CHECKS,
   { ...PREVIOUS, advice: "add a get to the transaction" },
@@ -167,12 +167,13 @@ export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
 ]);
 export const COMMIT = shape({ versions: [boolean, "withVersions withVersion"], ...CALL_FIELDS }, [
   DRY_RUN,
+  NO_KEEP_TTL,
   ...AS_CHECKS,
   { names: TTL_NAMES, advice: "pass ttlMs to each put" },
   { names: "readFrom readOnlySafe maxStalenessMs", advice: "a transaction always reads from the leaders" },
 ]);
 const AS_READS = [...CONDITIONS, PREVIOUS].map((option) => ({ ...option, advice: "read the key with tx.get" }));
-export const INTERACTIVE_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
+export const INTERACTIVE_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs, keepTtl: boolean }, [
   ...WRITES,
   ...AS_READS,
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal to transaction" },
@@ -194,6 +195,7 @@ export const ofTransaction =
   };
 export const TRANSACTION = shape(CALL_FIELDS, [
   DRY_RUN,
+  NO_KEEP_TTL,
   ...AS_READS,
   { names: TTL_NAMES, advice: "pass ttlMs to each put" },
   { names: "readFrom readOnlySafe maxStalenessMs", advice: "a transaction always reads from the leaders" },

@@ -8,7 +8,7 @@ import { isObject } from "../arguments/checks.js";
 import { TRANSACTION_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
-import type { CallOptions } from "../options.js";
+import type { CallOptions, TtlOptions } from "../options.js";
 import { ReadCall } from "../snapshots/read-call.js";
 import { checkRangeLimits, tokenCheck } from "../transactions/range-check.js";
 import type { Version, VersionCondition } from "../version.js";
@@ -20,6 +20,7 @@ import {
   keyCountOf,
   putOf,
   sendTransaction,
+  ttlCheck,
   versionCheck,
   versionIn,
   type TransactionEntry,
@@ -83,10 +84,15 @@ export interface Transaction {
    * feature level 10, and a read grant for the range.
    */
   checkRange(rangeToken: string): Transaction;
+  /**
+   * Requires the key to exist, and to expire within `maxTtlMs`. Unlike a version check, this notices a renewal. Needs
+   * feature level 11, and a read grant.
+   */
+  checkTtl(key: Key, maxTtlMs: number): Transaction;
   /** Adds the key's value to the result. Needs only a read grant. */
   get(key: Key): Transaction;
-  /** Without `ttlMs` the key never expires. */
-  put(key: Key, value: Value, options?: { readonly ttlMs?: number | undefined }): Transaction;
+  /** Without `ttlMs` or `keepTtl` the key never expires. */
+  put(key: Key, value: Value, options?: TtlOptions): Transaction;
   delete(key: Key): Transaction;
   /**
    * Applies all operations or none, at most once for each call. Rejects with BATCH_TOO_LARGE beyond
@@ -181,6 +187,7 @@ function begin(ctx: CallContext): Transaction {
       checkLock: ({ key, fencingToken }) =>
         add({ ops: TxnOp.TXN_CHECK_LOCK, key: encodeKey(key), revision: fencingToken }),
       checkRange: (rangeToken) => add(tokenCheck(rangeToken)),
+      checkTtl: (key, maxTtlMs) => add(ttlCheck(encodeKey(key), maxTtlMs)),
       get: (key) => add({ ops: TxnOp.TXN_GET, key: encodeKey(key) }),
       put: (key, value, options) => add(putOf(key, value, options)),
       delete: (key) => add(deleteOf(key)),

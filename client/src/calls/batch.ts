@@ -5,7 +5,7 @@ import type { ReadOptions, WriteOptions } from "../options.js";
 import type { Version } from "../version.js";
 import type { Sequence, SingleKeyCalls } from "./single-key.js";
 
-/** One operation of a batch: a call's name with its arguments. Its own `ttlMs` overrides that of the batch. */
+/** One operation of a batch: a call's name with its arguments. Its own TTL option overrides that of the batch. */
 export type BatchOperation =
   | { readonly type: "get"; readonly key: Key }
   | { readonly type: "containsKey"; readonly key: Key }
@@ -15,6 +15,7 @@ export type BatchOperation =
       readonly key: Key;
       readonly value: Value;
       readonly ttlMs?: number | undefined;
+      readonly keepTtl?: boolean | undefined;
       readonly version?: Version | null;
     }
   | {
@@ -89,7 +90,8 @@ function run(
   ofBatch: (WriteOptions & ReadOptions) | undefined,
 ): Promise<BatchValue> {
   const ttlMs = "ttlMs" in operation ? operation.ttlMs : undefined;
-  const withTtl = ttlMs === undefined ? ofBatch : { ...ofBatch, ttlMs };
+  const keepTtl = "keepTtl" in operation && operation.keepTtl === true;
+  const withTtl = ttlMs === undefined && !keepTtl ? ofBatch : { ...ofBatch, ttlMs, keepTtl };
   // `version: undefined` is passed on, so that the write is refused instead of becoming unconditional.
   const options = "version" in operation ? { ...withTtl, version: operation.version } : withTtl;
   switch (operation.type) {

@@ -5,11 +5,24 @@
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { ReadKind, needsLevel, type ReadInit } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
+import type { ReadCall } from "../snapshots/read-call.js";
 import { readResult, send, type CallContext, type Request } from "./call-context.js";
 
 /** A read whose result has the cluster's feature level. The user needs a read grant for `routeKey` (Latin-1). */
 export function featureLevelProbe(routeKey: string): { readonly routeKey: string; readonly read: ReadInit } {
   return { routeKey, read: { kind: ReadKind.READ_CONTAINS_KEY, key: fromLatin1(routeKey), withFeatureLevel: true } };
+}
+
+/** The highest feature level that each client has seen. A level never falls. */
+const knownLevels = new WeakMap<CallContext, number>();
+
+/** Whether the cluster is at `level` or above. Unless that is known, it asks the region of `routeKey` (Latin-1). */
+export async function hasLevel(call: ReadCall, level: number, routeKey: string): Promise<boolean> {
+  const known = (): number => knownLevels.get(call.ctx) ?? 0;
+  if (known() >= level) return true;
+  const { result } = await call.send(featureLevelProbe(routeKey));
+  knownLevels.set(call.ctx, Math.max(known(), result.featureLevel));
+  return known() >= level;
 }
 
 /** Sends a request of a kind that came with feature level `level`. Below it, a denial becomes VERSION_UNSUPPORTED. */

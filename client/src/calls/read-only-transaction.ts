@@ -56,7 +56,13 @@ export async function evaluateByRead(
   return bytes > TRANSACTION_LIMITS.resultBytes ? undefined : { ok: true, values };
 }
 
-function holds(ctx: CallContext, { version, expect }: TransactionEntry, row: KeyValue | undefined): boolean {
+function holds(
+  ctx: CallContext,
+  { ops, version, expect, ttlMs }: TransactionEntry,
+  row: KeyValue | undefined,
+): boolean {
+  if (ops === TxnOp.TXN_CHECK_TTL)
+    return row !== undefined && (row.expired || row.ttlMs > 0) && row.ttlMs <= (ttlMs ?? 0);
   if (version !== undefined) return row?.revision === revisionIn(ctx, version);
   return expect && row ? Buffer.compare(expect, row.value) === 0 : !expect && !row;
 }

@@ -4,7 +4,14 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
-import { DEFAULT_MAX_OUTSTANDING, ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
+import {
+  DEFAULT_MAX_OUTSTANDING,
+  ttlOf,
+  type CallOptions,
+  type ReadOptions,
+  type TtlOptions,
+  type WriteOptions,
+} from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { Operation } from "../sending/operation.js";
 import { encodeVersion, type Version, type VersionCondition } from "../version.js";
@@ -16,7 +23,7 @@ import {
   type CommandBody,
   type CallContext,
 } from "./call-context.js";
-import { deleteOf, putOf, writeIfVersion } from "./transaction-command.js";
+import { deleteOf, putOf, writeInTransaction } from "./transaction-command.js";
 
 /** A key's value with its version. */
 export interface VersionedEntry {
@@ -78,12 +85,12 @@ export interface SingleKeyCalls {
   /** Returns the ms until the key expires, at least 1; Infinity if it never does, undefined if it is absent. */
   ttl(key: Key, options?: ReadOptions): Promise<number | undefined>;
   /** With `version`, rejects with CONDITION_FAILED unless the key has that version. */
-  put(key: Key, value: Value, options?: WriteOptions & Partial<VersionCondition>): Promise<void>;
+  put(key: Key, value: Value, options?: WriteOptions & TtlOptions & Partial<VersionCondition>): Promise<void>;
   /** As `put`, and returns the version that the key has by this write. */
   putEntry(
     key: Key,
     value: Value,
-    options?: WriteOptions & Partial<VersionCondition>,
+    options?: WriteOptions & TtlOptions & Partial<VersionCondition>,
   ): Promise<{ readonly version: Version }>;
   /**
    * Appends "," and `value` to the key's value, or writes `value` if the key is absent. Without `ttlMs` the key keeps
@@ -189,12 +196,12 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
     getEntry: (key, options) => read("getEntry", ReadKind.READ_MULTI_GET, key, (found) => entryOf(ctx, found), options),
     containsKey: (key, options) => read("containsKey", ReadKind.READ_CONTAINS_KEY, key, decodeExists, options),
     put: (key, value, options) =>
-      hasVersion(options)
-        ? writeIfVersion(ctx, "put", () => putOf(key, value, options), options).then(() => undefined)
+      options?.keepTtl === true || hasVersion(options)
+        ? writeInTransaction(ctx, "put", () => putOf(key, value, options), options).then(() => undefined)
         : write(key, { name: "put", kind: CommandKind.CMD_PUT, value }, decodeNothing, options),
     putEntry: (key, value, options) =>
-      (hasVersion(options)
-        ? writeIfVersion(ctx, "put", () => putOf(key, value, options), options)
+      (options?.keepTtl === true || hasVersion(options)
+        ? writeInTransaction(ctx, "put", () => putOf(key, value, options), options)
         : write(key, { name: "put", kind: CommandKind.CMD_PUT, value }, commandResult, options)
       ).then(({ revision }) => ({ version: encodeVersion(ctx.cluster.clusterId, revision) })),
     ttl: (key, options) => read("ttl", ReadKind.READ_TTL, key, decodeTtl, options),
@@ -213,7 +220,7 @@ export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
       ),
     delete: (key, options) =>
       hasVersion(options)
-        ? writeIfVersion(ctx, "delete", () => deleteOf(key), options).then(() => undefined)
+        ? writeInTransaction(ctx, "delete", () => deleteOf(key), options).then(() => undefined)
         : write(key, { name: "delete", kind: CommandKind.CMD_DELETE }, decodeNothing, options),
     async getSequence(key, step = 1, options) {
       const input = { name: "getSequence", kind: CommandKind.CMD_GET_SEQUENCE, step: checkStep(step) };

@@ -8,6 +8,7 @@ import {
   CommandKind,
   RANGE_CHECKS_LEVEL,
   RangeDigest,
+  TTL_CHECKS_LEVEL,
   TxnOp,
   highestKeyOf,
   isRangeCheck,
@@ -15,7 +16,7 @@ import {
 } from "@rhea/proto";
 import type { CommandResult, KeyValueInit } from "@rhea/proto";
 import { encodeKey, encodeValue, quoteKey, type Key, type Value } from "../keys.js";
-import { ttlOf, type CallOptions, type WriteOptions } from "../options.js";
+import { ttlOf, type CallOptions, type TtlOptions } from "../options.js";
 import { encodeVersion, parseVersion, versionsUnsupported, type ParsedVersion, type Version } from "../version.js";
 import { crossRegionOperation } from "./atomic-command.js";
 import { submit, type CallContext, type CommandBody } from "./call-context.js";
@@ -27,19 +28,24 @@ export type TransactionEntry = KeyValueInit & {
   readonly version?: ParsedVersion;
   /** For the check of a range token: the cluster that issued it. */
   readonly clusterId?: number;
+  /** For a put: stands in for TXN_KEEP_TTL. */
+  readonly keepsTtl?: boolean | undefined;
 };
 
 /** No value has this revision. */
 const NO_REVISION = 0;
 /** No range has this digest. */
 const NO_DIGEST = Buffer.alloc(RangeDigest.BYTES, 0xff);
-/** How a build of feature level 8 or 9 refuses the checks that came later. */
+/** How a build of feature level 8 to 10 refuses the operations that came later. */
 const UNKNOWN_OPS = "is not a set of TxnOp";
 
 export const isWrite = ({ ops }: TransactionEntry): boolean => ops === TxnOp.TXN_PUT || ops === TxnOp.TXN_DELETE;
 
-export function putOf(key: Key, value: Value, options: WriteOptions | undefined): TransactionEntry {
-  return { ops: TxnOp.TXN_PUT, key: encodeKey(key), value: encodeValue(value), ttlMs: ttlOf(options) };
+export function putOf(key: Key, value: Value, options: TtlOptions | undefined): TransactionEntry {
+  const [ttlMs, keepsTtl] = [ttlOf(options), options?.keepTtl === true];
+  if (keepsTtl && ttlMs !== undefined)
+    throw new RheaError("INVALID_ARGUMENT", "put: keepTtl and ttlMs are mutually exclusive");
+  return { ops: TxnOp.TXN_PUT, key: encodeKey(key), value: encodeValue(value), ttlMs, keepsTtl };
 }
 
 export const deleteOf = (key: Key): TransactionEntry => ({ ops: TxnOp.TXN_DELETE, key: encodeKey(key) });
@@ -49,6 +55,9 @@ export function versionCheck(key: Buffer, version: unknown, path: string): Trans
   if (version === null) return { key, ops: TxnOp.TXN_CHECK };
   return { key, ops: TxnOp.TXN_CHECK_REVISION, version: parseVersion(version, path) };
 }
+
+/** The check that a key exists, and expires within `ttlMs`. */
+export const ttlCheck = (key: Buffer, ttlMs: number): TransactionEntry => ({ ops: TxnOp.TXN_CHECK_TTL, key, ttlMs });
 
 /** The revision that a version stands for in this cluster, whose id is known once any route is. */
 export function revisionIn({ cluster }: CallContext, { clusterId, revision }: ParsedVersion): number {
@@ -66,12 +75,18 @@ export function keyCountOf(entries: readonly TransactionEntry[]): number {
 }
 
 function toWire(ctx: CallContext, entry: TransactionEntry): KeyValueInit {
+  if (entry.keepsTtl === true) return { ...entry, ops: entry.ops | TxnOp.TXN_KEEP_TTL };
   if (entry.version) return { ...entry, revision: revisionIn(ctx, entry.version) };
   const { clusterId = ctx.cluster.clusterId } = entry;
   return clusterId === ctx.cluster.clusterId ? entry : { ...entry, expect: NO_DIGEST };
 }
 
 function unsupported(entries: readonly TransactionEntry[], cause: RheaError): RheaError {
+  if (entries.some(({ ops, keepsTtl }) => keepsTtl === true || ops === TxnOp.TXN_CHECK_TTL))
+    return new RheaError("VERSION_UNSUPPORTED", needsLevel("keeping or checking a TTL", TTL_CHECKS_LEVEL), {
+      cause,
+      details: cause.details,
+    });
   if (!entries.some(isRangeCheck)) return versionsUnsupported(cause);
   return new RheaError("VERSION_UNSUPPORTED", needsLevel("checking a range", RANGE_CHECKS_LEVEL), { cause });
 }
@@ -101,14 +116,15 @@ export function sendTransaction(
   });
 }
 
-/** Makes one write if its key has `options.version`, and otherwise rejects with CONDITION_FAILED. */
-export async function writeIfVersion(
+/** Makes one write. With `options.version`, rejects with CONDITION_FAILED unless its key has that version. */
+export async function writeInTransaction(
   ctx: CallContext,
   name: string,
   makeWrite: () => TransactionEntry,
   options: CallOptions & { readonly version?: unknown },
 ): Promise<CommandResult> {
   const [write, { version }] = [makeWrite(), options];
+  if (!("version" in options)) return sendTransaction(ctx, name, [write], options);
   const check = versionCheck(write.key, version, `${name}: options.version`);
   const result = await sendTransaction(ctx, name, [check, write], options);
   if (result.applied) return result;

@@ -1,10 +1,12 @@
 /** One run of a transaction's callback: gives it `tx`, buffers its writes, and commits them if its reads still hold. */
 import { EMPTY_BYTES, RheaError, toLatin1 } from "@rhea/common";
-import { TxnOp, TxnResult } from "@rhea/proto";
+import { TTL_CHECKS_LEVEL, TxnOp, TxnResult } from "@rhea/proto";
 import { INTERACTIVE_CALLS } from "../arguments/data-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import type { LockGrant } from "../calls/atomic.js";
 import type { CallContext } from "../calls/call-context.js";
+import { hasLevel } from "../calls/older-stores.js";
+import { evaluateByRead } from "../calls/read-only-transaction.js";
 import { entryOf, planScan, type Entry, type ScanOptions } from "../calls/scan-options.js";
 import {
   deleteOf,
@@ -15,9 +17,11 @@ import {
   type TransactionEntry,
 } from "../calls/transaction-command.js";
 import { encodeKey, quoteKey, type Key, type KeyRange, type Value } from "../keys.js";
-import type { CallOptions } from "../options.js";
+import type { TtlOptions } from "../options.js";
+import { ReadCall } from "../snapshots/read-call.js";
 import type { Version } from "../version.js";
 import type { Deadline } from "./deadline.js";
+import { ObservedTtls } from "./observed-ttls.js";
 import { entryOfPut } from "./range-scan.js";
 import { checkKeyCount, type ReadSet } from "./read-set.js";
 
@@ -36,20 +40,24 @@ export interface InteractiveTransaction {
   get(key: Key): Promise<Buffer | undefined>;
   /** As `get`, in the order of `keys`. */
   multiGet(keys: readonly Key[]): Promise<(Buffer | undefined)[]>;
-  /** As `get`, with the key's version and TTL. The callback's own writes have no version yet. */
+  /**
+   * As `get`, with the key's version and TTL. The callback's own writes have no version yet. A callback that uses
+   * `ttlMs` runs again if a renewal has left the key more time than that at the commit.
+   */
   getEntry(key: Key): Promise<Entry | undefined>;
   /**
    * The entries of a range in key order, as `getEntry` returns them. The callback runs again if a key is added, written
    * or removed there before the commit. A scan that reaches its `limit` guards the range only up to its last entry.
+   * Renewals count as for `getEntry`, but only those of keys that the callback writes.
    * Rejects with BATCH_TOO_LARGE beyond `TRANSACTION_LIMITS`. Needs feature level 10.
    */
   scan(options?: TransactionScanOptions): Promise<Entry[]>;
   /** As `scan`, greatest key first. */
   reverseScan(options?: TransactionScanOptions): Promise<Entry[]>;
-  /** Writes the key at the commit. Without `ttlMs` it never expires. */
-  put(key: Key, value: Value, options?: { readonly ttlMs?: number | undefined }): void;
+  /** Writes the key at the commit. Without `ttlMs` or `keepTtl` it never expires. */
+  put(key: Key, value: Value, options?: TtlOptions): void;
   /** As `put`. Return the result from the callback, to learn the version that the commit gave the key. */
-  putEntry(key: Key, value: Value, options?: { readonly ttlMs?: number | undefined }): PendingEntry;
+  putEntry(key: Key, value: Value, options?: TtlOptions): PendingEntry;
   /** Deletes the key at the commit. */
   delete(key: Key): void;
   /** Requires the lock to be held at the commit. Otherwise the transaction rejects with LOCK_LOST, without a retry. */
@@ -70,6 +78,7 @@ export class CallbackRun {
   /** What `putEntry` has returned, by key (Latin-1). */
   readonly #pendingEntries = new Map<string, { version: Version | undefined }>();
   readonly #lockChecks: TransactionEntry[] = [];
+  readonly #ttls = new ObservedTtls();
   #pendingReads = 0;
   #hasEnded = false;
 
@@ -90,9 +99,21 @@ export class CallbackRun {
   }
 
   /** Returns the key of a conflict, if there was one. A run that only read took effect at its last read. */
-  async commit(options: CallOptions): Promise<string | undefined> {
+  async commit(deadline: Deadline): Promise<string | undefined> {
     if (this.writes.size + this.#lockChecks.length === 0) return undefined;
-    const entries = [...this.#reads.checks(), ...this.#lockChecks, ...this.writes.values()];
+    const ttlChecks = this.#ttls.checks(this.writes);
+    const [first] = ttlChecks;
+    const isAtomic = first === undefined || (await this.#canCheckTtls(first.key, deadline));
+    // During an upgrade, a read just before the commit is the best available. Refusing would break running programs.
+    const early = isAtomic ? undefined : await evaluateByRead(this.#ctx, ttlChecks, deadline.remaining());
+    if (early?.ok === false) return this.#reads.keyOf(early.failed);
+    const options = deadline.remaining();
+    const entries = [
+      ...this.#reads.checks(),
+      ...(isAtomic ? ttlChecks : []),
+      ...this.#lockChecks,
+      ...this.writes.values(),
+    ];
     checkKeyCount(keyCountOf(entries));
     const result = await sendTransaction(this.#ctx, "transaction", entries, options, this.#pendingEntries.size > 0);
     const { failedEntry, revisions } = TxnResult.decode(result.value ?? EMPTY_BYTES);
@@ -103,6 +124,12 @@ export class CallbackRun {
     if (failed?.ops !== TxnOp.TXN_CHECK_LOCK) return this.#reads.keyOf(failed);
     const message = `transaction: lock ${quoteKey(failed.key)} is no longer held, so nothing was written`;
     throw new RheaError("LOCK_LOST", message, { details: { maybeApplied: false } });
+  }
+
+  #canCheckTtls(key: Buffer, deadline: Deadline): Promise<boolean> {
+    return ReadCall.run(this.#ctx, "transaction", deadline.remaining(), (call) =>
+      hasLevel(call, TTL_CHECKS_LEVEL, toLatin1(key)),
+    );
   }
 
   #setVersions(revisions: readonly number[]): void {
@@ -117,7 +144,7 @@ export class CallbackRun {
     const calls: InteractiveTransaction = {
       get: (key) => handled(this.#read([key]).then(([entry]) => entry?.value)),
       multiGet: (keys) => handled(this.#read(keys).then((entries) => entries.map((entry) => entry?.value))),
-      getEntry: (key) => handled(this.#read([key]).then(([entry]) => entry)),
+      getEntry: (key) => handled(this.#read([key], true).then(([entry]) => entry)),
       scan: (options) => handled(this.#scan(options, false)),
       reverseScan: (options) => handled(this.#scan(options, true)),
       putEntry: (key, value, options) => this.#putEntry(putOf(key, value, options)),
@@ -131,17 +158,20 @@ export class CallbackRun {
     return withChecks(calls, INTERACTIVE_CALLS);
   }
 
-  async #read(given: readonly Key[]): Promise<(Entry | undefined)[]> {
+  async #read(given: readonly Key[], withTtl = false): Promise<(Entry | undefined)[]> {
     this.#requireRunning();
     const keys = given.map((key) => toLatin1(encodeKey(key)));
     const own = keys.map((key) => this.writes.get(key));
+    const needed = keys.filter((_, at) => (withTtl ? hasStoredTtl(own[at]) : !own[at]));
     this.#pendingReads++;
-    const stored = await this.#reads.read(keys.filter((_, at) => !own[at])).finally(() => this.#pendingReads--);
+    const stored = await this.#reads.read(needed).finally(() => this.#pendingReads--);
     return keys.map((key, at) => {
       const [write, row] = [own[at], stored.get(key)];
-      if (write !== undefined) return write.ops === TxnOp.TXN_PUT ? entryOfPut(write) : undefined;
+      if (write?.ops === TxnOp.TXN_DELETE) return undefined;
       // A later read returns the same row, and the caller may modify its buffers.
-      return row && entryOf(this.#ctx, { ...row, key: Buffer.from(row.key), value: Buffer.from(row.value) });
+      const before = row && entryOf(this.#ctx, { ...row, key: Buffer.from(row.key), value: Buffer.from(row.value) });
+      const entry = write === undefined ? before : entryOfPut(write, before);
+      return entry && withTtl && hasStoredTtl(write) ? this.#ttls.track(entry, "getEntry") : entry;
     });
   }
 
@@ -149,7 +179,11 @@ export class CallbackRun {
     this.#requireRunning();
     const plan = planScan(this.#ctx, { ...options, readFrom: "leader" }, isReverse);
     this.#pendingReads++;
-    return this.#reads.scan(plan, new Map(this.writes)).finally(() => this.#pendingReads--);
+    const writes = new Map(this.writes);
+    const entries = await this.#reads.scan(plan, writes).finally(() => this.#pendingReads--);
+    return entries.map((entry) =>
+      hasStoredTtl(writes.get(toLatin1(entry.key))) ? this.#ttls.track(entry, "scan") : entry,
+    );
   }
 
   #putEntry(put: TransactionEntry): PendingEntry {
@@ -162,7 +196,9 @@ export class CallbackRun {
 
   #write(entry: TransactionEntry): void {
     this.#requireRunning();
-    this.writes.set(toLatin1(entry.key), entry);
+    const key = toLatin1(entry.key);
+    const earlier = entry.keepsTtl === true ? this.writes.get(key) : undefined;
+    this.writes.set(key, earlier ? { ...entry, ttlMs: earlier.ttlMs, keepsTtl: earlier.keepsTtl } : entry);
   }
 
   #requireRunning(): void {
@@ -170,6 +206,9 @@ export class CallbackRun {
       throw new RheaError("INVALID_ARGUMENT", "transaction: tx was used after its callback had ended");
   }
 }
+
+/** Whether a key's TTL is still the stored one after the callback's write, if any. */
+const hasStoredTtl = (write: TransactionEntry | undefined): boolean => write === undefined || write.keepsTtl === true;
 
 /** A conflict rejects all pending reads, and the callback stops at the first. The others must not end the process. */
 function handled<T>(read: Promise<T>): Promise<T> {

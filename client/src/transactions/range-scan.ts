@@ -5,28 +5,23 @@
  */
 import { EMPTY_BYTES, RheaError, isInRange, toLatin1 } from "@rhea/common";
 import { RANGE_CHECKS_LEVEL, TRANSACTION_LIMITS, TxnOp, needsLevel } from "@rhea/proto";
-import type { CallContext } from "../calls/call-context.js";
-import { featureLevelProbe } from "../calls/older-stores.js";
+import { hasLevel } from "../calls/older-stores.js";
 import type { Entry, ScanPlan } from "../calls/scan-options.js";
 import type { TransactionEntry } from "../calls/transaction-command.js";
 import { scanAtOneInstant } from "../snapshots/consistent-scan.js";
 import type { ReadCall } from "../snapshots/read-call.js";
 import { firstKeyIn, rangeCheck, rangeUpTo, summarize } from "./range-check.js";
 
-/** The clients whose cluster is known to check ranges. A feature level never falls. */
-const withRangeChecks = new WeakSet<CallContext>();
-
 /** Stores refuse a range check too, but the client would retry that until its timeout. Throws VERSION_UNSUPPORTED. */
 export async function requireRangeChecks(call: ReadCall, plan: ScanPlan): Promise<void> {
-  if (withRangeChecks.has(call.ctx)) return;
-  const { result } = await call.send(featureLevelProbe(firstKeyIn(plan)));
-  if (result.featureLevel < RANGE_CHECKS_LEVEL)
+  if (!(await hasLevel(call, RANGE_CHECKS_LEVEL, firstKeyIn(plan))))
     throw new RheaError("VERSION_UNSUPPORTED", needsLevel("reading a range for a transaction", RANGE_CHECKS_LEVEL));
-  withRangeChecks.add(call.ctx);
 }
 
-/** A buffered put, as a read returns it. It has no version yet. */
-export function entryOfPut({ key, value, ttlMs }: TransactionEntry): Entry {
+/** A buffered put, as a read returns it. It has no version yet. `stored`: the entry that it replaces. */
+export function entryOfPut(put: TransactionEntry, stored: Entry | undefined): Entry {
+  const { key, value } = put;
+  const ttlMs = put.keepsTtl === true ? stored?.ttlMs : put.ttlMs;
   return { key: Buffer.from(key), value: Buffer.from(value ?? EMPTY_BYTES), ...(ttlMs ? { ttlMs } : {}) };
 }
 
@@ -42,9 +37,14 @@ export async function scanWithWrites(
   // Each delete may hide a stored entry. One key beyond `rangeKeys` is enough for `summarize` to refuse the scan.
   const limit = Math.min(plan.limit + own.length - puts.length, TRANSACTION_LIMITS.rangeKeys + 1);
   const stored = await scanAtOneInstant(call, { ...plan, limit, withVersions: true }, true);
+  const storedByKey = new Map(puts.length === 0 ? [] : stored.map((entry) => [toLatin1(entry.key), entry]));
   const entries = stored
     .filter(({ key }) => !writes.has(toLatin1(key)))
-    .concat(puts.map((put) => entryOfPut(plan.isKeysOnly ? { ...put, value: EMPTY_BYTES } : put)))
+    .concat(
+      puts.map((put) =>
+        entryOfPut(plan.isKeysOnly ? { ...put, value: EMPTY_BYTES } : put, storedByKey.get(toLatin1(put.key))),
+      ),
+    )
     .sort((a, b) => (plan.isReverse ? b.key.compare(a.key) : a.key.compare(b.key)))
     .slice(0, plan.limit);
   const read = rangeUpTo(plan, plan.isReverse, entries.length === plan.limit ? entries.at(-1)?.key : undefined);

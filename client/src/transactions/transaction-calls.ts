@@ -53,7 +53,7 @@ async function runUntilCommitted<T>(
       // A run that writes a key for which others are queued joins the queue instead of committing. Otherwise the last
       // winner would keep overtaking them.
       if (!reservations.hasExclusive) conflict = reads.reservedKeys.find(isWritten);
-      conflict ??= await run.commit(deadline.remaining());
+      conflict ??= await run.commit(deadline);
       if (conflict === undefined) return result.value;
     } else if (reads.scans.size === 0 && reads.seen.size > mostKeysSeen) {
       // The rows that showed the conflict are consistent, and take the next run at least one read further.

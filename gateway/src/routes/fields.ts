@@ -20,6 +20,7 @@ export const TTL = Type.Optional(
     description: "The key expires after this many ms. Default: never.",
   }),
 );
+export const KEEP_TTL = flag("In place of ttlMs: the key keeps its expiry. An absent key is created without one.");
 export const TTL_LEFT = Type.Optional(Type.Integer({ description: "The ms until the key expires, if it does." }));
 
 /** The parameters of every route with a `{key}`. */

@@ -3,7 +3,7 @@ import { LIMITS } from "@rhea/proto";
 import { Type } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute, type Call } from "../http/route.js";
-import { KEY_QUERY, TTL, TTL_LEFT } from "./fields.js";
+import { KEEP_TTL, KEY_QUERY, TTL, TTL_LEFT } from "./fields.js";
 import {
   PRECONDITION_HEADERS,
   matches,
@@ -65,13 +65,13 @@ export const KEY_ROUTES = [
     isWrite: true,
     summary: "Write a key",
     retry: RETRY_WRITE,
-    query: { ttlMs: TTL, ...KEY_QUERY },
+    query: { ttlMs: TTL, keepTtl: KEEP_TTL, ...KEY_QUERY },
     body: VALUE,
     responses: { 204: { description: "The value is durable.", headers: ETAG }, 412: FAILED },
     async handle(call, { reply, config }) {
       const { kv, key, body, query } = call;
       const { version } = await writeConditionally(call, config.timeoutMs, (condition) =>
-        kv.putEntry(key, body, { ttlMs: query.ttlMs, ...condition }),
+        kv.putEntry(key, body, { ttlMs: query.ttlMs, keepTtl: query.keepTtl, ...condition }),
       );
       reply.code(204).header("etag", `"${version}"`);
     },

@@ -34,6 +34,21 @@ describe("the HTTP API @slow", function () {
     assert.equal((await api.send("GET /v1/kv/a.html")).json.code, "NOT_FOUND");
   });
 
+  it("keeps a renewed TTL through writes, and refuses a delete that a renewal has overtaken", async () => {
+    const api = await start();
+    const deleteWithin = async (maxTtlMs: number) =>
+      (await api.transact({ checks: [{ key: "a", maxTtlMs }], deletes: [{ key: "a" }] })).status;
+    const { etag } = await api.send("PUT /v1/kv/a?ttlMs=60000", "1");
+    await api.send("POST /v1/renew/a?ttlMs=3600000");
+    assert.equal(await deleteWithin(60_000), 412);
+    assert.equal((await api.send("PUT /v1/kv/a?keepTtl=true", "2", { "if-match": etag })).status, 204);
+    await api.transact({ puts: [{ key: "a", value: "3", keepTtl: true }] });
+    assert.equal((await api.send("PUT /v1/kv/a?keepTtl=true&ttlMs=5", "4")).status, 400);
+    const { bytes, headers } = await api.send("GET /v1/kv/a");
+    assert.deepEqual([String(bytes), Number(headers["rhea-ttl-ms"]) > 3_000_000], ["3", true]);
+    assert.equal(await deleteWithin(3_600_000), 200);
+  });
+
   it("keeps apart keys with slashes, dots, % and +, and any bytes", async () => {
     const api = await start();
     const paths = [

@@ -1,9 +1,11 @@
 /** A transaction of checks, gets, deletes and puts, on keys of any regions. */
 import { rangeOfToken, type KeyRange, type Transaction } from "@rhea/client";
+import { LIMITS } from "@rhea/proto";
 import { Type, type Static, type TProperties } from "@sinclair/typebox";
 import { Problem } from "../http/problem.js";
 import { defineRoute } from "../http/route.js";
 import {
+  KEEP_TTL,
   KEY_FIELDS,
   TTL,
   bytesFields,
@@ -41,6 +43,13 @@ const CONDITIONS = {
       description: "The lock of this name is still held with this token.",
     }),
   ),
+  maxTtlMs: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: LIMITS.ttlMs,
+      description: "The key exists, and expires within this many ms. Unlike a version, this notices a renewal.",
+    }),
+  ),
   ...RANGE_TOKEN,
 };
 const VALUE_FIELDS = bytesFields("value", "The value.");
@@ -56,7 +65,13 @@ const REQUEST = Type.Object(
     ),
     gets: operations("Get", "They see the state before the writes.", {}, KEY_FIELDS),
     deletes: operations("Delete", "Applied before the puts.", {}, KEY_FIELDS),
-    puts: operations("Put", "The last put of a key wins.", { ...VALUE_FIELDS, ttlMs: TTL }, KEY_FIELDS, VALUE_FIELDS),
+    puts: operations(
+      "Put",
+      "The last put of a key wins.",
+      { ...VALUE_FIELDS, ttlMs: TTL, keepTtl: KEEP_TTL },
+      KEY_FIELDS,
+      VALUE_FIELDS,
+    ),
   },
   { title: "Transaction", additionalProperties: false },
 );
@@ -97,9 +112,10 @@ function targetsOf(operation: Request["checks"][number]): (Buffer | KeyRange)[] 
 }
 
 function addCheck(transaction: Transaction, check: Request["checks"][number]): void {
-  const [key, { version, absent, fencingToken, rangeToken }] = [keyOf(check), check];
+  const [key, { version, absent, fencingToken, maxTtlMs, rangeToken }] = [keyOf(check), check];
   if (rangeToken !== undefined) transaction.checkRange(rangeToken);
   else if (fencingToken !== undefined) transaction.checkLock({ key, fencingToken });
+  else if (maxTtlMs !== undefined) transaction.checkTtl(key, maxTtlMs);
   // An ETag will do too.
   else if (version !== undefined) transaction.check(key, { version: versionOf(version) });
   else transaction.check(key, absent ? undefined : bytesFromJson("value", check));
@@ -129,7 +145,8 @@ export const TRANSACTION = defineRoute({
     for (const check of checks) addCheck(transaction, check);
     for (const get of gets) transaction.get(keyOf(get));
     for (const deletion of deletes) transaction.delete(keyOf(deletion));
-    for (const put of puts) transaction.put(keyOf(put), bytesFromJson("value", put), { ttlMs: put.ttlMs });
+    for (const put of puts)
+      transaction.put(keyOf(put), bytesFromJson("value", put), { ttlMs: put.ttlMs, keepTtl: put.keepTtl });
     const { ok, values, versions, failedCheck } = await transaction.commit({ versions: true });
     if (!ok) {
       const which = failedCheck === undefined ? "a check" : `checks[${failedCheck.index}]`;

@@ -99,6 +99,7 @@ export const VALUE_COMMANDS = {
       return entries;
     }),
   put: write("put"),
+  putKeepingTtl: ({ key, fresh }) => callOf({ kind: "put", key, value: fresh(), keepTtl: true }),
   putIfAbsent: write("putIfAbsent"),
   getAndPut: write("getAndPut"),
   merge: write("merge"),

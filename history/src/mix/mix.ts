@@ -22,6 +22,7 @@ const WEIGHTS: Readonly<Record<Command, number>> = {
   reverseScan: 1,
   iterator: 1,
   put: 4,
+  putKeepingTtl: 3,
   putIfAbsent: 2,
   getAndPut: 2,
   merge: 3,
@@ -78,8 +79,8 @@ export interface Called {
   readonly command: Command;
   readonly outcome: "read" | "written" | "failed" | "unknown";
   /**
-   * Absent for expected rejections too: a comparison across regions below feature level 8, or an unlock after the
-   * lease.
+   * Absent for expected rejections too: a comparison across regions below feature level 8, `keepTtl` below level 11,
+   * or an unlock after the lease.
    */
   readonly error?: RheaError;
 }
@@ -114,12 +115,15 @@ export class Mix {
   readonly #next = new Map<string, number>();
   /** Each lock's grant with the highest token, so that tokens must also rise from one round to the next. */
   readonly #grants = new Map<string, Grant>();
+  /** The commands to draw from, each as often as its weight. */
+  #commands: readonly Command[];
   #serial = 0;
 
   constructor(options: MixOptions) {
     const { keys, clock } = options;
     this.names = [...new Set([...keys.slice(0, 1), ...keys.slice(-1)])];
     this.#options = options;
+    this.#commands = options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_EXECUTE;
     this.#values = { history: createHistory(clock), model: registerModel, learn: (op, to) => this.#learn(op, to) };
     this.#sequences = {
       history: createHistory(clock),
@@ -131,7 +135,7 @@ export class Mix {
 
   /** Draws one call and runs it. Throws only what is no RheaError. */
   async call(caller: MixCaller): Promise<Called> {
-    const command = this.#pick(this.#options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_EXECUTE);
+    const command = this.#pick(this.#commands);
     const args = this.#randomArgs();
     const ofName = { ...args, key: this.#pick(this.names) };
     if (isIn(LOCK_COMMANDS, command)) return this.#useLock(command, caller, ofName);
@@ -252,7 +256,10 @@ export class Mix {
       if (!(error instanceof RheaError)) throw error;
       const isHarmless = error.details.maybeApplied === false || call.ops.every(({ kind }) => READS.has(kind));
       if (isHarmless) for (const { id } of begun) history.fail(id);
-      const isExpected = command === "compareAndPutAll" && begun.length > 1 && error.code === "INVALID_ARGUMENT";
+      const isTooNew = command === "putKeepingTtl" && error.code === "VERSION_UNSUPPORTED";
+      if (isTooNew) this.#commands = this.#commands.filter((other) => other !== command);
+      const isExpected =
+        isTooNew || (command === "compareAndPutAll" && begun.length > 1 && error.code === "INVALID_ARGUMENT");
       return { command, outcome: isHarmless ? "failed" : "unknown", ...(!isExpected && { error }) };
     }
     let hasWritten = false;

@@ -6,7 +6,7 @@ interface Write {
   readonly key: string;
   /**
    * Marks the value as expiring; a separate `expire` operation decides when. Without it the key loses its TTL, unless
-   * the write is a merge.
+   * the write is a merge or has `keepTtl`.
    */
   readonly ttlMs?: number | undefined;
 }
@@ -16,7 +16,7 @@ export type RegisterOp =
   | { readonly kind: "get"; readonly key: string }
   | { readonly kind: "contains"; readonly key: string }
   | { readonly kind: "ttl"; readonly key: string }
-  | (Write & { readonly kind: "put"; readonly value: string })
+  | (Write & { readonly kind: "put"; readonly value: string; readonly keepTtl?: boolean })
   /** Appends "," and `value`, or writes `value` where there is nothing. */
   | (Write & { readonly kind: "merge"; readonly value: string })
   | { readonly kind: "delete"; readonly key: string }
@@ -68,6 +68,7 @@ export const registerModel: Model<RegisterOp, RegisterResult, State> = {
   describe(op, outcome) {
     const answer = outcome === undefined ? "open" : show(outcome.result);
     const ttl = "ttlMs" in op && op.ttlMs !== undefined ? ` for ${op.ttlMs} ms` : "";
+    if (op.kind === "put" && op.keepTtl === true) return `put ${show(op.value)} keeping the TTL -> ${answer}`;
     if (op.kind === "cas") return `cas ${show(op.expected)} => ${show(op.value)}${ttl} -> ${answer}`;
     return "value" in op ? `${op.kind} ${show(op.value)}${ttl} -> ${answer}` : `${op.kind} -> ${answer}`;
   },
@@ -88,6 +89,7 @@ function run(current: State, op: RegisterOp): { result: RegisterResult; state: S
     case "ttl":
       return { result: current && current.ttlFrom !== undefined, state: current };
     case "put":
+      if (op.keepTtl === true) return { result: null, state: { value: op.value, ttlFrom: current?.ttlFrom } };
       return { result: null, state: written(op.value, op) };
     case "merge": {
       const value = before === null ? op.value : `${before},${op.value}`;
@@ -131,7 +133,7 @@ export interface RegisterCalls {
   get(key: string, options?: ReadOptions): Promise<Bytes | undefined>;
   containsKey(key: string, options?: ReadOptions): Promise<boolean>;
   ttl(key: string, options?: ReadOptions): Promise<number | undefined>;
-  put(key: string, value: string, options?: WriteOptions): Promise<void>;
+  put(key: string, value: string, options?: WriteOptions & { readonly keepTtl?: boolean }): Promise<void>;
   merge(key: string, value: string, options?: WriteOptions): Promise<void>;
   delete(key: string): Promise<void>;
   getAndPut(key: string, value: string, options?: WriteOptions): Promise<Bytes | undefined>;
@@ -161,7 +163,7 @@ export async function runRegisterOp(
       return ttlMs === undefined ? null : ttlMs !== Infinity;
     }
     case "put":
-      await client.put(op.key, op.value, writing);
+      await client.put(op.key, op.value, op.keepTtl === true ? { keepTtl: true } : writing);
       return null;
     case "merge":
       await client.merge(op.key, op.value, writing);

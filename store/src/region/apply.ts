@@ -278,6 +278,7 @@ function decideAndCount(region: Region, view: EntryView, entryCommand: EntryComm
     procedures,
     sequenceFloor: region.sequenceFloor,
     expiryOf: view.expiryOf,
+    epochVersion: region.descriptor.epoch.version,
     featureLevel,
     revisionOf: view.revisionOf,
     ranges,
@@ -304,8 +305,8 @@ function rowEncoder(region: Region, { command, featureLevel }: EntryCommand, cou
   const revision = region.revision + 1;
   const hasGroups = featureLevel >= SNAPSHOTS_LEVEL && (count > 1 || command.txn !== null);
   const groupOf = hasGroups ? expiryGroupsOf(command.txn?.id ?? `${region.regionId}/${revision}`) : undefined;
-  return ({ key, value, expiresAt, revision: kept }) => {
-    const group = expiresAt === undefined ? undefined : groupOf?.(expiresAt - region.time.timestamp);
+  return ({ key, value, expiresAt, isExpiryKept, revision: kept }) => {
+    const group = expiresAt === undefined || isExpiryKept ? undefined : groupOf?.(expiresAt - region.time.timestamp);
     return { key, envelope: value && encodeEnvelope(key, value, kept ?? revision, expiresAt, group) };
   };
 }

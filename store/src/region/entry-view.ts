@@ -12,7 +12,7 @@ import { decodeEnvelope, expiryOf, revisionOf } from "../format/value-envelope.j
 import type { KvEngine } from "../kv/engine.js";
 import type { View } from "./commands/decision.js";
 import { ruleOf } from "./commands/table.js";
-import { isRevisionCheck } from "./transactions/operations.js";
+import { readsMetadata } from "./transactions/operations.js";
 
 /** An entry stops reading after this much was read or returned: a thousand small commands could each read 6 MiB. */
 const MAX_BYTES = 2 << 20;
@@ -58,7 +58,7 @@ export class EntryView {
     for (const command of others) if (command !== undefined) for (const key of readKeysOf(command)) ofOthers.add(key);
     const viewed = first === undefined ? [] : readKeysOf(first);
     const ofFirst = viewed.length > 1 ? viewed.toSorted() : [];
-    const versionedBytes = first?.entries.some(isRevisionCheck) === true ? TRANSACTION_LIMITS.versionedBytes : 0;
+    const versionedBytes = first?.entries.some(readsMetadata) === true ? TRANSACTION_LIMITS.versionedBytes : 0;
     const enoughBytes = ((first && ruleOf(first).viewedBytes) ?? entryBytes) + versionedBytes;
     let [firstBytes, expiredBytes, bytes] = [0, 0, 0];
     // The first command's comparisons stop at the first mismatch, so they never need more bytes than the entry has.

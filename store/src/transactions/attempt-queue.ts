@@ -128,6 +128,7 @@ function isSameCheck(a: KeyValue, b: KeyValue): boolean {
   return (
     Buffer.compare(a.key, b.key) === 0 &&
     checkOf(a).ops === checkOf(b).ops &&
+    checkOf(a).ttlMs === checkOf(b).ttlMs &&
     a.revision === b.revision &&
     (a.expect === null) === (b.expect === null) &&
     Buffer.compare(a.expect ?? EMPTY_BYTES, b.expect ?? EMPTY_BYTES) === 0

@@ -20,6 +20,8 @@ export interface ApplyContext {
   readonly sequenceFloor?: number;
   /** The code of the stored procedures that the entry calls; default: none. */
   readonly procedures?: readonly ProcedureCode[];
+  /** The region's epoch version. Region times are comparable only while it stays the same. */
+  readonly epochVersion?: number;
   /** The entry's feature level; default 1. */
   readonly featureLevel?: number;
   /** The revision that wrote the value which the view has just returned for an engine key. */
@@ -47,6 +49,8 @@ export interface Change {
   readonly value: Uint8Array | undefined;
   /** Region time from which the value counts as absent; default: never. */
   readonly expiresAt?: number | undefined;
+  /** The expiry is that of an earlier write, so the value joins no expiry group. */
+  readonly isExpiryKept?: true;
   /** The revision that a renewed value keeps; default: the command's. */
   readonly revision?: number | undefined;
 }

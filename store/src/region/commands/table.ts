@@ -15,6 +15,7 @@ import {
   SESSION_EXPIRY_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
   TRANSACTIONS_LEVEL,
+  TTL_CHECKS_LEVEL,
   TTL_LEVEL,
   TxnStepKind,
   VERIFY_LEVEL,
@@ -42,7 +43,7 @@ import { EXECUTE_RULE } from "./execute.js";
 import { BREAK_LOCK_RULE, LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
 import { RENEW_RULE } from "./renew.js";
-import { CROSS_REGION_KINDS, isPut, usesRevision } from "../transactions/operations.js";
+import { CROSS_REGION_KINDS, isPut, readsTtl, usesRevision } from "../transactions/operations.js";
 import { checksRanges } from "../transactions/range-checks.js";
 import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
 
@@ -291,6 +292,7 @@ export function needsSpace(command: Command): boolean {
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
+  if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(readsTtl)) return TTL_CHECKS_LEVEL;
   if (checksRanges(command)) return RANGE_CHECKS_LEVEL;
   if (command.kind === CommandKind.CMD_TRANSACTION && command.entries.some(usesRevision)) return VERSIONS_LEVEL;
   if (command.txn?.sharesReads === true) return VERSIONS_LEVEL;

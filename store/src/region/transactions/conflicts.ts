@@ -143,9 +143,9 @@ export function areInConflict(a: Access, b: Access): boolean {
 
 export function isBlocked(state: IntentState, access: Access): boolean {
   const { holders, shares, ranges, records } = state.intents;
-  // Renewing a live value changes nothing that a shared intent guards.
+  // Renewing a live value changes nothing that a shared intent guards, unless that has checked the TTL.
   if (access.renewedKey !== undefined && (shares.size === 0 || !hasExpired(state, access.renewedKey)))
-    return holders.has(access.renewedKey);
+    return holders.has(access.renewedKey) || shares.get(access.renewedKey)?.some(isOnTtl) === true;
   if (ranges.size > 0 && isBlockedByRanges(state, access)) return true;
   if (access.checkedRanges?.some((range) => isRangeCheckBlocked(state, access, range)) === true) return true;
   if (shares.size > 0 && isBlockedByShares(state, access)) return true;
@@ -179,7 +179,8 @@ function isRangeCheckBlocked(state: IntentState, access: Access, range: KeyRange
 }
 
 const isOnLock = ({ kind }: TxnShare): boolean => kind === TxnShareKind.SHARE_LOCK;
-export const isOnValue = ({ kind }: TxnShare): boolean => kind === TxnShareKind.SHARE_VALUE;
+const isOnTtl = ({ kind }: TxnShare): boolean => kind === TxnShareKind.SHARE_TTL;
+export const isOnValue = (share: TxnShare): boolean => share.kind === TxnShareKind.SHARE_VALUE || isOnTtl(share);
 
 function isBlockedByShares(state: IntentState, access: Access): boolean {
   const { shares } = state.intents;

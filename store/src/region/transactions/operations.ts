@@ -20,15 +20,20 @@ import {
 import { RANGES_TOO_LARGE, checksRanges, validateRangeChecks } from "./range-checks.js";
 
 /** Of single keys. */
-const CHECKS = TxnOp.TXN_CHECK | TxnOp.TXN_CHECK_REVISION | TxnOp.TXN_CHECK_LOCK;
-const READS = CHECKS | TxnOp.TXN_GET;
+const CHECKS = TxnOp.TXN_CHECK | TxnOp.TXN_CHECK_REVISION | TxnOp.TXN_CHECK_LOCK | TxnOp.TXN_CHECK_TTL;
+const READS = CHECKS | TxnOp.TXN_GET | TxnOp.TXN_KEEP_TTL;
 const WRITES = TxnOp.TXN_PUT | TxnOp.TXN_DELETE;
 
 const hasSeveralBits = (bits: number): boolean => (bits & (bits - 1)) !== 0;
 export const isCheck = ({ ops }: KeyValue): boolean => (ops & CHECKS) !== 0;
-export const isRevisionCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_REVISION) !== 0;
+const isRevisionCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_REVISION) !== 0;
 export const isLockCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_LOCK) !== 0;
 export const usesRevision = (entry: KeyValue): boolean => isRevisionCheck(entry) || isLockCheck(entry);
+export const isTtlCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK_TTL) !== 0;
+export const keepsTtl = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_KEEP_TTL) !== 0;
+export const readsTtl = (entry: KeyValue): boolean => isTtlCheck(entry) || keepsTtl(entry);
+/** Whether it reads a row only for its version or TTL, so that neither request nor result shows the row's size. */
+export const readsMetadata = (entry: KeyValue): boolean => isRevisionCheck(entry) || readsTtl(entry);
 const isValueCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK) !== 0;
 export const isGet = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_GET) !== 0;
 export const isPut = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_PUT) !== 0;
@@ -67,8 +72,21 @@ const VERSIONED_TOO_LARGE: Decision = {
   changes: [],
 };
 
+const TTLS_TOO_LARGE: Decision = {
+  result: {
+    error: {
+      code: "BATCH_TOO_LARGE",
+      message:
+        `atomic: the values to return exceed ${TRANSACTION_LIMITS.resultBytes} bytes, or those that it checks ` +
+        `or whose TTLs it keeps exceed ${TRANSACTION_LIMITS.versionedBytes}: use fewer keys`,
+    },
+  },
+  changes: [],
+};
+
 /** The result of operations that read too much. */
 export function tooLarge(operations: readonly KeyValue[]): Decision {
+  if (operations.some(readsTtl)) return TTLS_TOO_LARGE;
   if (operations.some(isRangeCheck)) return RANGES_TOO_LARGE;
   return operations.some(isRevisionCheck) ? VERSIONED_TOO_LARGE : RESULT_TOO_LARGE;
 }
@@ -83,15 +101,20 @@ export function checkTransaction(command: Command): void {
     checkKey(key);
     checkValue(value, "atomic");
     // Clients match this message to recognize a store that lacks a newer operation (`transaction-command.ts`).
-    if (ops === 0 || ops > (READS | WRITES) || hasSeveralBits(ops & WRITES) || hasSeveralBits(ops & CHECKS))
+    if (ops === 0 || (ops & ~(READS | WRITES)) !== 0 || hasSeveralBits(ops & WRITES) || hasSeveralBits(ops & CHECKS))
       throw new RheaError(
         "INVALID_ARGUMENT",
         `atomic: ops ${ops} is not a set of TxnOp with at most one check and one write`,
       );
     if (isLockCheck(entry) && ops !== TxnOp.TXN_CHECK_LOCK)
       throw new RheaError("INVALID_ARGUMENT", `atomic: ops ${ops} combines a lock check with another operation`);
+    if (isTtlCheck(entry) && (ops !== TxnOp.TXN_CHECK_TTL || ttlMs === 0))
+      throw new RheaError("INVALID_ARGUMENT", "atomic: TXN_CHECK_TTL needs ttl_ms, and an entry of its own");
+    if (keepsTtl(entry) && (!isPut(entry) || ttlMs > 0))
+      throw new RheaError("INVALID_ARGUMENT", "atomic: TXN_KEEP_TTL needs TXN_PUT, without ttl_ms");
+    const hasStrayWrite = !isPut(entry) && (value.length > 0 || (ttlMs > 0 && !isTtlCheck(entry)));
     const hasStrayCondition = (expect !== null && !isValueCheck(entry)) || (revision !== 0 && !usesRevision(entry));
-    if (remove || hasStrayCondition || (value.length + ttlMs > 0 && !isPut(entry)))
+    if (remove || hasStrayCondition || hasStrayWrite)
       throw new RheaError("INVALID_ARGUMENT", `atomic: an entry has a field that its ops (${ops}) do not use`);
     if (ttlMs > 0) checkTtl({ ...command, ttlMs }, true);
   }
@@ -100,6 +123,7 @@ export function checkTransaction(command: Command): void {
 
 /** An operation without its get and its write. */
 export function checkOf(entry: KeyValue): KeyValue {
+  if (isTtlCheck(entry)) return entry;
   return { ...entry, ops: entry.ops & CHECKS, value: EMPTY_BYTES, remove: false, ttlMs: 0 };
 }
 
@@ -158,7 +182,7 @@ export function localEntries({ txn, entries }: Command, all: readonly KeyValue[]
     : all.filter(({ key }) => Buffer.compare(key, txn.startKey) >= 0);
 }
 
-/** The engine keys that the checks and gets read. */
+/** The engine keys that the operations read. */
 export function readKeys(operations: readonly KeyValue[]): string[] {
   return operations.filter(({ ops }) => (ops & READS) !== 0).map(readKey);
 }
@@ -181,18 +205,23 @@ export function refusalByChecks(
   context: ApplyContext,
 ): Decision | undefined {
   let versionedBytes = 0;
-  for (const entry of inKeyOrder(operations.filter(isCheck))) {
+  let countedKey: string | undefined;
+  for (const entry of inKeyOrder(operations.filter((each) => isCheck(each) || keepsTtl(each)))) {
     const value = view(readKey(entry));
-    if (!holds(entry, value, context)) return checkFailed(command, entry, context);
-    if (isRevisionCheck(entry)) versionedBytes += value?.length ?? 0;
-    if (versionedBytes > TRANSACTION_LIMITS.versionedBytes) return VERSIONED_TOO_LARGE;
+    if (isCheck(entry) && !holds(entry, value, context)) return checkFailed(command, entry, context);
+    if (!readsMetadata(entry)) continue;
+    if (isRevisionCheck(entry) || dataKey(entry) !== countedKey) versionedBytes += value?.length ?? 0;
+    countedKey = dataKey(entry);
+    if (versionedBytes > TRANSACTION_LIMITS.versionedBytes)
+      return operations.some(readsTtl) ? TTLS_TOO_LARGE : VERSIONED_TOO_LARGE;
   }
   return undefined;
 }
 
-function holds(check: KeyValue, value: Buffer | undefined, { revisionOf }: ApplyContext): boolean {
+function holds(check: KeyValue, value: Buffer | undefined, { revisionOf, expiryOf, timestamp }: ApplyContext): boolean {
   if (isValueCheck(check)) return matches(value, check.expect);
   if (value === undefined) return false;
+  if (isTtlCheck(check)) return (expiryOf?.(dataKey(check)) ?? Infinity) <= timestamp + check.ttlMs;
   return (isLockCheck(check) ? decodeLock(value).fencingToken : revisionOf?.(dataKey(check))) === check.revision;
 }
 
@@ -223,14 +252,21 @@ export function readValues(
   return values;
 }
 
-/** The last write of each key, by engine key. */
+/** The last write of each key, by engine key. If it keeps the TTL, that is the one which earlier writes have left. */
 export function lastWrites(operations: readonly KeyValue[]): Map<string, KeyValue> {
-  return new Map(operations.filter(isWrite).map((entry) => [dataKey(entry), entry]));
+  const writes = new Map<string, KeyValue>();
+  for (const entry of operations.filter(isWrite)) {
+    const key = dataKey(entry);
+    const earlier = keepsTtl(entry) ? writes.get(key) : undefined;
+    writes.set(key, earlier && !keepsTtl(earlier) ? { ...entry, ops: TxnOp.TXN_PUT, ttlMs: earlier.ttlMs } : entry);
+  }
+  return writes;
 }
 
-/** The effect of a put or delete on an engine key at region time `nowMs`. */
-export function changeOf(key: string, write: KeyValue, nowMs: number): Change {
+/** The effect of a put or delete on an engine key at region time `nowMs`. `keptExpiry`: for TXN_KEEP_TTL. */
+export function changeOf(key: string, write: KeyValue, nowMs: number, keptExpiry: number | undefined): Change {
   if (!isPut(write)) return { key, value: undefined };
+  if (keepsTtl(write)) return { key, value: write.value, expiresAt: keptExpiry, isExpiryKept: true };
   return { key, value: write.value, expiresAt: write.ttlMs === 0 ? undefined : nowMs + write.ttlMs };
 }
 
@@ -254,6 +290,6 @@ export function evaluate(view: View, command: Command, context: ApplyContext): D
       applied: true,
       value: values.length + revisions.length === 0 ? null : toBytes(TxnResult, { values, revisions }),
     },
-    changes: [...writes].map(([key, write]) => changeOf(key, write, context.timestamp)),
+    changes: [...writes].map(([key, write]) => changeOf(key, write, context.timestamp, context.expiryOf?.(key))),
   };
 }

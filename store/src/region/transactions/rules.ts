@@ -16,7 +16,7 @@
 import { InvariantError, asBuffer, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, TRANSACTIONS_LEVEL, TRANSACTION_LIMITS, toBytes } from "@rhea/proto";
 import { TxnFailure, TxnOp, TxnRecord, TxnResult, TxnShareKind, TxnStepKind } from "@rhea/proto";
-import type { Command, KeyValue, KeyValueInit, TxnStep } from "@rhea/proto";
+import type { Command, KeyValue, KeyValueInit, TxnIntent, TxnStep } from "@rhea/proto";
 import { INTENTS, TXN_RECORDS } from "../../format/keys.js";
 import { applied, inKeyOrder, type Change, type Decision, type ApplyContext, type View } from "../commands/decision.js";
 import { EXECUTE_RULE, valuesTooLarge } from "../commands/execute.js";
@@ -30,7 +30,9 @@ import {
   isGet,
   isLockCheck,
   isPut,
+  isTtlCheck,
   isWrite,
+  keepsTtl,
   lastWrites,
   localEntries,
   operationsOf,
@@ -51,7 +53,25 @@ function stepOf({ txn }: Command): TxnStep {
 
 function shareKindOf(view: View, entry: KeyValue): TxnShareKind {
   if (isLockCheck(entry)) return TxnShareKind.SHARE_LOCK;
+  if (isTtlCheck(entry)) return TxnShareKind.SHARE_TTL;
   return view(dataKey(entry)) === undefined ? TxnShareKind.SHARE_ABSENCE : TxnShareKind.SHARE_VALUE;
+}
+
+/** A kept expiry is also stored as the time left, for a restore, or a region that has another clock by the resolve. */
+function pendingWrite(entry: KeyValue, context: ApplyContext): Pick<IntentRow, "write" | "kept"> {
+  const { ops, value, ttlMs } = entry;
+  const expiresAt = keepsTtl(entry) ? context.expiryOf?.(dataKey(entry)) : undefined;
+  if (expiresAt === undefined) return { write: { ops, value, ttlMs } };
+  return {
+    write: { ops, value, ttlMs: expiresAt - context.timestamp },
+    kept: { expiresAt, version: context.epochVersion },
+  };
+}
+
+/** An intent postpones its key's expiry until after the resolve. */
+function keptExpiryOf({ write, kept }: TxnIntent, { timestamp, epochVersion }: ApplyContext): number | undefined {
+  if (write === null || kept === null) return undefined;
+  return kept.version === epochVersion ? Math.max(kept.expiresAt, timestamp + 1) : timestamp + write.ttlMs;
 }
 
 /** Writes all intents or none. A repeated prepare keeps the existing ones, with their tokens. */
@@ -73,8 +93,8 @@ function prepare(view: View, command: Command, context: ApplyContext): Decision 
     const last = writes.get(dataKey(entry));
     if (isLockCheck(entry) || (sharesReads && last === undefined))
       return withShare(row, { id, primaryKey, kind: shareKindOf(view, entry), range: null });
-    const write = last && { ops: last.ops, value: last.value, ttlMs: last.ttlMs };
-    return row.id === id ? row : { id, primaryKey, token: revision, write, shares: row.shares };
+    const pending = last && pendingWrite(last, context);
+    return row.id === id ? row : { id, primaryKey, token: revision, ...pending, shares: row.shares };
   };
   const changed = new Map<string, IntentRow>();
   const tokens = entries.map((entry) => {
@@ -147,7 +167,7 @@ function resolve(view: View, command: Command, context: ApplyContext): Decision 
     // An intent that a late prepare has created again has a newer token. Its write could overwrite later ones.
     if (intent.token !== tokens[at]) continue;
     const write = isWrite(entry) ? entry : intent.write;
-    if (write !== null) changes.push(changeOf(dataKey(entry), write, context.timestamp));
+    if (write !== null) changes.push(changeOf(dataKey(entry), write, context.timestamp, keptExpiryOf(intent, context)));
     if (write !== null && isPut(write)) putKeys.push(entry.key);
   }
   if (!withRevisions) return applied(changes);

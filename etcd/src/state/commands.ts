@@ -39,7 +39,8 @@ function raiseManualAlarm({ state, caller }: ApplyContext): void {
   state.update({ isOutOfSpace: true, isAlarmManual: true });
 }
 
-const COMMANDS = {
+/** The number and the effect of each. */
+export const COMMANDS = {
   put: [1, writing(readPut)],
   deleteRange: [2, writing((request) => deleteOperation(decode(DeleteRangeRequest, request)))],
   txn: [3, writing((request) => readTransaction(request))],

@@ -171,7 +171,8 @@ class Model {
   /** It runs beside the following steps. */
   #reclaim(): void {
     const { start, end } = this.#range(ALL, 60);
-    this.#reclaims.push(this.#engine.reclaim(start, end));
+    const { reclaimer = assert.fail() } = this.#engine;
+    this.#reclaims.push(this.#random.int(2) === 0 ? this.#engine.reclaim(start, end) : reclaimer.step(true));
   }
 
   #pin(state: State): void {

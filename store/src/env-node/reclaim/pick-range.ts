@@ -12,6 +12,8 @@ export type Gain = (sample: RowSample) => number;
 
 /** Bounds the time of one compaction, for which a shutdown waits. Dead rows are only read, and count a quarter. */
 const MAX_PIECE_BYTES = 32 << 20;
+/** Reading this many bytes of a table costs about as much as skipping a row. */
+export const BYTES_PER_ROW = 1_024;
 
 export const isDead = ({ newestBytes }: RowSample): boolean => newestBytes !== undefined;
 
@@ -34,11 +36,13 @@ export const urgentSpaceGain: Gain = (sample) => (isDead(sample) ? sample.bytes 
 
 /** In rows. Positive where an iterator passes more tombstones than live rows. */
 export const tombstoneGain: Gain = (sample) =>
-  isDead(sample) ? (sample.rowBytes === 0 ? sample.rows : 0) : -Math.max(sample.rows, sample.bytes / 1_024);
+  isDead(sample) ? (sample.rowBytes === 0 ? sample.rows : 0) : -Math.max(sample.rows, sample.bytes / BYTES_PER_ROW);
 
-/** Also counts the recent versions of deleted and overwritten rows, which a scan has to skip as well. */
-export const scanGain: Gain = (sample) =>
-  isDead(sample) && sample.table === undefined ? sample.rows : tombstoneGain(sample);
+/** Also counts what else a scan has to skip: recent versions of any dead row, and the blocks of deleted ones. */
+export const scanGain: Gain = (sample) => {
+  if (!isDead(sample)) return tombstoneGain(sample);
+  return sample.table === undefined ? sample.rows : tombstoneGain(sample) + deletedBytes(sample) / BYTES_PER_ROW;
+};
 
 /**
  * The first piece of the run of samples with the greatest gain (Kadane's algorithm), if that is at least `minGain`. It

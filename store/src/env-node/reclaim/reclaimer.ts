@@ -8,6 +8,7 @@ import { ALL_KEYS, NO_KEYS, RangeSet } from "../../kv/range-set.js";
 import type { Database } from "../leveldb/database.js";
 import { countTableFiles, truncateInfoLog } from "../leveldb/files.js";
 import {
+  BYTES_PER_ROW,
   bestPiece,
   deletedGain,
   firstPiece,
@@ -85,7 +86,8 @@ export class LevelReclaimer implements Reclaimer {
   /** Call it for every written row. A null value is a delete. */
   onWritten(key: string, value: Uint8Array | null): void {
     this.#samples.onWritten(key, value);
-    if (value === null || this.#scanned.size > 0) this.#writesSinceScanCheck++;
+    if (value === null || this.#scanned.size > 0)
+      this.#writesSinceScanCheck += 1 + (value?.length ?? 0) / BYTES_PER_ROW;
     if (value !== null) return;
     this.#hasChanged = true;
     this.#deletesSinceFlush++;

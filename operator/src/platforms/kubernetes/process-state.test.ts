@@ -87,7 +87,7 @@ describe("state of a process by its pod", () => {
   it("is stopping from the moment of the deletion, not from the end of its grace", () => {
     const metadata = { deletionTimestamp: ago(-20), deletionGracePeriodSeconds: 30 };
     const state = observe({ phase: "Running", container: running(100), metadata });
-    assert.ok(state.kind === "stopping" && state.sinceMs <= NOW && state.sinceMs >= NOW - 30_000);
+    assert.deepEqual(state, { kind: "stopping", sinceMs: NOW - 10_000 });
   });
 
   it("is stopping when it belongs to an earlier cluster of the same name", () => {

@@ -54,8 +54,11 @@ export function processState(input: ProcessStateInput): ProcessState {
   if (pod === undefined) return { kind: "stopped" };
   const { deletionTimestamp, deletionGracePeriodSeconds = 0, creationTimestamp } = pod.metadata ?? {};
   if (deletionTimestamp !== undefined || isOwnedByPredecessor(pod, input.clusterUid)) {
-    const end = times.since(deletionTimestamp) ?? times.nowMs;
-    return { kind: "stopping", sinceMs: Math.min(times.nowMs, end - deletionGracePeriodSeconds * 1000) };
+    // deletionTimestamp is the end of the grace period, so it is usually in the future.
+    return {
+      kind: "stopping",
+      sinceMs: times.since(deletionTimestamp, deletionGracePeriodSeconds * 1000) ?? times.nowMs,
+    };
   }
   const createdMs = times.since(creationTimestamp) ?? times.nowMs;
   if (wrongIdentity !== undefined && unfinishedInitContainers(pod).length === 0) {

@@ -5,8 +5,8 @@ export interface Times {
   /** Monotonic. */
   readonly nowMs: number;
   readonly wallMs: number;
-  /** Converts a timestamp to monotonic time. One in the future, from clock skew, becomes now. */
-  since(timestamp: string | undefined): number | undefined;
+  /** Converts a timestamp, less `earlierMs`, to monotonic time. One in the future, from clock skew, becomes now. */
+  since(timestamp: string | undefined, earlierMs?: number): number | undefined;
 }
 
 export function readClocks(clock: Clock): Times {
@@ -15,8 +15,8 @@ export function readClocks(clock: Clock): Times {
   return {
     nowMs,
     wallMs,
-    since(timestamp) {
-      const unixMs = Date.parse(timestamp ?? "");
+    since(timestamp, earlierMs = 0) {
+      const unixMs = Date.parse(timestamp ?? "") - earlierMs;
       return Number.isNaN(unixMs) ? undefined : nowMs - Math.max(0, wallMs - unixMs);
     },
   };

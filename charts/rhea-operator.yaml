@@ -3170,6 +3170,28 @@ spec:
                 required:
                 - ready
                 type: object
+              pdSpread:
+                description: PdSpreadStatus is the latest attempt to move a PD member
+                  out of a shared node or zone. It is removed when the attempt succeeds.
+                properties:
+                  attempts:
+                    description: Number of consecutive attempts. The wait between
+                      them grows from 15 minutes to a day.
+                    format: int32
+                    type: integer
+                  ordinal:
+                    description: Ordinal of the PD member that was added.
+                    format: int32
+                    type: integer
+                  startedAt:
+                    description: When the attempt began (RFC 3339).
+                    format: date-time
+                    type: string
+                required:
+                - ordinal
+                - attempts
+                - startedAt
+                type: object
               plan:
                 description: Upcoming actions, each with its reason, why it is safe
                   and how to undo it.
@@ -4548,4 +4570,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 76001abf7710fd6a7fb5683e16846990139f1d8de3bef2a431f5cd19132cbf65
+# checksum: 8b0e7abd2b1a15d23046e16be45da810c3ee32f1ea704a0f8327b58b875a7d97

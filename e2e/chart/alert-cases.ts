@@ -56,6 +56,9 @@ const PD_LEADS = pd("rhea_pd_is_leader", 'pod="demo-pd-0"');
 const PD_UNREACHABLE = cluster("rhea_cluster_pd_unreachable");
 const LATEST_POINT = cluster("rhea_cluster_backup_latest_restorable_timestamp_seconds");
 const VERIFIED = cluster("rhea_cluster_backup_last_verified_timestamp_seconds");
+const COLOCATED = ["rhea_operator_regions_with_colocated_majority", "rhea_operator_pd_majority_colocated"].map((name) =>
+  cluster(name, 'level="node"'),
+);
 const VANISHES = "1+0x60 stale";
 
 export const ALERT_CASES: Readonly<Record<string, Cases>> = {
@@ -66,11 +69,10 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   RheaReconcileErrors: threshold(operator("controller_runtime_reconcile_errors_total"), "0+1", "50+0.2"),
   RheaRegionsWithoutQuorum: threshold(cluster("rhea_cluster_regions_no_quorum"), 1, 0),
   RheaRegionsUnderReplicated: threshold(cluster("rhea_cluster_regions_under_replicated"), 1, "0+0x60 1+0x10"),
-  RheaMajorityColocated: threshold(
-    cluster("rhea_operator_regions_with_colocated_majority", 'level="node"'),
-    1,
-    "0+0x60 1+0x10",
-  ),
+  RheaMajorityColocated: {
+    firing: COLOCATED.map((series) => ({ [series]: 1 })),
+    quiet: COLOCATED.map((series) => ({ [series]: "0+0x60 1+0x10" })),
+  },
   RheaClusterNotReady: threshold(cluster("rhea_cluster_ready"), 0, 1),
   RheaClusterBlocked: threshold(cluster("rhea_cluster_blocked"), 1, 0),
   RheaReplicasDiffer: threshold(store("rhea_store_odd_replicas_total"), "0+0x60 1+0x10", 1),

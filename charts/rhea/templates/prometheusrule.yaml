@@ -37,11 +37,11 @@ spec:
           annotations:
             summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has {{ $value }} under-replicated regions." | quote }}
         - alert: RheaMajorityColocated
-          expr: rhea_operator_regions_with_colocated_majority > 0
+          expr: rhea_operator_regions_with_colocated_majority > 0 or rhea_operator_pd_majority_colocated > 0
           for: 15m
           labels: { severity: warning }
           annotations:
-            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has {{ $value }} regions that would lose their quorum with one {{ $labels.level }}. See its ReplicasSpread condition." | quote }}
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} would lose the quorum of PD or of regions with one {{ $labels.level }}. See its ReplicasSpread condition." | quote }}
         - alert: RheaClusterNotReady
           expr: rhea_cluster_ready == 0
           for: 15m

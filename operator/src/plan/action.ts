@@ -2,12 +2,14 @@
 import type { clusterSettings } from "../api/index.js";
 import type { Host, PdConfig } from "./observed.js";
 
-/** Where a store should run, on a platform with several hosts. */
-export interface StorePlacement {
-  /** The stores that count when it is spread, including itself. */
+/** Where a store or PD member should run, on a platform with several hosts. */
+export interface MemberPlacement {
+  /** The members that count when it is spread, including itself. */
   readonly among: readonly string[];
   /** The only hosts that it may run on. Absent: any. */
   readonly hosts?: readonly Host[];
+  /** It only improves the spread, and is withdrawn if it cannot start. */
+  readonly isOptional?: true;
 }
 
 /** What an action does. Every kind is idempotent. */
@@ -16,9 +18,15 @@ export type Step =
    * Starts an existing PD member on its own directory. `isFirst`: it bootstraps PD, because no member has served or all
    * have lost their data.
    */
-  | { readonly kind: "startPd"; readonly name: string; readonly isFirst: boolean }
+  | { readonly kind: "startPd"; readonly name: string; readonly isFirst: boolean; readonly placement?: MemberPlacement }
   /** Creates and starts a PD member. Unless it is the first, it joins the existing members. */
-  | { readonly kind: "addPd"; readonly name: string; readonly ordinal: number; readonly isFirst: boolean }
+  | {
+      readonly kind: "addPd";
+      readonly name: string;
+      readonly ordinal: number;
+      readonly isFirst: boolean;
+      readonly placement?: MemberPlacement;
+    }
   /** Removes a member from PD's raft group. */
   | { readonly kind: "removePdMember"; readonly name: string }
   /** Deletes the record and directory of a removed PD member. */
@@ -30,9 +38,9 @@ export type Step =
   | { readonly kind: "evictLeaders"; readonly name: string; readonly storeId: number; readonly ttlMs: number }
   | { readonly kind: "releaseLeaders"; readonly name: string; readonly storeId: number }
   /** Creates and starts a store. */
-  | { readonly kind: "addStore"; readonly name: string; readonly ordinal: number; readonly placement?: StorePlacement }
+  | { readonly kind: "addStore"; readonly name: string; readonly ordinal: number; readonly placement?: MemberPlacement }
   /** Starts the process of a store that exists, with its own directory and never with a new one. */
-  | { readonly kind: "startStore"; readonly name: string; readonly placement?: StorePlacement }
+  | { readonly kind: "startStore"; readonly name: string; readonly placement?: MemberPlacement }
   | { readonly kind: "stopProcess"; readonly name: string }
   /** Stops gracefully and starts again. */
   | { readonly kind: "restartProcess"; readonly name: string }

@@ -36,7 +36,7 @@ describe("the ReplicasSpread condition", () => {
     const peers = region(6, [0, 1, 2]).peers.map((peer, index) => ({ ...peer, isVoter: index > 0 }));
     const regions = [region(5, [0, 1, 2]), region(6, [], { peers })];
     const { spread, colocation } = planOn(["a1", "a1", "b1"], { view: view({ regions }) });
-    assert.deepEqual(colocation, { node: ["a1"], zone: ["a"] });
+    assert.deepEqual(colocation, { node: ["a1"], zone: ["a"], pd: { node: [], zone: [] } });
     assert.match(spread.message, /one node \(a1\) holds a majority of the voters of 1 region,/);
   });
 

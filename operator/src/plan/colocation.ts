@@ -1,27 +1,54 @@
-/** Finds the regions that have a majority of their voters on one node or in one zone. */
+/** Finds the raft groups, of regions and of PD, that would lose their quorum with one node or zone. */
 import type { ConditionWithoutTime } from "./conditions.js";
 import type { Context } from "./store-health.js";
-import type { Host, PdView } from "./observed.js";
+import { locationOf } from "./failure-domains.js";
+import type { MemberRecord, PdView, SchedulableHost } from "./observed.js";
 
 const ZONE = "topology.kubernetes.io/zone";
 
-/** For each level, the domain that holds the majority, once per affected region. */
-export type Colocation = Readonly<Record<"node" | "zone", readonly string[]>>;
+type Domains = Readonly<Record<"node" | "zone", readonly string[]>>;
+
+/** For each level, the domain that holds the majority, once per affected region. `pd` has those that PD depends on. */
+export type Colocation = Domains & { readonly pd: Domains };
+
+type DomainOf = (record: MemberRecord) => string | undefined;
 
 /**
  * Undefined without PD's full view, and on a single machine. Zones are ignored if all eligible nodes are in the same
  * one.
  */
-export function findColocation({ observed: { schedulableHosts }, view, stores }: Context): Colocation | undefined {
+export function findColocation({ observed, view, stores, pds, desired }: Context): Colocation | undefined {
+  const { schedulableHosts, schedulablePdHosts = [] } = observed;
   if (schedulableHosts === undefined || view?.isBootstrapped !== true || view.isPartial === true) return undefined;
-  const hosts = new Map(stores.map(({ pd, record }) => [pd?.storeId, record.host]));
-  const zoneOf = (host: Host | undefined) => host?.labels[ZONE];
-  const zones = new Set(
-    [...hosts.values(), ...schedulableHosts.map(({ host }) => host)].flatMap((host) => zoneOf(host) ?? []),
-  );
+  const ofRegions = (domainOf: DomainOf) => {
+    const domains = new Map(stores.map(({ pd, record }) => [pd?.storeId, domainOf(record)]));
+    return majorityHolders(view, (storeId) => domains.get(storeId));
+  };
+  // A sole member is the user's choice, and no placement can improve it.
+  const voters = desired.pdReplicas === 1 ? [] : pds.filter(({ member }) => member?.isVoter === true);
+  const ofPd = (domainOf: DomainOf) => {
+    const domains = voters.map(({ record }) => domainOf(record));
+    const half = Math.max(2, domains.length / 2);
+    return [...new Set(domains)].flatMap((domain) =>
+      domains.filter((other) => other === domain).length >= half ? (domain ?? []) : [],
+    );
+  };
   return {
-    node: majorityHolders(view, (storeId) => hosts.get(storeId)?.name),
-    zone: zones.size < 2 ? [] : majorityHolders(view, (storeId) => zoneOf(hosts.get(storeId))),
+    ...byLevel(observed.stores, schedulableHosts, ofRegions),
+    pd: byLevel(observed.pds, schedulablePdHosts, ofPd),
+  };
+}
+
+function byLevel(
+  records: readonly MemberRecord[],
+  eligible: readonly SchedulableHost[],
+  find: (domainOf: DomainOf) => readonly string[],
+): Domains {
+  const locations = [...records.map(locationOf), ...eligible.map(({ host }) => host.labels)];
+  const zones = new Set(locations.flatMap((labels) => labels[ZONE] ?? []));
+  return {
+    node: find(({ host }) => host?.name),
+    zone: zones.size < 2 ? [] : find((record) => locationOf(record)[ZONE]),
   };
 }
 
@@ -36,16 +63,19 @@ function majorityHolders({ regions }: PdView, domainOf: (storeId: number) => str
 export function spreadCondition(colocation: Colocation | undefined, observedGeneration: number): ConditionWithoutTime {
   const common = { type: "ReplicasSpread", observedGeneration };
   if (colocation === undefined) return { ...common, status: "Unknown", reason: "RegionsUnknown", message: "" };
-  const level = colocation.node.length > 0 ? "node" : "zone";
+  const level = colocation.node.length + colocation.pd.node.length > 0 ? "node" : "zone";
+  const describe = (domains: readonly string[], what: string, member: string) =>
+    domains.length === 0
+      ? []
+      : `one ${level} (${[...new Set(domains)].sort().join(", ")}) holds a majority of the voters of ${what}, which would stop without it: ` +
+        `provide three ${level}s with room for a ${member}, and quota for one extra ${member}`;
   const { length } = colocation[level];
-  if (length === 0) return { ...common, status: "True", reason: "Spread", message: "" };
-  const names = [...new Set(colocation[level])].sort().join(", ");
-  return {
-    ...common,
-    status: "False",
-    reason: level === "node" ? "MajorityOnOneNode" : "MajorityInOneZone",
-    message:
-      `one ${level} (${names}) holds a majority of the voters of ${length} ${length === 1 ? "region" : "regions"}, which would stop without it: ` +
-      `provide three ${level}s with room for a store, and quota for one extra store`,
-  };
+  const message = [
+    describe(colocation[level], `${length} ${length === 1 ? "region" : "regions"}`, "store"),
+    describe(colocation.pd[level], "PD", "PD member"),
+  ]
+    .flat()
+    .join("; ");
+  if (message === "") return { ...common, status: "True", reason: "Spread", message };
+  return { ...common, status: "False", reason: level === "node" ? "MajorityOnOneNode" : "MajorityInOneZone", message };
 }

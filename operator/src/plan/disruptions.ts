@@ -1,3 +1,5 @@
+import { blocked, joinParts, type Action, type PlanPart } from "./action.js";
+import { facesEviction } from "./node-conflict.js";
 import { isResponsive, isMember, isUnused, type Context } from "./store-health.js";
 import { isPodUnready, passesReadiness } from "./member-state.js";
 import type { MemberRecord } from "./observed.js";
@@ -6,16 +8,56 @@ import type { MemberRecord } from "./observed.js";
 export interface Disruptions {
   readonly storesMinAvailable: number;
   readonly pdMinAvailable: number;
+  /** Whether a pod has data that would be lost with its node. Then not even an unready pod may be evicted. */
+  readonly hasLastCopy?: Readonly<Record<"pd" | "store", boolean>>;
 }
 
 /**
- * Allows as many evictions as every region, and PD, can survive with a quorum. A healthy cluster always allows one,
- * even with a single replica, so that node drains do not hang. While PD is unreachable none is allowed, except of a
- * sole store or member. Unresponsive pods that are still Ready raise the minimum, because Kubernetes takes about 40 s
- * to notice a dead node. A sole PD member that could not return is not evicted if it can be replaced first.
+ * Allows as many evictions as every region, and PD, can survive with a quorum. A healthy cluster allows one even with a
+ * single replica, unless that is tied to its node: an autoscaler removes the node right after the eviction, so the plan
+ * moves the data instead. While PD is unreachable none is allowed, except of a sole store or member. Unresponsive pods
+ * that are still Ready raise the minimum, because Kubernetes takes about 40 s to notice a dead node.
  */
-export function computeDisruptions(context: Context): Disruptions {
-  return { storesMinAvailable: storesMinAvailable(context), pdMinAvailable: pdMinAvailable(context) };
+export function computeDisruptions(context: Context, actions: readonly Action[]): Disruptions {
+  const hasLastCopy = { store: storesWithLastCopy(context).length > 0, pd: pdsWithLastCopy(context).length > 0 };
+  // A new pod may be ready before the next reconcile, and must not make room for an eviction.
+  const added = (kind: Action["kind"]) => actions.filter((action) => action.kind === kind).length;
+  return {
+    storesMinAvailable: hasLastCopy.store ? context.stores.length + added("addStore") : storesMinAvailable(context),
+    pdMinAvailable: hasLastCopy.pd ? context.pds.length + added("addPd") : pdMinAvailable(context),
+    hasLastCopy,
+  };
+}
+
+/** Reports the members that hold up a node drain, and have no node to move to. */
+export function reportHeldEvictions(context: Context): PlanPart {
+  const stuck = [...pdsWithLastCopy(context), ...storesWithLastCopy(context)].filter(
+    (record) => facesEviction(record) && record.canLeaveNode !== true,
+  );
+  return joinParts(
+    ...stuck.map(({ name, nodeConflict }) =>
+      blocked(
+        name,
+        `${nodeConflict?.why ?? ""}; it cannot be evicted, because its data has no other replica and no node is open: ` +
+          `add or uncordon a node; for a reboot, run kubectl delete pod ${name}`,
+      ),
+    ),
+  );
+}
+
+/** A group of two voters counts too: it never regains its quorum after the loss of one. */
+function storesWithLastCopy({ stores, view, desired }: Context): readonly MemberRecord[] {
+  const hasFewVoters = view?.regions.some(({ peers }) => peers.filter(({ isVoter }) => isVoter).length < 3) === true;
+  return desired.regionReplicas < 3 || hasFewVoters ? tiedToNode(stores) : [];
+}
+
+function pdsWithLastCopy({ pds, view, desired }: Context): readonly MemberRecord[] {
+  const voters = view?.members.filter(({ isVoter }) => isVoter).length ?? pds.length;
+  return Math.min(voters, desired.pdReplicas) < 3 ? tiedToNode(pds) : [];
+}
+
+function tiedToNode(members: readonly { readonly record: MemberRecord }[]): readonly MemberRecord[] {
+  return members.map(({ record }) => record).filter((record) => record.isVolumeLocal ?? record.canLeaveNode);
 }
 
 /** A budget counts ready pods, sidecars included. */
@@ -24,13 +66,12 @@ function countsAsHealthy(member: { readonly record: MemberRecord }): boolean {
 }
 
 function pdMinAvailable({ view, pds }: Context): number {
-  const forSoleVoter = pds.some(({ record }) => record.canLeaveNode === true) ? pds.length : 0;
-  if (view === undefined) return pds.length <= 1 ? forSoleVoter : pds.length;
+  if (view === undefined) return pds.length <= 1 ? 0 : pds.length;
   const voters = view.members.filter(({ isVoter }) => isVoter).length;
   const readyButUnresponsive = pds.filter(
     (pd) => countsAsHealthy(pd) && !(pd.member?.isVoter === true && pd.member.isHealthy),
   ).length;
-  return voters <= 1 ? forSoleVoter : Math.floor(voters / 2) + 1 + readyButUnresponsive;
+  return voters <= 1 ? 0 : Math.floor(voters / 2) + 1 + readyButUnresponsive;
 }
 
 /**

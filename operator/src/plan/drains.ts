@@ -7,10 +7,11 @@ import {
   isMember,
   isServing,
   mustLeave,
+  mustPrecedeEviction,
   type Context,
   type ClassifiedStore,
 } from "./store-health.js";
-import { mustChangeNode } from "./node-conflict.js";
+import { isOverdue, mustChangeNode } from "./node-conflict.js";
 import type { PdView, StoreRecord } from "./observed.js";
 import { deleteUnregistered } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from "./victim.js";
@@ -91,10 +92,10 @@ function removeDrained({ record, pd }: RegisteredStore, view: PdView): PlanPart 
 /** Begins the drain of one store that must leave, once there are enough members without it. */
 function startNextDrain(context: Context, missing: number, draining: readonly ClassifiedStore[]): PlanPart {
   const { desired, stores } = context;
-  const next = stores.find(({ isLeaving, health }) => isLeaving && health.kind !== "draining");
+  const next = stores.find((store) => store.isLeaving && store.health.kind !== "draining" && !isOverdue(store));
   if (next === undefined) return EMPTY_PLAN;
   const { record, pd, health } = next;
-  const { why, undo } = causeOfLeaving(record);
+  const { why, undo } = causeOfLeaving(record, context);
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
     if (isEmpty(next, context)) return deleteUnregistered(next, why);
@@ -105,9 +106,10 @@ function startNextDrain(context: Context, missing: number, draining: readonly Cl
   const proof = `${live} live stores without it, regions.replicas is ${desired.regionReplicas}`;
   if (missing > 0) return wait(`${missing} more stores must be added first`);
   const toCancel = `to cancel, revert ${mustChangeNode(record) ? "the change" : "className"}`;
-  const awaited = mustLeave(record) ? undefined : stores.find((store) => isMember(store) && !isServing(store));
+  const isUrgent = mustLeave(record) || mustPrecedeEviction(record, desired);
+  const awaited = isUrgent ? undefined : stores.find((store) => isMember(store) && !isServing(store));
   if (awaited !== undefined) return wait(`it is drained once ${awaited.record.name} is serving; ${toCancel}`);
-  const spreadLoss = mustLeave(record) ? undefined : spreadLossByReplacement(next, context);
+  const spreadLoss = isUrgent ? undefined : spreadLossByReplacement(next, context);
   if (spreadLoss !== undefined) return blocked(record.name, `${why}: ${spreadLoss}; ${toCancel}`);
   if (live < desired.regionReplicas) {
     const isWaiting = stores.some(isTransient);
@@ -123,10 +125,14 @@ function startNextDrain(context: Context, missing: number, draining: readonly Cl
   });
 }
 
-function causeOfLeaving(record: StoreRecord): { readonly why: string; readonly undo: string } {
+function causeOfLeaving(record: StoreRecord, { desired }: Context): { readonly why: string; readonly undo: string } {
   if (record.wantsDrain) return { why: "a user asked to replace it", undo: "remove the mark: the drain is cancelled" };
   if (mustLeave(record))
     return { why: "its volume is being deleted", undo: "none: its volume is deleted when it stops" };
+  if (mustPrecedeEviction(record, desired)) {
+    const why = `${record.nodeConflict?.why ?? ""}, and regions have no other replica`;
+    return { why, undo: "none needed: another store takes its place" };
+  }
   if (mustChangeNode(record))
     return { why: record.nodeConflict?.why ?? "", undo: "revert the settings: the drain is cancelled" };
   return { why: record.outdatedStorage ?? "", undo: "set the previous className: the drain is cancelled" };

@@ -7,7 +7,7 @@
 export { modeNow, plan } from "./plan.js";
 export type { Plan } from "./plan.js";
 export { describeStep } from "./action.js";
-export type { Action, Blocked, StorePlacement } from "./action.js";
+export type { Action, Blocked, MemberPlacement } from "./action.js";
 export type {
   AutoscaleState,
   Host,

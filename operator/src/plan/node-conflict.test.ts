@@ -78,7 +78,7 @@ describe("a member whose volume ties it to a node", () => {
       const seen = observed({ pds: [pdRecord(0, { ...CORDONED, ...change })] });
       return [plan(seen, wanted(), NOW).disruptions.pdMinAvailable, ...actionsOf(seen)];
     };
-    assert.deepEqual(outcome({ canLeaveNode: true }), [1, "add demo-pd-1"]);
+    assert.deepEqual(outcome({ canLeaveNode: true }), [2, "add demo-pd-1"]);
     assert.deepEqual(outcome({}), [0]);
     const seen = observed({ pds: [pdRecord(0, { ...CORDONED, process: evicted(0) })] });
     assert.match(blockedOf(seen), /no quorum to replace it: uncordon the node/);

@@ -1,11 +1,11 @@
 /**
  * Rules for members whose volume ties them to nodes that would not accept their next pod. Such a member is restarted
- * only if it hangs. It is replaced while it still runs if the spec excludes its node, and like a dead one after an
- * eviction.
+ * only if it hangs. It is replaced while it still runs if the spec excludes its node, or if it has the only copy of its
+ * data. After an eviction it is kept until a replacement runs in a suitable failure domain.
  */
 import type { DesiredCluster } from "../api/resolve.js";
 import { EMPTY_PLAN, blocked, type PlanPart } from "./action.js";
-import { outdatedOf } from "./member-state.js";
+import { hostLossOf, outdatedOf } from "./member-state.js";
 import type { MemberRecord } from "./observed.js";
 
 /** Whether the member has a pod on its node, and would not get another one there. */
@@ -21,6 +21,39 @@ export function mustChangeNode(record: MemberRecord): boolean {
 /** Whether the conflict keeps the member's pod from being scheduled. */
 export function isKeptOffNode({ nodeConflict, process }: MemberRecord): boolean {
   return nodeConflict !== undefined && process.kind === "pending" && process.cause === "unschedulable";
+}
+
+/** Whether the member was evicted from a node that still exists, and could return to its data. */
+export function awaitsNode(record: MemberRecord): boolean {
+  return record.initialised && isKeptOffNode(record) && record.nodeConflict?.nodeLabels !== undefined;
+}
+
+/** Whether the member has awaited its node for `deadAfterMs`, and is kept only until another can take over. */
+export function isOverdue({
+  health,
+}: {
+  readonly health: { readonly kind: string; readonly isOverdue?: true };
+}): boolean {
+  return health.isOverdue === true;
+}
+
+/** Whether the member runs on a cordoned node, and could not return after the eviction that is likely to follow. */
+export function facesEviction(record: MemberRecord): boolean {
+  const isCordoned = record.nodeConflict?.cause === "cordoned" || record.host?.isCordoned === true;
+  return isCordoned && cannotReturn(record) && hostLossOf(record) === undefined;
+}
+
+/** Reports a member that is kept because no host suits a replacement. `override` says how to replace it anyway. */
+export function reportKept(record: MemberRecord, override: string): PlanPart {
+  return blocked(
+    record.name,
+    `${record.nodeConflict?.why ?? ""}; it is kept, because no replacement can run apart from its peers: ` +
+      `${remedyOf(record)}, or add a node (in its zone, if there are zones); to accept the risk, ${override}`,
+  );
+}
+
+function remedyOf({ nodeConflict }: MemberRecord): string {
+  return nodeConflict?.cause === "cordoned" ? "uncordon the node" : "let it run there again";
 }
 
 function conflictDeadline(record: MemberRecord, deadAfterMs: number): number | undefined {
@@ -54,9 +87,13 @@ export function reportConflict(
       ? blocked(name, `it is not restarted, because ${why}: uncordon or drain the node`, { isWaiting: isRolling })
       : EMPTY_PLAN;
   }
-  const remedy = cause === "cordoned" ? "uncordon the node" : "let it run there again";
+  const remedy = remedyOf(record);
   return isReplaceable
-    ? blocked(name, `${why}: it is replaced after failover.deadAfterSeconds, unless you ${remedy}`, { nextTryMs })
+    ? blocked(
+        name,
+        `${why}: it is replaced after failover.deadAfterSeconds if another node suits it, unless you ${remedy}`,
+        { nextTryMs },
+      )
     : blocked(name, `${why}, and there is no quorum to replace it: ${remedy}`);
 }
 

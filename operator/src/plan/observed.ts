@@ -57,12 +57,12 @@ export interface Host {
   readonly state: "ready" | "notReady" | "gone";
   /** When it entered this state, if known. Without it, a lost host never makes a PD member dead. */
   readonly sinceMs?: number;
-  /** Unschedulable, usually ahead of a node drain. */
+  /** Unschedulable or tainted by a node autoscaler, usually ahead of a node drain. */
   readonly isCordoned: boolean;
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** A host that may be given a new store. */
+/** A host that may be given a new store or PD member. */
 export interface SchedulableHost {
   readonly host: Host;
   readonly readySinceMs: number;
@@ -83,7 +83,16 @@ export interface MemberRecord {
    */
   readonly host?: Host;
   /** Present if no node that can mount its volumes would accept its next pod. */
-  readonly nodeConflict?: { readonly cause: "cordoned" | "excluded"; readonly why: string };
+  readonly nodeConflict?: {
+    readonly cause: "cordoned" | "excluded";
+    readonly why: string;
+    /** The labels of a node that can mount them. Absent if none is left. */
+    readonly nodeLabels?: Host["labels"];
+  };
+  /** Its volume would be lost with its node. Absent if there is only one node, which is drained only for a reboot. */
+  readonly isVolumeLocal?: true;
+  /** The hosts to which an earlier plan restricted its pod. */
+  readonly allowedHosts?: readonly string[];
   /** Its volume is local to one node, or in a cordoned zone, and another node would accept a replacement. */
   readonly canLeaveNode?: true;
   /** Present while it has no pod because the API server refused that or a claim. */
@@ -288,9 +297,9 @@ export interface AutoscaleState {
   readonly wanted?: number;
 }
 
-/** The latest attempt to move a store out of a shared node or zone. */
+/** The latest attempt to move a store or PD member out of a shared node or zone. */
 export interface SpreadAttempt {
-  /** The ordinal of the extra store. */
+  /** The ordinal of the extra member. */
   readonly ordinal: number;
   readonly startedMs: number;
   /** Consecutive attempts, including this one. */
@@ -303,6 +312,8 @@ export interface Observed {
   readonly stores: readonly StoreRecord[];
   /** Absent where there is only one machine. */
   readonly schedulableHosts?: readonly SchedulableHost[];
+  /** The same for PD members. */
+  readonly schedulablePdHosts?: readonly SchedulableHost[];
   /** Lower bound of the ordinal of the next store. Ordinals are never used again. */
   readonly nextOrdinal: number;
   /** The same for PD members. */
@@ -326,6 +337,8 @@ export interface Observed {
   readonly autoscale?: AutoscaleState;
   /** The previous plan's `spread`. */
   readonly spread?: SpreadAttempt;
+  /** The previous plan's `pdSpread`. */
+  readonly pdSpread?: SpreadAttempt;
   /** Unix time of the observation in ms, for timestamps in the spec. All other times are on the clock of `now`. */
   readonly wallMs: number;
 }

@@ -12,7 +12,7 @@ import {
   outdatedOf,
   whyPending,
 } from "./member-state.js";
-import { lastingConflictOf } from "./node-conflict.js";
+import { awaitsNode, lastingConflictOf } from "./node-conflict.js";
 import type { PdMember, PdRecord, PdView } from "./observed.js";
 
 /** The health of a PD member. `why` goes into the status, so it contains no elapsed times. */
@@ -23,7 +23,8 @@ export type PdHealth =
   | { readonly kind: "starting" }
   /** Unresponsive: a running voter that the leader cannot reach. The CRD status calls this Silent. */
   | { readonly kind: "silent"; readonly why: string }
-  | { readonly kind: "pending"; readonly why: string }
+  /** `isOverdue`: evicted for `deadAfterMs`. Its data is intact, so its replacement joins before it is removed. */
+  | { readonly kind: "pending"; readonly why: string; readonly isOverdue?: true }
   | { readonly kind: "down"; readonly why: string }
   /** Will not come back by itself. */
   | { readonly kind: "dead"; readonly isDiskLost: boolean; readonly why: string }
@@ -107,6 +108,8 @@ function classifyPd(
   if (hasLeader && initialised && isUnreachableForLong) {
     const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
     const why = hostLoss ?? failure;
+    if (why !== undefined && member?.isVoter === true && awaitsNode(record))
+      return { kind: "pending", why, isOverdue: true };
     if (why !== undefined) return { kind: "dead", isDiskLost: false, why: `${why}, and PD's leader cannot reach it` };
   }
   const pending = whyPending(record);

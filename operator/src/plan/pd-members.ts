@@ -3,18 +3,24 @@ import type { Context } from "./store-health.js";
 import { isGone, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { recoverCommand } from "./lost-quorum.js";
 import { FRESH_POLL_MS, describeProcessState, hadEnded, hostLossOf } from "./member-state.js";
-import { cannotReturn, mostCrowdedFirst, mustChangeNode } from "./node-conflict.js";
+import { awaitsNode, isOverdue, reportKept } from "./node-conflict.js";
 import type { PdRecord, PdView } from "./observed.js";
-import { isVolumeTerminating } from "./volumes.js";
+import { crowdingOf, type PdMove } from "./pd-moves.js";
+import { compareSortKeys } from "./victim.js";
 
 /**
  * Plans membership changes of PD's raft group, one at a time, towards `pd.replicas`.
  *
  * A dead member is removed if a quorum remains, and replaced under a new name. If a member's volume is being deleted,
- * or it has to change nodes, its replacement joins first. Scale-out waits until all members are healthy voters, and
- * scale-in removes a follower. Only the first member bootstraps the group.
+ * or it has to change nodes, its replacement joins first. Scale-out waits until all members are healthy voters, except
+ * those in a long node drain. Scale-in keeps the members spread. Only the first member bootstraps the group.
  */
-export function planPdMembers(context: Context): PlanPart {
+export function planPdMembers(context: Context, move: PdMove): PlanPart {
+  const kept = (move.kept ?? []).map(({ record }) => reportKept(record, `delete the claim data-${record.name}`));
+  return joinParts(planNextChange(context, move), ...kept);
+}
+
+function planNextChange(context: Context, { leaving, extra }: PdMove): PlanPart {
   const { pds, view, desired } = context;
   if (pds.length === 0) return addMember(context, true, "the cluster needs a placement driver", "there is none");
   if (view === undefined) {
@@ -41,12 +47,10 @@ export function planPdMembers(context: Context): PlanPart {
   if (orphans !== EMPTY_PLAN) return orphans;
   const dead = pds.find(({ health }) => health.kind === "dead");
   if (dead !== undefined) return replaceMember(dead, context, view);
-  const terminating = pds.find(({ record, member }) => member !== undefined && isVolumeTerminating(record));
-  if (terminating !== undefined) return replaceServing(terminating, "its volume is being deleted", context, view);
-  const moving = nextToChangeNode(context);
-  if (moving !== undefined) return replaceServing(moving, moving.record.nodeConflict?.why ?? "", context, view);
-  if (pds.length < desired.pdReplicas) return scaleOut(context, view, pds);
-  return pds.length > desired.pdReplicas ? scaleIn(context, view, pds) : EMPTY_PLAN;
+  if (leaving !== undefined) return replaceIntact(leaving.pd, leaving.reason, context, view);
+  const wanted = desired.pdReplicas + (extra === undefined ? 0 : 1);
+  if (pds.length < wanted) return scaleOut(context, view, pds, extra);
+  return pds.length > wanted ? scaleIn(context, view, pds) : EMPTY_PLAN;
 }
 
 /** Whether a member that has never served is trying to join the others. */
@@ -107,29 +111,22 @@ function replaceMember({ record, health, member }: ClassifiedPd, context: Contex
   });
 }
 
-/** A sole member also leaves a node that is merely cordoned: once evicted, it could not be replaced. */
-function nextToChangeNode({ pds, desired }: Context): ClassifiedPd | undefined {
-  if (pds.length > desired.pdReplicas + 1) return undefined; // scale in first
-  const mustMove = (record: PdRecord) =>
-    mustChangeNode(record) || (desired.pdReplicas === 1 && record.canLeaveNode === true && cannotReturn(record));
-  const moving = pds.filter(({ record, member }) => member !== undefined && mustMove(record));
-  return mostCrowdedFirst(moving, pds, desired.pdPod.topologyKeys)[0];
-}
-
-/** Replaces a member that still serves, so the new member joins before it is removed. */
-function replaceServing(leaving: ClassifiedPd, reason: string, context: Context, view: PdView): PlanPart {
+/** Replaces a member that still has its data, so the new member joins before it is removed. */
+function replaceIntact(leaving: ClassifiedPd, reason: string, context: Context, view: PdView): PlanPart {
   const { name } = leaving.record;
   const others = context.pds.filter((other) => other !== leaving);
   if (others.length < context.desired.pdReplicas)
     return scaleOut(context, view, context.pds, `${name} is replaced, because ${reason}`);
   const transferee = others.find(({ health }) => health.kind === "live");
-  const unhealthy = others.filter(({ health }) => health.kind !== "live").map(({ record }) => record.name);
+  const unhealthy = others.filter(isAwaited).map(({ record }) => record.name);
   if (transferee === undefined || unhealthy.length > 0) {
     return blocked(name, `${reason}: it is removed when ${unhealthy.join(", ")} is a healthy voter`, {
       isWaiting: true,
     });
   }
-  const proof = `without it ${pdQuorum(view, [name]).text}`;
+  const after = pdQuorum(view, [name]);
+  const proof = `without it ${after.text}`;
+  if (after.healthy < after.needed) return blocked(name, `${reason}; it is not removed: ${proof}`);
   return leaving.member?.isLeader === true
     ? act({
         kind: "transferPdLeader",
@@ -141,9 +138,13 @@ function replaceServing(leaving: ClassifiedPd, reason: string, context: Context,
     : act({ kind: "removePdMember", name, reason, proof, undo: "none: another one has taken its place" });
 }
 
+function isAwaited(pd: ClassifiedPd): boolean {
+  return pd.health.kind !== "live" && !isOverdue(pd);
+}
+
 function scaleOut(context: Context, view: PdView, members: readonly ClassifiedPd[], why = ""): PlanPart {
   const goal = `pd.replicas is ${context.desired.pdReplicas} and ${members.length} exist${why === "" ? "" : `; ${why}`}`;
-  const unhealthy = members.filter(({ health }) => health.kind !== "live");
+  const unhealthy = members.filter(isAwaited);
   if (unhealthy.length === 0) return addMember(context, false, goal, pdQuorum(view).text);
   const names = unhealthy.map(({ record, health }) =>
     "why" in health ? `${record.name}: ${health.why}` : record.name,
@@ -154,9 +155,10 @@ function scaleOut(context: Context, view: PdView, members: readonly ClassifiedPd
   });
 }
 
-function scaleIn({ desired, now }: Context, view: PdView, members: readonly ClassifiedPd[]): PlanPart {
+function scaleIn(context: Context, view: PdView, members: readonly ClassifiedPd[]): PlanPart {
+  const { desired, now } = context;
   const goal = `pd.replicas is ${desired.pdReplicas} and ${members.length} exist`;
-  const victim = [...members].sort((a, b) => rank(a) - rank(b) || b.record.ordinal - a.record.ordinal)[0];
+  const victim = members.toSorted((a, b) => compareSortKeys(rank(a, context), rank(b, context)))[0];
   if (victim === undefined) return EMPTY_PLAN;
   const { record, member, health } = victim;
   const { name, process } = record;
@@ -175,7 +177,7 @@ function scaleIn({ desired, now }: Context, view: PdView, members: readonly Clas
   return act({
     kind: "removePdMember",
     name,
-    reason: `${goal}; ${health.kind === "live" ? "it does not lead" : "it does not serve"}`,
+    reason: `${goal}; ${health.kind === "live" ? (member.isLeader ? "it shares a node or zone" : "it does not lead") : "it does not serve"}`,
     proof: `without it ${after.text}`,
     undo: "raise pd.replicas: a new one joins",
   });
@@ -211,9 +213,24 @@ function addMember({ desired, observed, view }: Context, isFirst: boolean, reaso
   return act({ kind: "addPd", name: `${prefix}${ordinal}`, ordinal, isFirst, reason, proof, undo });
 }
 
-/** Scale-in order: members that have not joined, then unhealthy ones, then followers. */
-function rank({ member, health }: ClassifiedPd): number {
-  if (member === undefined) return 0;
-  if (health.kind !== "live") return 1;
-  return member.isLeader ? 3 : 2;
+/**
+ * Scale-in order: members that have not joined; learners; unhealthy ones, unless they only await their node; those in
+ * the fullest domain; evicted ones; followers; those that could not return to their node; the newest.
+ */
+function rank(pd: ClassifiedPd, context: Context): readonly number[] {
+  const { record, member, health } = pd;
+  const isLive = health.kind === "live";
+  return [
+    Number(member !== undefined),
+    Number(member?.isVoter === true),
+    Number(isLive || awaitsNode(record)),
+    ...crowdingOf(
+      context.pds.filter((other) => other !== pd),
+      context,
+    ),
+    Number(isLive),
+    Number(member?.isLeader === true),
+    Number(record.nodeConflict === undefined),
+    -record.ordinal,
+  ];
 }

@@ -8,13 +8,14 @@ import { findColocation, type Colocation } from "./colocation.js";
 import { planCordons } from "./cordon.js";
 import { decideSpread, type SpreadDecision } from "./spread.js";
 import { checkSpace } from "./disk-space.js";
-import { computeDisruptions, type Disruptions } from "./disruptions.js";
+import { computeDisruptions, reportHeldEvictions, type Disruptions } from "./disruptions.js";
 import { checkIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./store-health.js";
 import { recoverCommand, checkQuorum, checkTotalLoss } from "./lost-quorum.js";
 import type { AutoscaleState, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
-import { placeStores } from "./placement.js";
+import { decidePdMove, type PdMove } from "./pd-moves.js";
+import { placeMembers } from "./placement.js";
 import { prioritizeData } from "./priority.js";
 import { planProcesses, planSuspend } from "./processes.js";
 import { planReplacement } from "./replacement.js";
@@ -41,6 +42,8 @@ export interface Plan {
   readonly autoscale?: AutoscaleState & { readonly wanted: number };
   /** State for the next reconcile's {@link Observed.spread}. */
   readonly spread?: SpreadAttempt;
+  /** State for the next reconcile's {@link Observed.pdSpread}. */
+  readonly pdSpread?: SpreadAttempt;
   readonly colocation?: Colocation;
 }
 
@@ -57,20 +60,21 @@ export function plan(observed: Observed, desired: DesiredCluster, now: number): 
   const context = makeContext(observed, { ...desired, mode }, now);
   const scaling = decideScaling(context);
   const spread = decideSpread(context, scaling.wanted);
+  const pdMove = decidePdMove(context);
   const colocation = findColocation(context);
   // protectVolumes must come last, so that it sees every stop and restart.
-  const part = protectVolumes(context, placeStores(context, spread, decide(context, scaling, spread)));
+  const part = protectVolumes(context, placeMembers(context, spread, pdMove, decide(context, scaling, spread, pdMove)));
   return {
     mode,
     actions: part.actions,
     blocked: part.blocked,
     status: makeStatus(context, scaling, part, colocation),
-    disruptions: computeDisruptions(context),
-    ...defined({ autoscale: scaling.state, spread: spread.attempt, colocation }),
+    disruptions: computeDisruptions(context, part.actions),
+    ...defined({ autoscale: scaling.state, spread: spread.attempt, pdSpread: pdMove.attempt, colocation }),
   };
 }
 
-function decide(context: Context, scaling: Scaling, spread: SpreadDecision): PlanPart {
+function decide(context: Context, scaling: Scaling, spread: SpreadDecision, pdMove: PdMove): PlanPart {
   const { desired, now, observed } = context;
   if (desired.mode === "Paused") {
     const { untilMs, reason } = desired.pause ?? { reason: "" };
@@ -81,14 +85,15 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision): Pla
   if (desired.suspend)
     return observed.guests === undefined
       ? planSuspend(context)
-      : dropRedundantActions(planForGuests(context, observed.guests));
+      : dropRedundantActions(planForGuests(context, pdMove, observed.guests));
   const totalLoss = checkTotalLoss(context);
   const part = joinParts(
     totalLoss ?? checkQuorum(context),
-    observed.host === undefined ? planPdMembers(context) : EMPTY_PLAN,
+    observed.host === undefined ? planPdMembers(context, pdMove) : EMPTY_PLAN,
     planProcesses(context),
     planClusterConfig(context),
     context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, spread),
+    reportHeldEvictions(context),
     checkSpace(context),
     checkDivergence(context),
     checkIsolation(context),

@@ -10,7 +10,7 @@ import {
   hostLossOf,
   outdatedOf,
 } from "./member-state.js";
-import { cannotReturn, isKeptOffNode, mustChangeNode, reportConflict } from "./node-conflict.js";
+import { cannotReturn, isKeptOffNode, isOverdue, mustChangeNode, reportConflict } from "./node-conflict.js";
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 
@@ -33,7 +33,7 @@ function reportConflicts({ pds, stores, view, desired }: Context): PlanPart {
     // Stores wait for PD's rollout, but not the reverse.
     const isRolling = [...pds, ...members].some(isBeingUpdated);
     return members
-      .filter(({ health }) => health.kind !== "removed")
+      .filter((member) => member.health.kind !== "removed" && !isOverdue(member))
       .map(({ record }) => reportConflict(record, desired, isReplaceable, isRolling));
   };
   const haveQuorum = desired.regionReplicas > 1 && view?.regions.every(({ hasQuorum }) => hasQuorum) !== false;

@@ -10,6 +10,7 @@ import { isIsolated } from "./isolation.js";
 import { isMember, isServing, isTransient, isEmpty, type Context, type ClassifiedStore } from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
 import { hadEnded, hostLossOf, seconds } from "./member-state.js";
+import { isOverdue, reportKept } from "./node-conflict.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
 import { REPORT_FRESH_MS, isFresh, quorumOf } from "./region-quorum.js";
 import { compareSortKeys, isRegistered, type RegisteredStore } from "./victim.js";
@@ -33,6 +34,7 @@ export function planReplacement(context: Context): PlanPart {
     replacePeers(context, view, taken),
     ...taken.map((store) => removeDeadStore(store, context, view)),
     ...left.map(({ record, health }) => blocked(record.name, `dead (${"why" in health ? health.why : ""}), ${limit}`)),
+    ...context.stores.filter(isOverdue).map((store) => reportOverdue(store, context)),
     ...context.stores
       .filter(({ health }) => health.kind === "removed")
       .map((store) => retainVolume(store, view) ?? deleteRemoved(store, view, context.now)),
@@ -66,6 +68,15 @@ export function deadStores({ stores, desired, view }: Context): {
     taken: [...empty, ...full.slice(0, desired.maxReplacements)],
     left: full.slice(desired.maxReplacements),
   };
+}
+
+function reportOverdue({ record, isLeaving, replacementHosts = [] }: ClassifiedStore, { stores }: Context): PlanPart {
+  const { name, nodeConflict } = record;
+  const override = `run kubectl rhea drain on ${name}`;
+  if (replacementHosts.length === 0) return reportKept(record, override);
+  const isWaiting = !isLeaving || stores.some((store) => isMember(store) && !isRegistered(store));
+  const reason = `${nodeConflict?.why ?? ""}; it is kept until a new store runs apart from its peers`;
+  return blocked(name, isWaiting ? reason : `${reason}; to replace it now, ${override}`, { isWaiting });
 }
 
 function isReplacement({ kind, origin }: PdOperation): boolean {

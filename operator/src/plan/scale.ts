@@ -2,6 +2,9 @@ import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from 
 import { isEmpty, isTransient, isMember, isServing, type Context, type ClassifiedStore } from "./store-health.js";
 import type { SpreadDecision } from "./spread.js";
 import { planDrains } from "./drains.js";
+import { storeTopology } from "./evicted-stores.js";
+import { isRedundant } from "./failure-domains.js";
+import { awaitsNode } from "./node-conflict.js";
 import { START_GRACE_MS } from "./member-state.js";
 import { deadStores, deleteUnregistered, protectUnknownStore } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
@@ -113,6 +116,14 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   const proof = `${live} live stores - ${victimLive} = ${remaining}, regions.replicas is ${desired.regionReplicas}`;
   if (remaining < desired.regionReplicas) {
     return blocked("cluster", `${goal}: ${victim.record.name} is not drained: ${proof}`);
+  }
+  const records = known.map(({ record }) => record);
+  if (awaitsNode(victim.record) && !isRedundant(victim.record, records, storeTopology(desired))) {
+    const { name } = victim.record;
+    return blocked(
+      "cluster",
+      `${goal}: a store drains when ${name} is back: without it, more replicas would share a node or zone`,
+    );
   }
   return act({
     kind: "drainStore",

@@ -5,11 +5,16 @@ import { blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { Observed } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
+import type { PdMove } from "./pd-moves.js";
 import { planPdRollout } from "./pd-rollout.js";
 import { planProcesses, planSuspend } from "./processes.js";
 
 /** Plans a suspended or deleted host that still has guests: its stores stop, and its PD is reconciled as usual. */
-export function planForGuests(context: Context, { names, isHostDeleted }: NonNullable<Observed["guests"]>): PlanPart {
+export function planForGuests(
+  context: Context,
+  move: PdMove,
+  { names, isHostDeleted }: NonNullable<Observed["guests"]>,
+): PlanPart {
   const guests = names.join(", ");
   const why = isHostDeleted
     ? `it is deleted, and its stores are stopped; its PD, its volumes and this object stay until its guests are deleted too: ${guests}`
@@ -22,7 +27,7 @@ export function planForGuests(context: Context, { names, isHostDeleted }: NonNul
         : actions,
       blocked: [],
     },
-    planPdMembers(context),
+    planPdMembers(context, move),
     planProcesses({ ...context, stores: [] }),
     planPdRollout(context),
     blocked("cluster", why),

@@ -7,19 +7,11 @@
  */
 import { isMember, isServing, type Context, type ClassifiedStore } from "./store-health.js";
 import { outdatedOf } from "./member-state.js";
+import { isOverdue } from "./node-conflict.js";
 import type { Host, SchedulableHost, SpreadAttempt } from "./observed.js";
+import { fewestPairs } from "./failure-domains.js";
+import { attemptFor, hasTimedOut, isDue, openAttempt, stableTargets } from "./spread-attempt.js";
 import { chooseVictim, compareSortKeys, isRegistered, type RegisteredStore } from "./victim.js";
-
-/** A host is a target once it has been ready for this long. */
-const STABLE_MS = 300_000;
-/** Time for the extra store to be admitted and scheduled, and for it to register. */
-const SCHEDULE_TIMEOUT_MS = 120_000;
-const REGISTER_TIMEOUT_MS = 600_000;
-/** The wait between attempts quadruples from the first of these to the second. */
-const RETRY_FIRST_MS = 15 * 60_000;
-const RETRY_MAX_MS = 24 * 3_600_000;
-/** Bounds the size of the pod's node affinity. */
-const MAX_TARGETS = 100;
 
 export interface SpreadDecision {
   /** Present while an extra store is wanted. */
@@ -41,8 +33,10 @@ export function decideSpread(context: Context, wanted: number): SpreadDecision {
   const registered = members.filter(isRegistered);
   const joining = members.filter((store) => !isRegistered(store));
   const attempt = openAttempt(observed.spread, registered, wanted);
-  const abandoned = joining.find((store) => store.record.ordinal === attempt?.ordinal && hasTimedOut(store, now));
+  const abandoned = joining.find((store) => store.record.ordinal === attempt?.ordinal && isLate(store, now));
   if (abandoned !== undefined) return { attempt, abandoned };
+  // The replacement of an evicted store is placed by its own rule.
+  if (context.stores.some((store) => store.isLeaving && isOverdue(store))) return { attempt };
   if (registered.length !== wanted || joining.length > 1) return { attempt };
   const targets = targetsOf(registered, context);
   const [newest] = targets;
@@ -50,14 +44,12 @@ export function decideSpread(context: Context, wanted: number): SpreadDecision {
   const [pendingStore] = joining;
   const isWanted =
     pendingStore === undefined
-      ? isDue(attempt, newest, context) && (isSteady(context) || lacksDomain(context))
-      : !hasTimedOut(pendingStore, now);
+      ? isDue(attempt, newest, observed.nextOrdinal, now) && (isSteady(context) || lacksDomain(context))
+      : !isLate(pendingStore, now);
   if (!isWanted) return { attempt };
   const ordinal = pendingStore?.record.ordinal ?? observed.nextOrdinal;
   const extra = { ordinal, reason: describe(registered, newest.host), hosts: targets.map(({ host }) => host) };
-  const isRecorded = attempt?.ordinal === ordinal && now - attempt.startedMs < REGISTER_TIMEOUT_MS;
-  if (isRecorded || desired.mode !== "Reconcile") return { extra, attempt };
-  return { extra, attempt: { ordinal, startedMs: now, count: (attempt?.count ?? 0) + 1 } };
+  return { extra, attempt: desired.mode === "Reconcile" ? attemptFor(ordinal, attempt, now) : attempt };
 }
 
 /** Says why `leaving` must stay, if the newest store in its place would force a majority of voters into one domain. */
@@ -82,27 +74,8 @@ export function spreadLossByReplacement(leaving: ClassifiedStore, { stores, desi
   );
 }
 
-/** An attempt is forgotten once its store, or a later one, has joined and was not chosen for scale-in. */
-function openAttempt(
-  attempt: SpreadAttempt | undefined,
-  registered: readonly ClassifiedStore[],
-  wanted: number,
-): SpreadAttempt | undefined {
-  const hasJoined = attempt !== undefined && registered.some(({ record }) => record.ordinal >= attempt.ordinal);
-  return hasJoined && registered.length <= wanted ? undefined : attempt;
-}
-
-function isDue(attempt: SpreadAttempt | undefined, newest: SchedulableHost, { observed, now }: Context): boolean {
-  if (attempt === undefined) return true;
-  const ageMs = now - attempt.startedMs;
-  if (attempt.ordinal >= observed.nextOrdinal && ageMs < SCHEDULE_TIMEOUT_MS) return true; // not created yet
-  const hasNewTarget = newest.readySinceMs > attempt.startedMs;
-  return hasNewTarget || ageMs >= Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 4 ** (attempt.count - 1));
-}
-
-function hasTimedOut({ record: { process, createdMs = -Infinity } }: ClassifiedStore, now: number): boolean {
-  const isStarting = process.kind === "running" || (process.kind === "pending" && process.cause === "starting");
-  return now - createdMs >= (isStarting ? REGISTER_TIMEOUT_MS : SCHEDULE_TIMEOUT_MS);
+function isLate({ record: { process, createdMs = -Infinity } }: ClassifiedStore, now: number): boolean {
+  return hasTimedOut(process, now - createdMs);
 }
 
 /** The hosts where a new store, followed by a scale-in, would lower the cost. The most recently ready comes first. */
@@ -124,10 +97,7 @@ function targetsOf(stores: readonly RegisteredStore[], context: Context): readon
     const remaining = hostsOf([added, ...stores].filter((store) => store !== victim));
     return compareSortKeys(costOf(remaining, keys, desired.regionReplicas), before) < 0;
   };
-  return (observed.schedulableHosts ?? [])
-    .filter(({ host, readySinceMs }) => now - readySinceMs >= STABLE_MS && helps(host))
-    .sort((a, b) => b.readySinceMs - a.readySinceMs)
-    .slice(0, MAX_TARGETS);
+  return stableTargets(observed.schedulableHosts, now, helps);
 }
 
 /**
@@ -138,20 +108,6 @@ function costOf(hosts: readonly Host[], topologyKeys: readonly string[], voters:
   const names = hosts.map(({ name }) => name);
   const domains = topologyKeys.map((key) => hosts.map(({ labels }) => labels[key]));
   return [...domains.map((ofKey) => fewestPairs(ofKey, voters)), fewestPairs(names, names.length)];
-}
-
-/** The fewest pairs of equal values in any choice of `count` of them. */
-function fewestPairs(domains: readonly (string | undefined)[], count: number): number {
-  const seen = new Map<string | undefined, number>();
-  const ranks = domains.map((domain) => {
-    const rank = seen.get(domain) ?? 0;
-    seen.set(domain, rank + 1);
-    return rank;
-  });
-  return ranks
-    .sort((a, b) => a - b)
-    .slice(0, count)
-    .reduce((sum, rank) => sum + rank, 0);
 }
 
 function hostsOf(stores: readonly ClassifiedStore[]): readonly Host[] {

@@ -15,8 +15,9 @@ import {
   seconds,
   whyPending,
 } from "./member-state.js";
-import { lastingConflictOf, mostCrowdedFirst, mustChangeNode } from "./node-conflict.js";
-import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
+import { neededEvictedStores } from "./evicted-stores.js";
+import { facesEviction, lastingConflictOf, mostCrowdedFirst, mustChangeNode } from "./node-conflict.js";
+import type { Host, Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
 
 /** An older view of PD is not acted on. */
 const VIEW_FRESH_MS = 5_000;
@@ -31,8 +32,11 @@ export type StoreHealth =
   | { readonly kind: "starting"; readonly isSlow?: true }
   /** Unresponsive: running, but its heartbeats do not reach PD. The CRD status calls this Silent. */
   | { readonly kind: "silent"; readonly why: string }
-  /** Unable to start. It counts as dead only after a lasting node conflict or lack of quota. */
-  | { readonly kind: "pending"; readonly why: string }
+  /**
+   * Unable to start. It counts as dead only after a lasting node conflict or lack of quota. `isOverdue`: evicted for
+   * `deadAfterMs`, but no other store can take over yet.
+   */
+  | { readonly kind: "pending"; readonly why: string; readonly isOverdue?: true }
   /** Does not run now and will be started. */
   | { readonly kind: "down"; readonly why: string }
   /** PD moves its regions away. Its process may or may not run. */
@@ -49,10 +53,12 @@ export interface ClassifiedStore {
   readonly pd: PdStore | undefined;
   readonly health: StoreHealth;
   /**
-   * Selected to be drained and replaced now, because the user marked it, its volume is being deleted, or its storage
-   * class or node pool changed.
+   * Selected to be drained and replaced now, because the user marked it, its volume is being deleted, its storage
+   * class or node pool changed, or its node is drained.
    */
   readonly isLeaving: boolean;
+  /** For an overdue store: the hosts on which a new store could take over. */
+  readonly replacementHosts?: readonly Host[];
 }
 
 /** The input of every part of the plan. */
@@ -75,9 +81,16 @@ export function makeContext(observed: Observed, desired: DesiredCluster, now: nu
   const isRollingOut = observed.stores.some(
     ({ process }) => process.kind === "running" && outdatedOf(process) !== undefined,
   );
-  const classified = observed.stores.map((record) => {
+  const individually = observed.stores.map((record) => {
     const pd = view === undefined ? undefined : pdStoreOf(view, record.name);
     return { record, pd, health: classifyStore(record, { pd, view, isRollingOut }, desired, now) };
+  });
+  const needed = neededEvictedStores(individually, observed, desired);
+  const classified = individually.map((store) => {
+    const replacementHosts = needed.get(store.record.name);
+    if (replacementHosts === undefined) return store;
+    const health: StoreHealth = { kind: "pending", why: whyPending(store.record) ?? "", isOverdue: true };
+    return { ...store, health, replacementHosts };
   });
   const leaving = leavingNames(classified, observed.pds, desired);
   const stores = classified.map((store) => ({ ...store, isLeaving: leaving.has(store.record.name) }));
@@ -153,6 +166,14 @@ export function mustLeave({ wantsDrain, initialised, directory }: StoreRecord): 
   return wantsDrain || (initialised && directory === "terminating");
 }
 
+/**
+ * Whether the store must be drained before its eviction, because regions have one replica. An empty store leaves too:
+ * PD may give it a region at any time, and the disruption budget cannot tell it from the others.
+ */
+export function mustPrecedeEviction(record: StoreRecord, { regionReplicas }: DesiredCluster): boolean {
+  return regionReplicas === 1 && record.canLeaveNode === true && facesEviction(record);
+}
+
 /** Whether nothing suggests that the store has data. {@link isEmpty} proves it. */
 export function isUnused({ record, pd }: ClassifiedStore): boolean {
   return pd === undefined && !record.initialised && record.wasCreatedEmpty === true;
@@ -187,11 +208,15 @@ function pdStoreOf(view: PdView, name: string): PdStore | undefined {
 function leavingNames(
   stores: readonly Omit<ClassifiedStore, "isLeaving">[],
   pds: readonly PdRecord[],
-  { maxReplacements, storePod }: DesiredCluster,
+  desired: DesiredCluster,
 ): ReadonlySet<string> {
+  const { maxReplacements, storePod } = desired;
   const dead = stores.filter(({ health }) => health.kind === "dead").length;
   const marked = stores.filter(
-    ({ record, health }) => mustLeave(record) && health.kind !== "dead" && health.kind !== "removed",
+    ({ record, health, replacementHosts = [] }) =>
+      (mustLeave(record) || mustPrecedeEviction(record, desired) || replacementHosts.length > 0) &&
+      health.kind !== "dead" &&
+      health.kind !== "removed",
   );
   const drainsFirst = ({ health }: (typeof marked)[number]) => (health.kind === "draining" ? 0 : 1);
   // A new storage class or node pool is not urgent: it takes one store at a time, after all other replacements.

@@ -18,9 +18,9 @@ export function isRegistered(store: ClassifiedStore): store is RegisteredStore {
 
 /**
  * Chooses the store to remove in a scale-in. In order, it prefers one that: the isolation level does not need; is in
- * the fullest failure domain, by each topology key; is not running; is not serving; is marked `removeFirst`; has the
- * fewest regions, so that the least data moves; is on a cordoned host; is the newest. The result is one of the given
- * objects, not a copy: callers pass in hypothetical stores and compare by identity.
+ * the fullest failure domain, by each topology key; is not running; is not serving; is marked `removeFirst`; could not
+ * return to its node; has the fewest regions, so that the least data moves; is on a cordoned host; is the newest. The
+ * result is one of the given objects, not a copy: callers pass in hypothetical stores and compare by identity.
  */
 export function chooseVictim(
   members: readonly RegisteredStore[],
@@ -44,6 +44,7 @@ export function chooseVictim(
         record.process.kind === "running" ? 1 : 0,
         health.kind === "live" ? 1 : 0,
         record.removeFirst ? 0 : 1,
+        record.nodeConflict === undefined ? 1 : 0,
         pd.regionCount,
         record.host?.isCordoned === true ? 0 : 1,
         -record.ordinal,

@@ -2,15 +2,16 @@ import type { PodDisruptionBudget } from "../kube/index.js";
 import { gatewayName, metadataOf, selectorOf, serviceName, type ClusterIdentity, type Component } from "./identity.js";
 
 /**
- * Builds the budget of a component. Pods that are not ready may always be evicted: keeping them helps nobody and blocks
- * a node's drain.
+ * Builds the budget of a component. Pods that are not ready may be evicted, so that they do not block a node's drain.
  *
  * @param minAvailable what the plan computed from the regions' safety
+ * @param hasLastCopy protects unready pods too, because their data would be lost with the node
  */
 export function buildDisruptionBudget(
   cluster: ClusterIdentity,
   component: Component,
   minAvailable: number,
+  hasLastCopy = false,
 ): PodDisruptionBudget {
   return {
     apiVersion: "policy/v1",
@@ -19,7 +20,7 @@ export function buildDisruptionBudget(
     spec: {
       minAvailable,
       selector: { matchLabels: selectorOf(cluster, component) },
-      unhealthyPodEvictionPolicy: "AlwaysAllow",
+      unhealthyPodEvictionPolicy: hasLastCopy ? "IfHealthyBudget" : "AlwaysAllow",
     },
   };
 }

@@ -69,7 +69,7 @@ export {
 } from "./keyspace.js";
 export { buildBackupNetworkPolicy, buildGatewayNetworkPolicy, buildNetworkPolicy } from "./network-policy.js";
 export { buildPdPod, joinsOthers } from "./pd-pod.js";
-export { withPlacement } from "./placement.js";
+export { allowedHostsOf, withPlacement } from "./placement.js";
 export { buildRheaStore } from "./rhea-store.js";
 export { buildSecret, clientFiles, retainedSecretAnnotations, secretData, secretTexts } from "./secrets.js";
 export { buildEtcdService, buildGatewayService, buildService } from "./services.js";

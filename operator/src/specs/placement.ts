@@ -3,13 +3,15 @@ import { isDeepStrictEqual } from "node:util";
 import type { DesiredPod } from "../api/index.js";
 import { defined } from "../defined.js";
 import type { Pod } from "../kube/index.js";
-import type { Host, StorePlacement } from "../plan/index.js";
+import type { Host, MemberPlacement } from "../plan/index.js";
 import { MEMBER_LABEL, selectorOf, type ClusterIdentity, type Component, type Workload } from "./identity.js";
 
 type PodSpec = NonNullable<Pod["spec"]>;
 type Affinity = NonNullable<PodSpec["affinity"]>;
 
 const HOSTNAME = "kubernetes.io/hostname";
+/** Records the plan's restriction, which the node affinity mixes with the user's. */
+const ALLOWED_HOSTS_ANNOTATION = "rheakv.io/allowed-hosts";
 
 /**
  * Spreading is preferred, not required. Pods tolerate a lost node indefinitely, because the planner decides when to
@@ -55,13 +57,18 @@ function antiAffinity(cluster: ClusterIdentity, component: Workload): Affinity {
 }
 
 /**
- * Applies the plan's placement to a store's pod, after the podTemplate is merged. Selectors list the stores that stay,
+ * Applies the plan's placement to a pod, after the podTemplate is merged. Selectors list the members that stay,
  * and not those that leave, because anti-affinity is symmetric: a leaving pod would otherwise repel its own
  * replacement.
  */
-export function withPlacement(pod: Pod, cluster: ClusterIdentity, wanted: StorePlacement | undefined): Pod {
+export function withPlacement(
+  pod: Pod,
+  cluster: ClusterIdentity,
+  wanted: MemberPlacement | undefined,
+  component: Component = "store",
+): Pod {
   if (wanted === undefined || pod.spec === undefined) return pod;
-  const matchLabels = selectorOf(cluster, "store");
+  const matchLabels = selectorOf(cluster, component);
   const matchExpressions = [{ key: MEMBER_LABEL, operator: "In", values: [...wanted.among] }];
   const narrow = <T extends { readonly labelSelector?: object }>(term: T): T =>
     isDeepStrictEqual(term.labelSelector, { matchLabels })
@@ -80,7 +87,18 @@ export function withPlacement(pod: Pod, cluster: ClusterIdentity, wanted: StoreP
     }),
   };
   const topologySpreadConstraints = pod.spec.topologySpreadConstraints?.map(narrow);
-  return { ...pod, spec: { ...pod.spec, affinity, ...defined({ topologySpreadConstraints }) } };
+  const spec = { ...pod.spec, affinity, ...defined({ topologySpreadConstraints }) };
+  if (wanted.hosts === undefined) return { ...pod, spec };
+  const annotations = {
+    ...pod.metadata?.annotations,
+    [ALLOWED_HOSTS_ANNOTATION]: wanted.hosts.map(({ name }) => name).join(),
+  };
+  return { ...pod, metadata: { ...pod.metadata, annotations }, spec };
+}
+
+/** The names of the hosts to which {@link withPlacement} restricted the pod, if it did. */
+export function allowedHostsOf(pod: Pod | undefined): readonly string[] | undefined {
+  return pod?.metadata?.annotations?.[ALLOWED_HOSTS_ANNOTATION]?.split(",");
 }
 
 /** Node selector terms are alternatives, so each gets the restriction. */

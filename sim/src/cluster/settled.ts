@@ -69,7 +69,8 @@ export function normalizedObjects(sim: ClusterSimulation): string[] {
         (key, value: unknown): unknown => {
           if (["nodeName", "volumeName", "ordinal", "rheakv.io/next-ordinal", "clusterIP", "clusterIPs"].includes(key))
             return undefined;
-          if (kind.kind === "Pod" && (key === "nodeAffinity" || key === "matchExpressions")) return undefined;
+          if (kind.kind === "Pod" && ["nodeAffinity", "matchExpressions", "rheakv.io/allowed-hosts"].includes(key))
+            return undefined;
           if (key === "args" && Array.isArray(value)) return value.filter((arg) => !String(arg).startsWith("--join"));
           return value;
         },

@@ -2307,6 +2307,23 @@ spec:
                       description: When the attempt began (RFC 3339).
                       type: string
                       format: date-time
+                pdSpread:
+                  description: PdSpreadStatus is the latest attempt to move a PD member out of a shared node or zone. It is removed when the attempt succeeds.
+                  type: object
+                  required: [ordinal, attempts, startedAt]
+                  properties:
+                    ordinal:
+                      description: Ordinal of the PD member that was added.
+                      type: integer
+                      format: int32
+                    attempts:
+                      description: Number of consecutive attempts. The wait between them grows from 15 minutes to a day.
+                      type: integer
+                      format: int32
+                    startedAt:
+                      description: When the attempt began (RFC 3339).
+                      type: string
+                      format: date-time
                 autoscale:
                   description: AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale.
                   type: object

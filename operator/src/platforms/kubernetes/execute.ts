@@ -6,7 +6,7 @@ import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { startsClosed } from "../../backup/index.js";
 import { RESOURCES } from "../../kube/index.js";
-import type { Action, MemberRecord, Observed, StorePlacement } from "../../plan/index.js";
+import type { Action, MemberRecord, Observed, MemberPlacement } from "../../plan/index.js";
 import {
   buildPdPod,
   buildRheaStore,
@@ -42,7 +42,7 @@ export async function execute(context: ExecuteContext, action: Action): Promise<
   switch (action.kind) {
     case "addPd":
     case "startPd":
-      return start(context, "pd", action.name, action.isFirst);
+      return start(context, "pd", action.name, action.isFirst, action.placement);
     case "addStore":
       await ensureRecord(context, action.name, action.ordinal);
       return start(context, "store", action.name, false, action.placement);
@@ -83,7 +83,7 @@ async function start(
   component: Component,
   name: string,
   isFirst: boolean,
-  placement?: StorePlacement,
+  placement?: MemberPlacement,
 ): Promise<void> {
   const { objects, writer } = context;
   const pod = objects.pods[component].get(name);
@@ -109,12 +109,11 @@ async function start(
   const { spec } = objects.object;
   const restore = { awaitsRestore: startsClosed(spec), requiresRestore: spec.restoreFrom !== undefined };
   const hasServed = [...pds, ...stores].some(({ initialised }) => initialised);
-  await writer.create(
-    RESOURCES.pods,
+  const built =
     component === "store"
-      ? withPlacement(buildStorePod({ ...common, hasLogVolume: hasLogVolume(objects, name) }), identity, placement)
-      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others, ...restore }),
-  );
+      ? buildStorePod({ ...common, hasLogVolume: hasLogVolume(objects, name) })
+      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others, ...restore });
+  await writer.create(RESOURCES.pods, withPlacement(built, identity, placement, component));
 }
 
 /** Returns false if a claim is terminating, because a pod that mounts it could not start. */

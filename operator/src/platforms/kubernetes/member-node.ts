@@ -9,6 +9,7 @@ import type { Node, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import type { Host } from "../../plan/index.js";
 import type { Caches } from "./deps.js";
 import type { Times } from "./times.js";
+import { isOpen } from "./volume-nodes.js";
 
 const HOSTNAME = "kubernetes.io/hostname";
 
@@ -63,7 +64,7 @@ function describeNode(name: string, node: Node | undefined, { times, goneNodes }
     name: node.metadata?.name ?? name,
     state: isReady ? "ready" : "notReady",
     ...(isReady ? {} : { sinceMs: times.since(ready?.lastTransitionTime) ?? times.nowMs }),
-    isCordoned: node.spec?.unschedulable === true,
+    isCordoned: !isOpen(node),
     labels: node.metadata?.labels ?? {},
   };
 }

@@ -9,14 +9,15 @@ describe("the gauge of colocated majorities", () => {
     const cluster = { namespace: "kv", name: "demo" };
     const read = async () =>
       (await registry.metrics()).match(/(?<=^rhea_operator_regions_with_colocated_majority).*/gm);
-    metrics.recordColocation(cluster, { node: [], zone: ["a", "a"] });
+    metrics.recordColocation(cluster, { node: [], zone: ["a", "a"], pd: { node: ["n"], zone: [] } });
     metrics.recordColocation(cluster, undefined);
     assert.deepEqual(await read(), [
       '{namespace="kv",name="demo",level="node"} 0',
       '{namespace="kv",name="demo",level="zone"} 2',
     ]);
+    assert.match(await registry.metrics(), /^rhea_operator_pd_majority_colocated.*level="node"\} 1$/m);
     metrics.forget("kv", "demo");
-    assert.equal(await read(), null);
+    assert.doesNotMatch(await registry.metrics(), /demo/);
   });
 });
 

@@ -48,12 +48,16 @@ export function createPlatformMetrics(registry: Registry) {
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
   const recordBackup = createBackupMetrics(registry);
-  const colocated = new Gauge({
-    name: "rhea_operator_regions_with_colocated_majority",
-    help: "Regions with a majority of their voters on one node or in one zone",
-    labelNames: ["namespace", "name", "level"] as const,
-    registers: [registry],
-  });
+  const byLevel = (name: string, help: string) =>
+    new Gauge({ name, help, labelNames: ["namespace", "name", "level"] as const, registers: [registry] });
+  const colocated = byLevel(
+    "rhea_operator_regions_with_colocated_majority",
+    "Regions with a majority of their voters on one node or in one zone",
+  );
+  const colocatedPd = byLevel(
+    "rhea_operator_pd_majority_colocated",
+    "1 if one node or zone holds a majority of PD's members",
+  );
   return {
     recordBackup,
     record(
@@ -81,6 +85,7 @@ export function createPlatformMetrics(registry: Registry) {
     recordColocation({ namespace, name }: Cluster, colocation: Plan["colocation"]): void {
       if (colocation === undefined) return;
       for (const level of LEVELS) colocated.set({ namespace, name, level }, colocation[level].length);
+      for (const level of LEVELS) colocatedPd.set({ namespace, name, level }, Number(colocation.pd[level].length > 0));
     },
     /** A cluster on a shared PD has no members, and a suspended cluster keeps its PD running while others use it. */
     recordPd({ namespace, name }: Cluster, { pds, view, guests }: ObservedPd, isSuspended: boolean): void {
@@ -91,7 +96,7 @@ export function createPlatformMetrics(registry: Registry) {
     forget(namespace: string, name: string): void {
       recordBackup({ namespace, name }, undefined);
       for (const each of Object.values(gauges)) each.remove({ namespace, name });
-      for (const level of LEVELS) colocated.remove({ namespace, name, level });
+      for (const level of LEVELS) for (const each of [colocated, colocatedPd]) each.remove({ namespace, name, level });
     },
   };
 }

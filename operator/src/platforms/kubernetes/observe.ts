@@ -1,3 +1,4 @@
+import type { RheaClusterStatus } from "../../api/index.js";
 import { defined } from "../../defined.js";
 import type { AutoscaleState, MemberRecord, Observed, PdView, SpreadAttempt } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -30,13 +31,15 @@ export function observe(
     pds: pds.map((record) => ({ ...record, ...refusalOf(record) })),
     stores: stores.map((record) => ({ ...record, ...refusalOf(record) })),
     schedulableHosts: schedulableHosts(caches.nodes.store.values(), objects.desired.storePod, times),
+    schedulablePdHosts: schedulableHosts(caches.nodes.store.values(), objects.desired.pdPod, times),
     nextOrdinal: nextOrdinal(sources, "store"),
     nextPdOrdinal: objects.identity.pdCluster === undefined ? nextOrdinal(sources, "pd") : 0,
     view,
     ...defined({
       pdError: reconcilerState.pdError?.text,
       autoscale: autoscaleState(objects, times),
-      spread: spreadAttempt(objects, times),
+      spread: spreadAttempt(objects.object.status?.spread, times),
+      pdSpread: spreadAttempt(objects.object.status?.pdSpread, times),
     }),
     wallMs: times.wallMs,
   };
@@ -56,8 +59,7 @@ function autoscaleState({ object }: ClusterObjects, times: Times): AutoscaleStat
   );
 }
 
-function spreadAttempt({ object }: ClusterObjects, times: Times): SpreadAttempt | undefined {
-  const spread = object.status?.spread;
+function spreadAttempt(spread: RheaClusterStatus["spread"], times: Times): SpreadAttempt | undefined {
   return (
     spread && {
       ordinal: spread.ordinal,

@@ -276,8 +276,8 @@ async function executeAll(
       failures.set(what, message);
       const isRefused = isStart(action) && isRejection({ code });
       if (isRefused) rememberRefusal(context, action.name, message);
-      // The spec does not ask for a store that only improves the spread, and the plan withdraws it.
-      const isRefusedWrite = isRefused && !("placement" in action && action.placement.hosts !== undefined);
+      // The spec does not ask for a member that only improves the spread, and the plan withdraws it.
+      const isRefusedWrite = isRefused && action.placement?.isOptional !== true;
       failed.push({ object: objectOf(action), reason: `${what} failed: ${code}: ${message}`, isRefusedWrite });
       if (reconcilerState.failures.get(what) !== message)
         deps.logger.log("warn", "action failed", { cluster: objects.key, action: what, code, error: message });

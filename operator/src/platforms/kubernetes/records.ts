@@ -17,6 +17,7 @@ import {
   POD_SETTINGS_ANNOTATION,
   CREATED_EMPTY_ANNOTATION,
   NEXT_ORDINAL_ANNOTATION,
+  allowedHostsOf,
   describeDifference,
   joinsOthers,
   ordinalOf,
@@ -148,7 +149,7 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     initialised: isInitialised(sources, component, name, pod),
     process,
     directory: directoryOf(claims, volumesOf(objects, component, name).length, process),
-    ...(host === undefined ? {} : { host }),
+    ...defined({ host, allowedHosts: allowedHostsOf(pod) }),
     ...constraints,
     ...(image === undefined ? {} : { image, version: tagOf(image) }),
   };

@@ -18,7 +18,7 @@ interface Term {
 }
 
 /**
- * The nodes whose labels and taints admit a new store, for the planner's spreading. Only the scheduler knows whether it
+ * The nodes whose labels and taints admit a new pod, for the planner's spreading. Only the scheduler knows whether it
  * fits.
  */
 export function schedulableHosts(nodes: Iterable<Node>, desiredPod: DesiredPod, times: Times): SchedulableHost[] {

@@ -73,13 +73,20 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
       minVolumeSizes: minVolumeSizes(objects),
       certificates: certificates && certificatesStatus(certificates),
       autoscale: autoscaleStatus(plan, live?.autoscale, times),
-      spread: plan.spread && {
-        ordinal: plan.spread.ordinal,
-        attempts: plan.spread.count,
-        startedAt: stableTimestamp(live?.spread?.startedAt, plan.spread.startedMs, times),
-      },
+      spread: spreadStatus(plan.spread, live?.spread, times),
+      pdSpread: spreadStatus(plan.pdSpread, live?.pdSpread, times),
     }),
   };
+}
+
+function spreadStatus(
+  attempt: Plan["spread"],
+  live: RheaClusterStatus["spread"],
+  times: Times,
+): RheaClusterStatus["spread"] {
+  if (attempt === undefined) return undefined;
+  const { ordinal, count, startedMs } = attempt;
+  return { ordinal, attempts: count, startedAt: stableTimestamp(live?.startedAt, startedMs, times) };
 }
 
 /**

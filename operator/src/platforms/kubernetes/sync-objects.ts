@@ -41,8 +41,10 @@ export async function syncObjects(
   writer: Writer,
 ): Promise<readonly Blocked[]> {
   const budgets = [
-    ...(identity.pdCluster === undefined ? [buildDisruptionBudget(identity, "pd", disruptions.pdMinAvailable)] : []),
-    buildDisruptionBudget(identity, "store", disruptions.storesMinAvailable),
+    ...(identity.pdCluster === undefined
+      ? [buildDisruptionBudget(identity, "pd", disruptions.pdMinAvailable, disruptions.hasLastCopy?.pd)]
+      : []),
+    buildDisruptionBudget(identity, "store", disruptions.storesMinAvailable, disruptions.hasLastCopy?.store),
   ];
   const refused = await ensureAll(poddisruptionbudgets.store, RESOURCES.podDisruptionBudgets, budgets, writer);
   const { isEnabled, clientNamespaceLabels } = desired.networkPolicy;

@@ -27,8 +27,9 @@ describe("a volume's node affinity", () => {
 
   it("conflicts with a cordon only if no other node can mount the volume", () => {
     const cordon = { unschedulable: true, ...tainted("node.kubernetes.io/unschedulable") };
-    const nodeConflict = { cause: "cordoned", why: "its volume ties it to cordoned node a" };
-    assert.deepEqual(constraints(NODE, cordon), { canLeaveNode: true, nodeConflict });
+    const nodeLabels = { [NODE]: "a", [ZONE]: "a", [OWN_ZONE]: "a" };
+    const nodeConflict = { cause: "cordoned", why: "its volume ties it to cordoned node a", nodeLabels };
+    assert.deepEqual(constraints(NODE, cordon), { canLeaveNode: true, isVolumeLocal: true, nodeConflict });
     assert.deepEqual(constraints(ZONE, cordon), {});
   });
 

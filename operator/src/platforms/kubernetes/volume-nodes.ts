@@ -26,7 +26,7 @@ export function volumeConstraints(
   desiredPod: DesiredPod,
   caches: Pick<Caches, "nodes" | "persistentvolumes">,
   livePod: Pod | undefined,
-): Pick<MemberRecord, "nodeConflict" | "canLeaveNode"> {
+): Pick<MemberRecord, "nodeConflict" | "canLeaveNode" | "isVolumeLocal"> {
   const affinities = claims.flatMap(
     ({ spec }) => caches.persistentvolumes.store.get(spec?.volumeName ?? "")?.spec?.nodeAffinity?.required ?? [],
   );
@@ -45,6 +45,7 @@ export function volumeConstraints(
   const canReturn = allowed.some(isOpen);
   return {
     ...((isLocal || !canReturn) && nodes.some(isAlternative) ? { canLeaveNode: true } : {}),
+    ...(isLocal && nodes.length > 1 ? { isVolumeLocal: true } : {}),
     ...(canReturn ? {} : { nodeConflict: describeConflict(mounting, allowed) }),
   };
 }
@@ -74,15 +75,18 @@ function describeConflict(
 ): NonNullable<MemberRecord["nodeConflict"]> {
   if (mounting.length === 0) return { cause: "excluded", why: "its volume ties it to a node or zone that is gone" };
   const named = (nodes: readonly Node[]) => (nodes.length === 1 ? `node ${nodes[0]?.metadata?.name ?? ""}` : "nodes");
+  const nodeLabels = (allowed[0] ?? mounting[0])?.metadata?.labels ?? {};
   return allowed.length > 0
-    ? { cause: "cordoned", why: `its volume ties it to cordoned ${named(allowed)}` }
+    ? { cause: "cordoned", why: `its volume ties it to cordoned ${named(allowed)}`, nodeLabels }
     : {
         cause: "excluded",
         why: `its volume ties it to ${named(mounting)}, which its nodeSelector, affinity or tolerations exclude`,
+        nodeLabels,
       };
 }
 
-function isOpen({ spec }: Node): boolean {
+/** Whether the node is neither cordoned nor about to be removed by an autoscaler. */
+export function isOpen({ spec }: Node): boolean {
   return spec?.unschedulable !== true && !(spec?.taints ?? []).some(({ key }) => CORDON_TAINT.test(key));
 }
 

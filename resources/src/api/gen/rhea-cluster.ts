@@ -807,6 +807,16 @@ export interface SpreadStatus {
   readonly startedAt: string;
 }
 
+/** PdSpreadStatus is the latest attempt to move a PD member out of a shared node or zone. It is removed when the attempt succeeds. */
+export interface PdSpreadStatus {
+  /** Ordinal of the PD member that was added. */
+  readonly ordinal: number;
+  /** Number of consecutive attempts. The wait between them grows from 15 minutes to a day. */
+  readonly attempts: number;
+  /** When the attempt began (RFC 3339). */
+  readonly startedAt: string;
+}
+
 /** AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale. */
 export interface AutoscaleStatus {
   /** Desired number of stores. */
@@ -859,6 +869,8 @@ export interface RheaClusterStatus {
   readonly certificates?: CertificatesStatus;
   /** SpreadStatus is the latest attempt to move a store out of a shared node or zone. It is removed when the attempt succeeds. */
   readonly spread?: SpreadStatus;
+  /** PdSpreadStatus is the latest attempt to move a PD member out of a shared node or zone. It is removed when the attempt succeeds. */
+  readonly pdSpread?: PdSpreadStatus;
   /** AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale. */
   readonly autoscale?: AutoscaleStatus;
 }
@@ -4799,6 +4811,32 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "properties": {
             "ordinal": {
               "description": "Ordinal of the store that was added.",
+              "type": "integer",
+              "format": "int32"
+            },
+            "attempts": {
+              "description": "Number of consecutive attempts. The wait between them grows from 15 minutes to a day.",
+              "type": "integer",
+              "format": "int32"
+            },
+            "startedAt": {
+              "description": "When the attempt began (RFC 3339).",
+              "type": "string",
+              "format": "date-time"
+            }
+          }
+        },
+        "pdSpread": {
+          "description": "PdSpreadStatus is the latest attempt to move a PD member out of a shared node or zone. It is removed when the attempt succeeds.",
+          "type": "object",
+          "required": [
+            "ordinal",
+            "attempts",
+            "startedAt"
+          ],
+          "properties": {
+            "ordinal": {
+              "description": "Ordinal of the PD member that was added.",
               "type": "integer",
               "format": "int32"
             },

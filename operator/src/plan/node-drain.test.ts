@@ -1,0 +1,174 @@
+import assert from "node:assert/strict";
+import type { DesiredCluster } from "../api/index.js";
+import { describeStep } from "./action.js";
+import type { Host, MemberRecord, Observed } from "./observed.js";
+import { plan } from "./plan.js";
+import { NOW, observed, pdMember, pdRecord, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
+
+/** The first letter of a node's name is its zone. */
+function host(name: string): Host {
+  const zone = name.charAt(0);
+  return { name, state: "ready", isCordoned: false, labels: { host: name, zone, "topology.kubernetes.io/zone": zone } };
+}
+
+const UNSCHEDULABLE = { kind: "pending", cause: "unschedulable", sinceMs: 0, why: "no room" } as const;
+
+/** `NODE` serves there. `NODE:STATE` is in one of the states below. */
+function member(word: string, hasOpenNode: boolean): Partial<MemberRecord> {
+  const [node = "", state = ""] = word.split(":");
+  const local = { host: host(node), isVolumeLocal: true, ...(hasOpenNode ? { canLeaveNode: true as const } : {}) } as const;
+  const nodeConflict = { cause: "cordoned", why: "cordoned", nodeLabels: host(node).labels } as const;
+  const evicted = { ...local, nodeConflict, process: UNSCHEDULABLE };
+  const states: Record<string, Partial<MemberRecord>> = {
+    cordoned: { ...local, nodeConflict },
+    evicted,
+    "evicted-zonal": { nodeConflict, process: UNSCHEDULABLE },
+    "evicted-off": { ...evicted, host: { ...host(node), state: "notReady", sinceMs: 0 } },
+    "evicted-gone": { process: UNSCHEDULABLE, nodeConflict: { cause: "excluded", why: "gone" } },
+    deselected: {
+      ...local,
+      nodeConflict: { ...nodeConflict, cause: "excluded" },
+      process: { kind: "running", sinceMs: 0, outdated: "nodeSelector" },
+    },
+    new: { initialised: false, process: UNSCHEDULABLE, allowedHosts: [node] },
+  };
+  return states[state] ?? local;
+}
+
+/** The first PD member leads, and the first stores have the only region. */
+function planOf(
+  { pds = "a1 b1 c1", stores = "a1 b1 c1", open = "a1 b1" },
+  spec: Partial<DesiredCluster> = {},
+  change: Partial<Observed> = {},
+) {
+  const desired = wanted({ pdReplicas: 3, ...spec });
+  const [ofPd, ofStores] = [pds.split(" "), stores.split(" ")];
+  const hosts = open === "" ? [] : open.split(" ").map((name) => ({ host: host(name), readySinceMs: 0 }));
+  const joined = (words: string[]) =>
+    words.filter((word) => !word.endsWith("new")).map((word) => !word.includes("evicted"));
+  const seen = observed({
+    pds: ofPd.map((word, at) => pdRecord(at, member(word, open !== ""))),
+    stores: ofStores.map((word, at) => record(at, member(word, open !== ""))),
+    nextPdOrdinal: ofPd.length,
+    nextOrdinal: ofStores.length,
+    schedulableHosts: hosts,
+    schedulablePdHosts: hosts,
+    view: view({
+      config: { ...view().config, replicas: desired.regionReplicas },
+      members: joined(ofPd).map((isHealthy, at) => pdMember(at, { isLeader: at === 0, isHealthy })),
+      stores: joined(ofStores).map((isUp, at) => pdStore(at, isUp ? {} : { heartbeatMsAgo: NOW })),
+      regions: [region(5, [0, 1, 2].slice(0, desired.regionReplicas))],
+    }),
+    ...change,
+  });
+  const planned = plan(seen, desired, NOW);
+  const steps = planned.actions.map((action) => {
+    const allowed = "placement" in action ? action.placement.hosts : undefined;
+    return describeStep(action) + (allowed === undefined ? "" : ` on ${allowed.map(({ name }) => name).join()}`);
+  });
+  const message = (name: string) => planned.status.conditions.find(({ type }) => type === name)?.message ?? "";
+  return { ...planned, steps: steps.join("; "), message };
+}
+
+describe("the only replica, on a node-local volume", () => {
+  const SOLE = { regionReplicas: 1 };
+
+  it("cannot be evicted, even before a cordon, without PD, or from a sole store", () => {
+    assert.deepEqual(planOf({}, SOLE).disruptions, {
+      storesMinAvailable: 3,
+      pdMinAvailable: 2,
+      hasLastCopy: { store: true, pd: false },
+    });
+    const alone = planOf({ stores: "a1" }, { ...SOLE, storeReplicas: 1 }, { view: undefined });
+    assert.equal(alone.disruptions.storesMinAvailable, 1);
+  });
+
+  it("is protected like one of two voters", () => {
+    const change = { view: view({ regions: [region(5, [0, 1])] }) };
+    assert.equal(planOf({}, {}, change).disruptions.storesMinAvailable, 3);
+  });
+
+  it("leaves a cordoned node, even if the replacement has no room", () => {
+    const first = planOf({ stores: "c1:cordoned a1 b1" }, SOLE);
+    assert.deepEqual([first.steps, first.disruptions.storesMinAvailable], ["add demo-store-3", 4]);
+    assert.match(planOf({ stores: "c1:cordoned a1 b1 a1:new" }, SOLE).steps, /drain demo-store-0/);
+  });
+
+  it("holds up the drain and says so if no node is open", () => {
+    const given = { pds: "a1:cordoned", stores: "a1:cordoned", open: "" };
+    const { steps, disruptions, message } = planOf(given, { ...SOLE, pdReplicas: 1, storeReplicas: 1 });
+    assert.deepEqual([steps, disruptions.pdMinAvailable, disruptions.storesMinAvailable], ["", 1, 1]);
+    assert.match(message("Blocked"), /demo-pd-0: .*cannot be evicted.*demo-store-0: .*cannot be evicted/);
+  });
+});
+
+for (const [group, kind, givenUp] of [
+  ["pds", "pd", /^take demo-pd-2 out of pd/],
+  ["stores", "store", /^region 5: replace the peer on demo-store-2/],
+] as const) {
+  describe(`a ${kind} in a long drain`, () => {
+    const after = (members: string, open: string) => planOf({ [group]: members, open });
+
+    for (const [when, members, open] of [
+      ["only its peers' nodes are open", "a1 b1 c1:evicted", "a1 b1"],
+      ["no node is open", "a1 b1 c1:evicted", ""],
+      ["only its peers' zones are open", "a1 b1 c1:evicted-zonal", "a2 b2"],
+      ["its node is also powered off", "a1 b1 c1:evicted-off", "a1 b1"],
+      ["all replicas would be on one node", "a1 a1 c1:evicted", "a1"],
+    ] as const) {
+      it(`is kept if ${when}`, () => {
+        const { steps, message } = after(members, open);
+        assert.equal(steps, "");
+        assert.match(message("Stalled"), /-2: cordoned; it is kept.*uncordon the node/);
+      });
+    }
+
+    it("is given up only once its replacement serves on a suitable node", () => {
+      assert.equal(after("a1 b1 c1:evicted", "a1 a2 c2").steps, `add demo-${kind}-3 on c2`);
+      assert.equal(after("a1 b1 c1:evicted c2:new", "a1 c2").steps, "");
+      assert.match(after("a1 b1 c1:evicted c2", "a1 c2").steps, givenUp);
+    });
+
+    it("is not chosen for a scale-in while it is alone in its zone", () => {
+      assert.equal(after("a1 b1 c1:evicted a2", "a1").steps, kind === "pd" ? "take demo-pd-3 out of pd" : "");
+    });
+
+    it("lets a waiting replacement use a new node, or any node once its own is gone", () => {
+      assert.equal(after("a1 b1 c1:evicted c2:new", "c2 c3").steps, `restart demo-${kind}-3`);
+      assert.match(after("a1 b1 c1:evicted-gone c2:new", "a1 c2").steps, /restart demo-\w+-3/);
+    });
+  });
+}
+
+describe("the spread of PD's members", () => {
+  const open = "a1 b1 c1";
+
+  it("is part of ReplicasSpread, except for a sole member", () => {
+    assert.match(planOf({ pds: "a1 a1 b1" }).message("ReplicasSpread"), /one node \(a1\) .* of PD,/);
+    assert.match(planOf({ pds: "a1 a2 b1" }).message("ReplicasSpread"), /one zone \(a\) .* of PD,/);
+    assert.equal(planOf({ pds: "a1" }, { pdReplicas: 1 }).message("ReplicasSpread"), "");
+  });
+
+  it("is restored by a member that joins before a crowded one leaves", () => {
+    const steps = ["a1 a1 b1", "a1 a1 b1 c1:new", "a1 a1 b1 c1", "a1 b1 c1"].map((pds) => planOf({ pds, open }).steps);
+    assert.deepEqual(steps, ["add demo-pd-3 on c1", "", "take demo-pd-1 out of pd", ""]);
+  });
+
+  it("withdraws a member that gets no node, and retries with backoff", () => {
+    const after = (pds: string, ms: number) =>
+      planOf({ pds, open }, {}, { nextPdOrdinal: 4, pdSpread: { ordinal: 3, count: 1, startedMs: NOW - ms } }).steps;
+    assert.equal(after("a1 a1 b1 c1:new", 120_000), "delete the data of demo-pd-3");
+    assert.deepEqual([after("a1 a1 b1", 899_000), after("a1 a1 b1", 900_000)], ["", "add demo-pd-4 on c1"]);
+  });
+
+  it("survives a scale-in, and the selection of too few nodes", () => {
+    assert.equal(planOf({ pds: "a1 a1 b1 b1 c1" }).steps, "take demo-pd-3 out of pd");
+    const { steps, message } = planOf({ pds: "a2 b2 c1:deselected", open: "a2 b2" });
+    assert.equal(steps, "");
+    assert.match(message("Stalled"), /demo-pd-2: .* it is kept/);
+  });
+
+  it("does not keep a lost member from being replaced during a drain", () => {
+    assert.equal(planOf({ pds: "a1 b1 c1:evicted d1" }, { pdReplicas: 5 }).steps, "add demo-pd-4");
+  });
+});

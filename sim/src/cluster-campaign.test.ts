@@ -43,7 +43,7 @@ describe("cluster worlds", function () {
     abort.abort();
   });
 
-  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, quotas and node pools, lost volumes, and clusters whose claims are all deleted @long`, async () => {
+  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, drains, node removals, quotas and node pools, lost volumes, and clusters whose claims are all deleted @long`, async () => {
     const reports: SimulationReport[] = [];
     const findings: string[] = [];
     const run = (scenario: ClusterScenario, from: number, count: number) =>
@@ -65,6 +65,8 @@ describe("cluster worlds", function () {
       ] as const)
         await run(scenario, 1, 1);
       await run("restrictions", 1, 3);
+      await run("longDrain", 1, 6);
+      await run("nodesReplaced", 1, 4);
     };
     await Promise.all([run("chaos", 2, SEEDS), runOthers()]);
     assert(findings.length === 0, findings.join("\n"));

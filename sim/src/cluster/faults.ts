@@ -119,13 +119,17 @@ function loseNode(sim: ClusterSimulation, node: string, isPoweredOff: boolean): 
 }
 
 function removeNode(sim: ClusterSimulation, node: string): boolean {
-  const { machines, kubelets, volumes } = sim;
-  const claims = volumes.localVolumesOn(node).map(({ metadata }) => metadata?.name);
-  if (machines.names().length <= 3 || !sim.mayDestroy(claims.map(memberOf))) return false;
-  kubelets.nodeRemoved(node);
-  for (const claim of claims) volumes.wipe(keyOf(claim));
-  machines.remove(node);
+  const members = sim.volumes.localVolumesOn(node).map(({ metadata }) => memberOf(metadata?.name));
+  if (sim.machines.names().length <= 3 || !sim.mayDestroy(members)) return false;
+  destroyNode(sim, node);
   return true;
+}
+
+/** Removes a node with its local volumes. */
+export function destroyNode({ machines, kubelets, volumes }: ClusterSimulation, node: string): void {
+  kubelets.nodeRemoved(node);
+  for (const { metadata } of volumes.localVolumesOn(node)) volumes.wipe(keyOf(metadata?.name));
+  machines.remove(node);
 }
 
 /** `kubectl drain`: evicts what the budgets allow, tries again, gives up after a while. */

@@ -12,6 +12,7 @@ import { FAULTS } from "./faults.js";
 import { OperatorDeployment } from "./operator-deployment.js";
 import { Invariants } from "./invariants.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
+import { drainForLong, onLocalVolumes, replaceNodes } from "./node-maintenance.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { RESTRICTIONS, liftRestrictions, unexplainedWait } from "./restrictions.js";
 import { differences, normalizedObjects } from "./settled.js";
@@ -37,6 +38,8 @@ const MANUAL_INTERVENTION_MS = 5 * 60_000;
  * - `storeDrained`: one of three stores on three nodes is replaced.
  * - `nodeFull`: the same, but its node has no capacity for a while.
  * - `twoVolumesLost`: two of five replicas are lost at once, with `maxReplacements` 1.
+ * - `longDrain`: one of three nodes with local volumes is drained for longer than `deadAfterSeconds`.
+ * - `nodesReplaced`: an autoscaler replaces all three, under one or three replicas and PD members.
  */
 export const CLUSTER_SCENARIOS = [
   "chaos",
@@ -51,6 +54,8 @@ export const CLUSTER_SCENARIOS = [
   "storeDrained",
   "nodeFull",
   "twoVolumesLost",
+  "longDrain",
+  "nodesReplaced",
 ] as const;
 export type ClusterScenario = (typeof CLUSTER_SCENARIOS)[number];
 
@@ -120,6 +125,7 @@ export async function runClusterSimulation(
   const failure = await runScenario(
     { sim, deployment: new OperatorDeployment(sim, invariants), clients, until },
     scenario,
+    seed,
   ).then(
     () => undefined,
     (error: unknown) => RheaError.from(error).message,
@@ -137,10 +143,10 @@ export async function runClusterSimulation(
   };
 }
 
-async function runScenario(run: ClusterRun, scenario: ClusterScenario): Promise<void> {
-  const { sim, clients, until } = run;
-  const { machines, random, groundTruth } = sim;
-  const isDrain = scenario === "storeDrained" || scenario === "nodeFull";
+/** Adds the nodes and returns the first spec. Consecutive seeds cover a scenario's variants. */
+function setUp(sim: ClusterSimulation, scenario: ClusterScenario, seed: number): RheaClusterSpec {
+  const { machines, random } = sim;
+  const isDrain = ["storeDrained", "nodeFull", "longDrain", "nodesReplaced"].includes(scenario);
   // These scenarios count the stores that are added.
   if (isDrain || scenario === "nodeReturns" || scenario === "idleHour") sim.misplacedRatio = 0;
   const hasZones = random.chance(0.7);
@@ -152,7 +158,15 @@ async function runScenario(run: ClusterRun, scenario: ClusterScenario): Promise<
     scenario === "learners" ? 1 : 0,
     scenario === "restrictions" ? 0.9 : 0.5,
   );
-  const first = scenario === "nodeReturns" ? onePerNode(sim, drawn) : isDrain ? threeStores(sim, drawn) : drawn;
+  if (scenario === "longDrain") return onLocalVolumes(drawn, 3, 3);
+  if (scenario === "nodesReplaced") return onLocalVolumes(drawn, seed % 2 === 1 ? 1 : 3, seed % 4 < 2 ? 1 : 3);
+  return scenario === "nodeReturns" ? onePerNode(sim, drawn) : isDrain ? threeStores(sim, drawn) : drawn;
+}
+
+async function runScenario(run: ClusterRun, scenario: ClusterScenario, seed: number): Promise<void> {
+  const { sim, clients, until } = run;
+  const { random, groundTruth } = sim;
+  const first = setUp(sim, scenario, seed);
   sim.spec = scenario === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
   // Some clusters are disturbed from their first second on.
   const startsWithFaults = scenario === "chaos" && random.chance(0.2);
@@ -167,7 +181,9 @@ async function runScenario(run: ClusterRun, scenario: ClusterScenario): Promise<
   if (scenario === "claimsMarked" || scenario === "claimsRemoved") await loseClaims(run, scenario === "claimsRemoved");
   else if (scenario === "nodeReturns") await loseNodeForLong(run);
   else if (scenario === "twoVolumesLost") await loseTwoVolumes(run);
-  else if (isDrain) await replaceStore(run, scenario === "nodeFull");
+  else if (scenario === "longDrain") await drainForLong(run, seed);
+  else if (scenario === "nodesReplaced") await replaceNodes(run);
+  else if (scenario === "storeDrained" || scenario === "nodeFull") await replaceStore(run, scenario === "nodeFull");
   else await injectFaults(run, scenario);
   await settle(run, "after healing", SETTLE_MS, 12_000);
   const made = groundTruth.allStores.length;

@@ -3,8 +3,8 @@ import type { GroupProgress } from "./member-group.js";
 import type { MemberRecord, MemberState } from "./member.js";
 
 /**
- * A voter that was not heard from for this long (ms) does not count as live: two election timeouts. It also decides the
- * health that PD reports, so EARLIER_RUN_MS in operator/src/plan/pd-health.ts must exceed it.
+ * A voter that was not heard from for this long (ms) does not count as live. It also decides the health that PD
+ * reports, so EARLIER_RUN_MS in operator/src/plan/pd-health.ts must exceed it.
  */
 const ACTIVE_TIMEOUT_MS = 3_000;
 

@@ -43,6 +43,8 @@ export const CHANGELOG_LEVEL = 5;
 export const PROCEDURES_LEVEL = 5;
 /** From this level on regions can have read replicas. An older PD leader would remove every learner. */
 export const LEARNERS_LEVEL = 5;
+/** From this level on PD waits for a saturated store in the best failure domain, instead of using a worse one. */
+export const PLACEMENT_WAIT_LEVEL = 11;
 /** From this level on regions merge. */
 export const MERGE_LEVEL = 6;
 /** From this level on a split may have several children. */

@@ -10,7 +10,7 @@ import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
 import { nextProgress, NO_PROGRESS, type CatchUpProgress } from "./catch-up-progress.js";
 import { mergeEnd, mergeOf } from "./merge-progress.js";
-import type { OperationKind, OperationState, OperationView, Proposal } from "./operation.js";
+import { PRIORITY, type OperationKind, type OperationState, type OperationView, type Proposal } from "./operation.js";
 import { progressOf, nextCommand } from "./progress.js";
 import { childrenOf, describeStep, stepToProto, STEP_TIMEOUT_MS, withChildIds, type Step } from "./step.js";
 
@@ -165,7 +165,9 @@ export class OperationTable {
       // A merge does not replace a membership change: a step in flight would still take effect, and abort the merge.
       const breaksMerge =
         mergeOf(proposal) !== undefined && present.steps.some(({ kind }) => kind !== "transferLeader");
-      if (present.priority < proposal.priority && !breaksMerge) continue;
+      // A split would invalidate the snapshot in flight, and leave every child to be repaired anew.
+      const delaysRepair = present.priority === PRIORITY.urgent && proposal.steps.some(({ kind }) => kind === "split");
+      if (present.priority < proposal.priority && !breaksMerge && !delaysRepair) continue;
       return { kind: "refused", reason: `operation ${present.operationId} (${present.kind}) is running on the region` };
     }
     const ids = this.#fillIds(proposal.steps);

@@ -34,14 +34,21 @@ export type Placement =
 
 /** Why the store may get no new peer now, or undefined if it may. */
 export function placementRefusal(store: StoreView, context: ScheduleContext): string | undefined {
-  const { view, nowMs } = context;
+  return stateRefusal(store, context) ?? concurrencyRefusal(store, context);
+}
+
+function stateRefusal(store: StoreView, { view, nowMs }: ScheduleContext): string | undefined {
   if (store.lifecycle !== "up") return store.lifecycle;
   if (!isLiveStore(store, nowMs, view.settings)) return "down or disconnected";
   const { stats } = store;
   if (stats === undefined) return "no statistics yet";
   if (isStalled(store)) return "busy";
   if (stats.drainingLeaders) return "shutting down";
-  if (isFull(stats.capacity, stats.available)) return `full (${mebibytes(stats.available)} free)`;
+  return isFull(stats.capacity, stats.available) ? `full (${mebibytes(stats.available)} free)` : undefined;
+}
+
+/** This refusal ends by itself, as the store's incoming peers catch up. */
+function concurrencyRefusal(store: StoreView, context: ScheduleContext): string | undefined {
   const snapshots = incomingSnapshots(store);
   if (snapshots >= SNAPSHOT_LIMIT) return `${snapshots} snapshots in progress`;
   const { incoming } = context.influence(store.storeId);
@@ -102,9 +109,11 @@ export function isolationStoreIds(
  * 1. no recent failure to add a peer of this region;
  * 2. the fewest failure domains shared with the other peers, ignoring `leavingPeerIds`;
  * 3. a disk that is not filling;
- * 4. not busy;
+ * 4. not busy, and its leaders are not evicted, as they are on a cordoned node;
  * 5. for a keyspace, less index memory and load;
  * 6. the least data.
+ *
+ * A store in a better failure domain is waited for if it is only receiving too many other peers.
  */
 export function chooseStore(
   region: RegionView,
@@ -122,22 +131,30 @@ export function chooseStore(
     | { store: StoreView; addFailures: number; shared: number; diskPressure: number; busy: number; score: number }
     | undefined;
   let candidates = 0;
+  let awaited = { shared: Infinity, reason: "" };
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
     const isReserved = context.view.pins.has(store.storeId, region) && hasFreeStore(region, context, isAllowed);
     const refusal = isReserved
       ? "kept for a pinned learner"
-      : (placementRefusal(store, context) ?? violation(store.storeId) ?? keyspace.refusal(store.storeId));
+      : (stateRefusal(store, context) ?? violation(store.storeId) ?? keyspace.refusal(store.storeId));
     if (refusal !== undefined) {
       refusals.push(`store ${store.storeId} is ${refusal}`);
       continue;
     }
-    candidates++;
     const shared = sharedDomains(store, staying, context);
     const score = storeScore(store.storeId, context);
     const addFailures = context.addFailures(region.regionId, store.storeId);
+    const saturated = concurrencyRefusal(store, context);
+    if (saturated !== undefined) {
+      const reason = `store ${store.storeId} has ${saturated}`;
+      refusals.push(reason);
+      if (addFailures === 0 && shared < awaited.shared) awaited = { shared, reason };
+      continue;
+    }
+    candidates++;
     const diskPressure = Math.max(0, Math.ceil((usedRatio(store, context) - AMPLE_SPACE_RATIO) * 10));
-    const busy = Number(isBusyStore(store));
+    const busy = Number(!acceptsLeaders(store, context));
     const order =
       best &&
       (addFailures - best.addFailures ||
@@ -154,6 +171,8 @@ export function chooseStore(
       refusals.length === 0 ? "every store has a peer of it" : refusals.slice(0, MAX_LISTED_REFUSALS).join(", ") + more;
     return { kind: "none", reason: `no store for a new peer: ${reason}` };
   }
+  if (awaited.shared < best.shared)
+    return { kind: "none", reason: `waiting for the best failure domain: ${awaited.reason}` };
   const { regionIds } = context.view.regions.usage(best.store.storeId);
   const details = `${regionIds.size} regions, ${mebibytes(best.score)}, ${best.shared} shared failure domains`;
   return {

@@ -1,5 +1,16 @@
 import { strict as assert } from "node:assert";
-import { addSampleRegion, sampleCluster, sampleContext, sampleDescriptor } from "../testing/samples.js";
+import { keyspaceRange } from "@rhea/proto";
+import { PRIORITY } from "../operations/index.js";
+import {
+  NOW,
+  addSampleRegion,
+  addSampleStore,
+  sampleCluster,
+  sampleContext,
+  sampleDescriptor,
+  sampleTable,
+} from "../testing/samples.js";
+import type { ScheduleContext } from "./context.js";
 import { planRequest, type OperationRequest } from "./requests.js";
 
 const request = (more: Partial<OperationRequest>): OperationRequest => ({
@@ -88,5 +99,58 @@ describe("planRequest", () => {
     assert.throws(() => plan({ kind: "make-up" }), code("INVALID_ARGUMENT"));
     cluster.stores.setConnected(5, false);
     assert.throws(() => plan({ storeId: 5 }), /store 5 can take no peer: down or disconnected/);
+  });
+});
+
+describe("the store for a repair", () => {
+  const REPAIR = request({ kind: "replace-peer", fromStoreId: 3 });
+
+  function targetOf(context: ScheduleContext, more: Partial<OperationRequest> = {}) {
+    const outcome = planRequest({ ...REPAIR, ...more }, context);
+    const step = outcome.kind === "propose" ? outcome.proposal.steps[0] : undefined;
+    return step?.kind === "addLearner" ? step.storeId : undefined;
+  }
+
+  it("has the heap for a keyspace's index, even if the request names it", () => {
+    const cluster = sampleCluster(0);
+    const keyspaces = [{ regionId: 7, indexBytes: 500 }];
+    for (const id of [1, 2, 3]) addSampleStore(cluster, id, { stats: { keyspaces } });
+    addSampleStore(cluster, 4, { stats: { pressure: { indexLimitBytes: 100 } } });
+    addSampleStore(cluster, 5, { stats: { pressure: { indexLimitBytes: 1000 } } });
+    const { start, end } = keyspaceRange("large");
+    addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3], [], { startKey: start, endKey: end }));
+    assert.equal(targetOf(sampleContext(cluster)), 5);
+    for (const kind of ["replace-peer", "add-peer", "add-learner"] as const)
+      assert.throws(() => targetOf(sampleContext(cluster), { kind, storeId: 4 }), /short of heap/);
+  });
+
+  it("has disk space, and is not about to be stopped", () => {
+    const { cluster } = setUp([1, 2, 3], [], 6);
+    addSampleStore(cluster, 4, { stats: { available: 1e11 } });
+    cluster.stores.setEvictLeaders(5, NOW + 1_000);
+    assert.equal(targetOf(sampleContext(cluster)), 6);
+  });
+
+  it("is waited for while it receives other replicas, if the rest share a zone with a voter", () => {
+    const { cluster } = setUp();
+    ["a", "b", "c", "a"].forEach((zone, at) => addSampleStore(cluster, at + 1, { labels: { zone } }));
+    addSampleStore(cluster, 5, { labels: { zone: "c" }, stats: { receivingSnapCount: 8 } });
+    assert.throws(() => targetOf(sampleContext(cluster)), /store 5 .*8 snapshots in progress/);
+    cluster.stores.setConnected(5, false);
+    assert.equal(targetOf(sampleContext(cluster)), 4);
+  });
+});
+
+describe("a requested split", () => {
+  it("replaces balancing, but not a repair", () => {
+    const { cluster, plan } = setUp([1, 2]);
+    const [add, split] = [plan({}), plan({ kind: "split", splitKey: "m" })];
+    assert.ok(add.kind === "propose" && split.kind === "propose");
+    const outcomes = [PRIORITY.balance, PRIORITY.urgent].map((priority) => {
+      const table = sampleTable(cluster);
+      table.add({ ...add.proposal, origin: "checker", priority }, NOW);
+      return table.add(split.proposal, NOW).kind;
+    });
+    assert.deepEqual(outcomes, ["added", "refused"]);
   });
 });

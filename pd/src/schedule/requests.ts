@@ -29,6 +29,7 @@ import {
   type Step,
 } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
+import { keyspacePlacement } from "./keyspace-loads.js";
 import { planRequestedMerge } from "./merge-plan.js";
 import {
   addPeerSteps,
@@ -176,7 +177,7 @@ function learnerSteps(region: RegionView, storeId: number, context: ScheduleCont
 function requireCapacity(region: RegionView, storeId: number, context: ScheduleContext): void {
   const store = context.view.stores.get(storeId);
   if (store === undefined) throw new RheaError("NOT_FOUND", `store ${storeId} is unknown to PD`);
-  const refusal = placementRefusal(store, context);
+  const refusal = placementRefusal(store, context) ?? keyspacePlacement(region, context).refusal(storeId);
   if (refusal !== undefined) refuse(region, `store ${storeId} can take no peer: ${refusal}`);
 }
 

@@ -109,7 +109,7 @@ export class KeyspacePlacer {
     if (wanted.size > 0 && !this.#pd.loss.blocksScheduling) this.#split(wanted, nowMs);
   }
 
-  /** Like an API request, the split bypasses the scheduling limits and replaces PD's own operations. */
+  /** Like an API request, the split bypasses the scheduling limits and replaces PD's operations other than repairs. */
   #split(wanted: ReadonlyMap<RegionView, ReadonlySet<string>>, nowMs: number): void {
     const { operations } = this.#pd;
     const refused = operations

@@ -53,14 +53,12 @@ export type Step =
    * is force-deleted.
    */
   | { readonly kind: "deleteStore"; readonly name: string }
-  /** Asks PD for the operation replace-peer with origin `operator`. */
+  /** Asks PD for the operation replace-peer with origin `operator`. PD chooses the new store. */
   | {
       readonly kind: "replacePeer";
       readonly regionId: number;
       readonly fromStoreId: number;
-      readonly toStoreId: number;
       readonly fromName: string;
-      readonly toName: string;
     }
   | { readonly kind: "reportDiskLost"; readonly name: string; readonly storeId: number }
   | { readonly kind: "setClusterConfig"; readonly config: PdConfig & ReturnType<typeof clusterSettings> };
@@ -158,7 +156,7 @@ export function describeStep(step: Step): string {
     case "deleteStore":
       return `delete the data of ${step.name}`;
     case "replacePeer":
-      return `region ${step.regionId}: replace the peer on ${step.fromName} with one on ${step.toName}`;
+      return `region ${step.regionId}: replace the peer on ${step.fromName}`;
     case "reportDiskLost":
       return `tell pd that the disk of ${step.name} is lost`;
     case "setClusterConfig":

@@ -26,9 +26,7 @@ function lost(...zones: string[]) {
 
 describe("an isolation level in the plan", () => {
   it("has a dead voter replaced only where PD would allow it", () => {
-    assert.deepEqual(actionsOf(lost("a", "b"), desired), [
-      "region 5: replace the peer on demo-store-0 with one on demo-store-3",
-    ]);
+    assert.deepEqual(actionsOf(lost("a", "b"), desired), ["region 5: replace the peer on demo-store-0"]);
     assert.deepEqual(actionsOf(lost("b", "c"), desired), []);
     assert.match(
       blockedOf(lost("b", "c"), desired),

@@ -16,7 +16,11 @@ const UNSCHEDULABLE = { kind: "pending", cause: "unschedulable", sinceMs: 0, why
 /** `NODE` serves there. `NODE:STATE` is in one of the states below. */
 function member(word: string, hasOpenNode: boolean): Partial<MemberRecord> {
   const [node = "", state = ""] = word.split(":");
-  const local = { host: host(node), isVolumeLocal: true, ...(hasOpenNode ? { canLeaveNode: true as const } : {}) } as const;
+  const local = {
+    host: host(node),
+    isVolumeLocal: true,
+    ...(hasOpenNode ? { canLeaveNode: true as const } : {}),
+  } as const;
   const nodeConflict = { cause: "cordoned", why: "cordoned", nodeLabels: host(node).labels } as const;
   const evicted = { ...local, nodeConflict, process: UNSCHEDULABLE };
   const states: Record<string, Partial<MemberRecord>> = {

@@ -199,8 +199,6 @@ export interface PdRegion {
   readonly hasQuorum: boolean;
   /** How many learners PD keeps. */
   readonly wantedLearners: number;
-  /** Learners that were added by hand. */
-  readonly pinnedPeerIds: readonly number[];
   /**
    * The wanted number of voters, no peer down or pending, no learner left over. Learners may be missing: nothing has to
    * wait for them.

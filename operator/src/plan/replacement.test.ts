@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { PLACEMENT_WAIT_LEVEL } from "@rhea/proto";
+import { describeStep } from "./action.js";
+import { plan } from "./plan.js";
 import type { ProcessState } from "./observed.js";
 import {
   DISK_LOST,
@@ -26,7 +29,7 @@ describe("plan of replacement", () => {
   ];
   const withRegions = (...regions: ReturnType<typeof region>[]) =>
     observed({ ...spare, view: view({ stores: lostStores, regions }) });
-  const replace = (id: number, to = 3) => `region ${id}: replace the peer on demo-store-2 with one on demo-store-${to}`;
+  const replace = (id: number) => `region ${id}: replace the peer on demo-store-2`;
 
   it("waits for no timeout when the disk is lost, and not at all for a store that may come back", () => {
     const lost = observed({ stores: [record(0), record(1), record(2, { process: DISK_LOST })] });
@@ -154,16 +157,22 @@ describe("plan of replacement", () => {
     assert.deepEqual(actionsOf(withEmpty, wanted({ storeReplicas: 4 })), [replace(5)]);
   });
 
-  it("spreads over the live stores with the fewest regions", () => {
-    const seen = observed({
-      nextOrdinal: 5,
-      stores: [...spare.stores, record(4)],
-      view: view({
-        stores: [...lostStores.slice(0, 3), pdStore(3, { regionCount: 1 }), pdStore(4, { regionCount: 0 })],
-        regions: [region(5, [0, 1, 2]), region(6, [0, 1, 2]), region(7, [0, 1, 2])],
-      }),
+  const twenty = Array.from({ length: 20 }, (_, id) => region(id, [0, 1, 2]));
+
+  it("asks for every region in turn while PD refuses some", () => {
+    const asked = [0, 1, 2, 3, 4].flatMap(
+      (turn) => plan(withRegions(...twenty), wanted(), NOW + turn * 20_000).actions,
+    );
+    assert.equal(new Set(asked.map(describeStep)).size, 20);
+  });
+
+  it("asks an older PD for no more peers at once than one store accepts", () => {
+    const config = { ...view().config, operationLimit: 8 };
+    const counts = [PLACEMENT_WAIT_LEVEL - 1, PLACEMENT_WAIT_LEVEL].map((featureLevel) => {
+      const seen = observed({ ...spare, view: view({ stores: lostStores, regions: twenty, config, featureLevel }) });
+      return actionsOf(seen, wanted({ operationLimit: 8 })).length;
     });
-    assert.deepEqual(actionsOf(seen, wanted({ storeReplicas: 4 })), [replace(5, 4), replace(6, 4), replace(7, 3)]);
+    assert.deepEqual(counts, [4, 8]);
   });
 
   it("removes the dead store when nothing is left on it, and then its data", () => {

@@ -5,21 +5,26 @@
  * operation. A registered store becomes a tombstone only when no region has a peer on it, and its data is deleted only
  * after that. Each step is derived from PD's view, so a restarted operator continues where it stopped.
  */
+import { PLACEMENT_WAIT_LEVEL } from "@rhea/proto";
 import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
 import { isMember, isServing, isTransient, isEmpty, type Context, type ClassifiedStore } from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
 import { hadEnded, hostLossOf, seconds } from "./member-state.js";
 import { isOverdue, reportKept } from "./node-conflict.js";
-import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
+import type { PdOperation, PdRegion, PdView } from "./observed.js";
 import { REPORT_FRESH_MS, isFresh, quorumOf } from "./region-quorum.js";
-import { compareSortKeys, isRegistered, type RegisteredStore } from "./victim.js";
+import { compareSortKeys, isRegistered } from "./victim.js";
 
 /** After a failed operation a region is left alone for this long. */
 const RETRY_AFTER_MS = 5_000;
+/** How long the same regions are requested, when more need a repair than may run at once. */
+const ROTATION_MS = 20_000;
+/** PD adds this many peers to a store at once. An older PD puts further ones beside another voter of their region. */
+const OLDER_PD_OPERATION_LIMIT = 4;
 
 /**
- * Plans the failover of dead stores: reports lost disks to PD, moves each dead peer to a live store with PD's
+ * Plans the failover of dead stores: reports lost disks to PD, moves each dead peer with PD's
  * replace-peer operation, and removes a dead store once it is empty. {@link planScale} creates the new stores, because
  * a dead store does not count as a member.
  */
@@ -104,8 +109,6 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
   const blockers: Blocked[] = [];
   const fromIds = new Map(dead.flatMap(({ pd, record }) => (pd === undefined ? [] : [[pd.storeId, record.name]])));
   const running = view.operations.filter(({ isRunning }) => isRunning);
-  let budget = context.desired.operationLimit - running.filter(isReplacement).length;
-  const planned = new Map<number, number>();
   for (const region of view.regions) {
     const allLost = region.peers.filter(({ storeId }) => fromIds.has(storeId));
     const lost = allLost.find(({ isVoter }) => isVoter) ?? allLost[0];
@@ -120,8 +123,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       continue;
     }
     // A learner needs no target: PD removes it, and adds another when it can.
-    const target = lost.isVoter ? targetFor(context, view, region, lost.peerId, planned) : undefined;
-    if (target === undefined && lost.isVoter) {
+    if (lost.isVoter && !hasCandidate(context, view, region, lost.peerId)) {
       const live = context.stores.filter(({ health }) => health.kind === "live").length;
       const level = view.config.isolationLevel ?? "";
       const barred = level === "" ? "" : `, or is ruled out by regions.isolationLevel: add a store in another ${level}`;
@@ -132,22 +134,28 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       });
       continue;
     }
-    if (budget <= 0) continue; // left to a later reconcile
-    budget--;
-    if (target !== undefined) planned.set(target.pd.storeId, (planned.get(target.pd.storeId) ?? 0) + 1);
     actions.push({
       kind: "replacePeer",
       regionId: region.regionId,
       fromStoreId: lost.storeId,
-      toStoreId: target?.pd.storeId ?? 0,
       fromName,
-      toName: target?.record.name ?? "a store that PD chooses",
       reason: `${fromName} is dead`,
       proof: quorumOf(context, region).text,
       undo: "cancel the operation; a peer that was added is removed as surplus",
     });
   }
-  return { actions, blocked: blockers };
+  return { actions: withinLimit(actions, context, view), blocked: blockers };
+}
+
+/** The repairs to request now. The choice rotates, so that regions for which PD has no store do not starve the rest. */
+function withinLimit(repairs: readonly Action[], { desired, now }: Context, view: PdView): readonly Action[] {
+  const isOlderPd = (view.featureLevel ?? 0) < PLACEMENT_WAIT_LEVEL;
+  const limit = Math.min(desired.operationLimit, isOlderPd ? OLDER_PD_OPERATION_LIMIT : Infinity);
+  const budget = limit - view.operations.filter((each) => each.isRunning && isReplacement(each)).length;
+  if (budget <= 0 || repairs.length === 0) return [];
+  const turn = desired.mode === "Reconcile" ? Math.floor(now / ROTATION_MS) : 0;
+  const first = (turn % Math.ceil(repairs.length / budget)) * budget;
+  return [...repairs.slice(first), ...repairs.slice(0, first)].slice(0, budget);
 }
 
 function recentlyFailed(view: PdView, { regionId }: PdRegion): boolean {
@@ -171,45 +179,16 @@ function unsafeReason(context: Context, view: PdView, region: PdRegion): string 
   return quorum.hasQuorum ? undefined : quorum.text;
 }
 
-/**
- * Chooses the store for a replacement voter, among live stores that have no voter of the region and satisfy the
- * isolation level. In order, it prefers: one with a learner, which already has the data (but a pinned learner comes
- * last); an uncordoned host; the failure domains with the fewest of the region's voters; the fewest regions, including
- * planned moves.
- */
-function targetFor(
-  { stores, desired }: Context,
-  view: PdView,
-  region: PdRegion,
-  lostPeerId: number,
-  planned: ReadonlyMap<number, number>,
-): RegisteredStore | undefined {
-  const taken = new Set(region.peers.filter(({ isVoter }) => isVoter).map(({ storeId }) => storeId));
-  const staying = stores.filter((store) => isServing(store) && store.pd !== undefined && taken.has(store.pd.storeId));
-  const load = ({ pd }: RegisteredStore) => pd.regionCount + (planned.get(pd.storeId) ?? 0);
+/** Whether PD has any store to choose from. If not, the status says that a store is missing, and PD is not asked. */
+function hasCandidate({ stores }: Context, view: PdView, region: PdRegion, lostPeerId: number): boolean {
   const voters = region.peers.filter(({ isVoter, peerId }) => isVoter && peerId !== lostPeerId);
   const others = view.stores.filter(({ storeId }) => voters.some((voter) => voter.storeId === storeId));
-  const candidates = stores
+  return stores
     .filter(isRegistered)
-    .filter((store) => isServing(store) && isMember(store) && !taken.has(store.pd.storeId))
-    .filter(({ pd }) => isIsolated(pd, others, view.config));
-  const rankOf = (learner: PdRegion["peers"][number] | undefined) =>
-    learner === undefined ? 1 : region.pinnedPeerIds.includes(learner.peerId) ? 2 : 0;
-  const sortKeyOf = (store: RegisteredStore) => [
-    rankOf(region.peers.find(({ storeId }) => storeId === store.pd.storeId)),
-    store.record.host?.isCordoned === true ? 1 : 0,
-    ...desired.storePod.topologyKeys.map(
-      (key) => staying.filter(({ record }) => isSameDomain(record, store.record, key)).length,
-    ),
-    load(store),
-    -store.record.ordinal,
-  ];
-  return candidates.sort((a, b) => compareSortKeys(sortKeyOf(a), sortKeyOf(b)))[0];
-}
-
-function isSameDomain({ host: a }: MemberRecord, { host: b }: MemberRecord, topologyKey: string): boolean {
-  const domain = a?.labels[topologyKey];
-  return domain !== undefined && domain === b?.labels[topologyKey];
+    .some(
+      (store) =>
+        isServing(store) && isMember(store) && !others.includes(store.pd) && isIsolated(store.pd, others, view.config),
+    );
 }
 
 /** Marks an empty dead store as a tombstone, or deletes it if it never registered. */

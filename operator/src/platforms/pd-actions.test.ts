@@ -6,8 +6,8 @@ import { executeOnPd } from "./pd-actions.js";
 describe("a peer's replacement", () => {
   const replace = (error: RheaError) => {
     const pd: Partial<Admin> = { addOperation: () => Promise.reject(error) };
-    const words = { fromName: "a", toName: "b", reason: "", proof: "", undo: "" };
-    return executeOnPd(pd as Admin, { kind: "replacePeer", regionId: 5, fromStoreId: 1, toStoreId: 2, ...words });
+    const words = { fromName: "a", reason: "", proof: "", undo: "" };
+    return executeOnPd(pd as Admin, { kind: "replacePeer", regionId: 5, fromStoreId: 1, ...words });
   };
 
   it("is no failure where the region was merged away, but where the store is unknown", async () => {

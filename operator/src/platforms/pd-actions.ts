@@ -46,9 +46,9 @@ export function executeOnPd(pd: Admin, action: PdAction): Promise<unknown> {
     case "removeStore":
       return pd.removeStore(action.storeId, { ...OPERATOR, force: action.force });
     case "replacePeer": {
-      const { regionId, fromStoreId, toStoreId: storeId, reason } = action;
+      const { regionId, fromStoreId, reason } = action;
       return pd
-        .addOperation({ ...OPERATOR, kind: "replace-peer", regionId, fromStoreId, storeId, reason })
+        .addOperation({ ...OPERATOR, kind: "replace-peer", regionId, fromStoreId, reason })
         .catch((thrown: unknown) => {
           // The region was merged since the view was read: the next view shows the one that has its keys.
           const { code, details } = RheaError.from(thrown);

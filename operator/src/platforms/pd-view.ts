@@ -168,7 +168,6 @@ function toRegion({ region }: RegionRoute, healthOf: ReadonlyMap<number, RegionH
     reportedMsAgo: health?.reportedMsAgo ?? Number.MAX_SAFE_INTEGER,
     hasQuorum: health?.hasQuorum ?? false,
     wantedLearners: health?.wantedLearners ?? 0,
-    pinnedPeerIds: health?.pinnedPeerIds ?? [],
     isFullyReplicated: health?.fullyReplicated ?? false,
     ...(health?.diskFull === true ? { isDiskFull: true } : {}),
     isolationProblem: health?.isolationProblem ?? "",

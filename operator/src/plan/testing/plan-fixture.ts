@@ -129,7 +129,6 @@ export function region(regionId: number, ordinals: readonly number[], change: Pa
     reportedMsAgo: 2_000,
     hasQuorum: true,
     wantedLearners: 0,
-    pinnedPeerIds: [],
     isFullyReplicated: true,
     ...change,
   };

@@ -88,12 +88,11 @@ export function reportConflict(
       : EMPTY_PLAN;
   }
   const remedy = remedyOf(record);
+  const proviso = awaitsNode(record) ? " if another node suits it" : "";
   return isReplaceable
-    ? blocked(
-        name,
-        `${why}: it is replaced after failover.deadAfterSeconds if another node suits it, unless you ${remedy}`,
-        { nextTryMs },
-      )
+    ? blocked(name, `${why}: it is replaced after failover.deadAfterSeconds${proviso}, unless you ${remedy}`, {
+        nextTryMs,
+      })
     : blocked(name, `${why}, and there is no quorum to replace it: ${remedy}`);
 }
 

@@ -10,8 +10,8 @@ const LEVELS = [
 ] as const;
 
 /**
- * No node or zone holds a majority of a region's or PD's voters if there are three with capacity, and the ReplicasSpread
- * condition is accurate. Returns the violation, or "" if there is none.
+ * No node or zone holds a majority of a region's or PD's voters if there are three with capacity, and the
+ * ReplicasSpread condition is accurate. Returns the violation, or "" if there is none.
  */
 export function spreadViolation({ server, groundTruth, machines, fullNodes }: ClusterSimulation): string {
   const groups = [...groundTruth.refresh().regions.values()].map((region) => groundTruth.groupOf(region));

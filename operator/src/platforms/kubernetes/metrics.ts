@@ -48,16 +48,7 @@ export function createPlatformMetrics(registry: Registry) {
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
   const recordBackup = createBackupMetrics(registry);
-  const byLevel = (name: string, help: string) =>
-    new Gauge({ name, help, labelNames: ["namespace", "name", "level"] as const, registers: [registry] });
-  const colocated = byLevel(
-    "rhea_operator_regions_with_colocated_majority",
-    "Regions with a majority of their voters on one node or in one zone",
-  );
-  const colocatedPd = byLevel(
-    "rhea_operator_pd_majority_colocated",
-    "1 if one node or zone holds a majority of PD's members",
-  );
+  const { colocated, colocatedPd } = createColocationGauges(registry);
   return {
     recordBackup,
     record(
@@ -98,5 +89,17 @@ export function createPlatformMetrics(registry: Registry) {
       for (const each of Object.values(gauges)) each.remove({ namespace, name });
       for (const level of LEVELS) for (const each of [colocated, colocatedPd]) each.remove({ namespace, name, level });
     },
+  };
+}
+
+function createColocationGauges(registry: Registry) {
+  const gauge = (name: string, help: string) =>
+    new Gauge({ name, help, labelNames: ["namespace", "name", "level"] as const, registers: [registry] });
+  return {
+    colocated: gauge(
+      "rhea_operator_regions_with_colocated_majority",
+      "Regions with a majority of their voters on one node or in one zone",
+    ),
+    colocatedPd: gauge("rhea_operator_pd_majority_colocated", "1 if one node or zone holds a majority of PD's members"),
   };
 }

@@ -31,7 +31,7 @@ describe("a long drain", () => {
     await lane.kubectl(["drain", await nodeOfMember(), ...flags], { timeoutMs: 120_000 });
     await sleep(2 * DEAD_AFTER_S * 1000);
     const stalled = conditionOf(await demo.untilCondition("Stalled", "True", 30_000), "Stalled");
-    assert.match(stalled?.message ?? "", /demo-pd-2.*uncordon/);
+    assert.match(stalled?.message ?? "", /demo-pd-2.*it is kept/);
     await lane.kubectl(["cordon", ...NODES]);
     await sleep(DEAD_AFTER_S * 1000);
     await lane.kubectl(["uncordon", ...NODES]);
@@ -49,7 +49,7 @@ describe("a long drain", () => {
     await until("the replacement has a node", async () => nodeOf(await lane.get<Pod>("Pod", "demo-pd-3")), 120_000);
     const spread = conditionOf(await demo.untilReady(120_000), "ReplicasSpread");
     assert.equal(spread?.status, "False");
-    assert.match(spread.message ?? "", /PD/);
+    assert.match(spread.message ?? "", /voters of PD/);
     await lane.kubectl(["uncordon", node]);
     // The operator moves a member only to a node that has been ready for five minutes.
     await until("each node has one member", async () => (await pdNodes()).join() === "1,2,3", 330_000);

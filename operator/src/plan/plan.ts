@@ -19,7 +19,7 @@ import { placeMembers } from "./placement.js";
 import { prioritizeData } from "./priority.js";
 import { planProcesses, planSuspend } from "./processes.js";
 import { planReplacement } from "./replacement.js";
-import { planRollout } from "./rollout.js";
+import { planRollout, restartBroken } from "./rollout.js";
 import { planScale } from "./scale.js";
 import { planForGuests, waitForHost } from "./shared-pd.js";
 import { makeStatus, type PlannedStatus } from "./status.js";
@@ -92,7 +92,9 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision, pdMo
     observed.host === undefined ? planPdMembers(context, pdMove) : EMPTY_PLAN,
     planProcesses(context),
     planClusterConfig(context),
-    context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, spread),
+    context.view?.isPartial === true
+      ? joinParts(restartBroken(context), waitForRegions(context))
+      : changeStores(context, scaling, spread),
     reportHeldEvictions(context),
     checkSpace(context),
     checkDivergence(context),

@@ -45,7 +45,7 @@ export function planRollout(context: Context): PlanPart {
 }
 
 /** Restarts pending or crashing processes with outdated settings at once, since no quorum depends on them. */
-function restartBroken({ stores, pds }: Context): PlanPart {
+export function restartBroken({ stores, pds }: Context): PlanPart {
   const members = [
     ...pds.filter(({ health }) => health.kind === "pending" || health.kind === "down" || health.kind === "dead"),
     ...stores.filter(({ health }) => health.kind !== "removed"),

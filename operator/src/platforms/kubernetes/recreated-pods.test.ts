@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type Pod } from "../../kube/index.js";
-import { EXIT_DISK_LOST, plan } from "../../plan/index.js";
+import { EXIT_DISK_LOST, plan, type PdView } from "../../plan/index.js";
+import { view } from "../../plan/testing/plan-fixture.js";
 import { buildPdPod, buildStorePod, type ClusterIdentity } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
 import { observe } from "./observe.js";
@@ -14,7 +15,7 @@ const INITIALISING = { waiting: { reason: "PodInitializing" } };
 const NO_IMAGE = { waiting: { reason: "ImagePullBackOff" } };
 const WITH_SECRET = { imagePullSecrets: [{ name: "registry" }] };
 
-/** A PD member and a store that have served, whose containers are in `state`. PD does not answer. */
+/** A PD member and a store that have served, whose containers are in `state`. */
 function setUp(state: object, builtFor: Partial<ClusterIdentity> = {}) {
   const api = makeFixture({ pd: { replicas: 1 } });
   for (const name of BOTH)
@@ -37,10 +38,10 @@ function setUp(state: object, builtFor: Partial<ClusterIdentity> = {}) {
       for (const name of BOTH) api.edit(RESOURCES.pods, name, patch);
     },
     /** Changes the spec, and returns the pods that the plan then recreates. */
-    recreated(spec: object = {}): string[] {
+    recreated(spec: object = {}, pdView?: PdView): string[] {
       api.edit(CLUSTERS, "demo", { spec });
       const times = readClocks({ monotonicMs: () => 0, wallMs: () => 0 });
-      const observed = observe(api, api.objects(), new ReconcilerState(identity.uid), undefined, times);
+      const observed = observe(api, api.objects(), new ReconcilerState(identity.uid), pdView, times);
       const { actions } = plan(observed, api.objects().desired, 0);
       return actions.flatMap((action) => (action.kind === "restartProcess" ? [action.name] : []));
     },
@@ -70,6 +71,14 @@ describe("a restored pod", () => {
     assert.deepEqual(pods.recreated({ image: "rhea:2" }), []);
     pods.editPods(initContainer("hook", { terminated: { exitCode: 0 } }));
     assert.deepEqual(pods.recreated({ image: null }), BOTH);
+  });
+
+  it("is recreated while a rebuilt PD waits for its regions", () => {
+    assert.ok(
+      setUp(RUNNING, { clusterId: 7 })
+        .recreated({}, view({ isPartial: true }))
+        .includes("demo-store-0"),
+    );
   });
 
   it("does not wait for a native sidecar", () => {

@@ -46,6 +46,8 @@ export interface Proposer {
 /** A command of a committed entry. */
 export interface Committed {
   readonly command: Uint8Array;
+  /** The feature level that its entry names, which is the same on all replicas. */
+  readonly featureLevel: number;
   /** The proposer passed to {@link Group.propose}, if the command was proposed on this store. */
   readonly proposer: Proposer | undefined;
 }

@@ -63,6 +63,8 @@ export const KEYSPACE_REPLAY_LEVEL = 10;
 export const MANUAL_ALARM_LEVEL = 10;
 /** From this level on a keyspace replicates the ages of its revisions, for auto-compaction. */
 export const REVISION_SAMPLES_LEVEL = 11;
+/** From this level on a write that the quota refuses raises NOSPACE even if smaller writes would still fit. */
+export const QUOTA_ALARM_LEVEL = 11;
 /** From this level on counters can be raised, and a cluster can be closed for a restore. */
 export const RAISE_LEVEL = 8;
 /** From this level on users and keyspaces can have weights. Older members would drop them from replicated records. */

@@ -380,7 +380,7 @@ export class Replica implements WatchedReplica {
     this.isApplying = true;
     this.#idleUntilMs = 0;
     let hasWaited = false;
-    for (const [at, { command, proposer }] of commands.entries()) {
+    for (const [at, { command, featureLevel, proposer }] of commands.entries()) {
       if (at > 0) yield;
       const { action, request, caller, secret } = KeyspaceCommand.decode(command);
       const proposal = proposer instanceof Proposal ? proposer : undefined;
@@ -393,7 +393,7 @@ export class Replica implements WatchedReplica {
         return this.#waitForRows(loading, later);
       };
       try {
-        yield* applyCommand(action, { state, request, caller, secret, timestamp, reply, waitForRows });
+        yield* applyCommand(action, { state, request, caller, secret, timestamp, featureLevel, reply, waitForRows });
         if (reply !== undefined) proposal?.answer(reply.field(1, this.header(state.revision)));
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;

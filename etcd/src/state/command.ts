@@ -13,6 +13,8 @@ export interface ApplyContext {
   readonly secret: Uint8Array;
   /** The entry's timestamp on the group's replicated clock, in milliseconds. */
   readonly timestamp: number;
+  /** The feature level that the entry names. */
+  readonly featureLevel: number;
   /**
    * Receives the response, without its header. Set only on the proposing replica, so no state change may depend on it.
    */

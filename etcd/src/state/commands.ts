@@ -21,8 +21,8 @@ import { beginRun, execute, prefetchOperands } from "./transaction.js";
 const readPut = (request: Uint8Array): Operation => putOperation(decode(PutRequest, request));
 
 const writing = (read: (request: Uint8Array) => Operation) =>
-  function* ({ state, caller, request, reply, waitForRows }: ApplyContext): Work<void> {
-    const run = beginRun(state, new Authorizer(state, caller), true);
+  function* ({ state, caller, request, featureLevel, reply, waitForRows }: ApplyContext): Work<void> {
+    const run = beginRun(state, new Authorizer(state, caller), featureLevel);
     const operation = read(request);
     const loading = prefetchOperands(state, operation, "high");
     if (loading !== undefined) yield* waitForRows(loading);

@@ -108,7 +108,26 @@ describe("the quota", () => {
     });
   }
 
-  it("refuses a transaction whole, and without an alarm while there is room for smaller ones", async () => {
+  for (const [level, isRaised] of [
+    [11, true],
+    [10, false],
+  ] as const) {
+    it(`raises ${isRaised ? "an" : "no"} alarm for a large write that an entry of level ${level} refuses`, async () => {
+      const rig = await Rig.start({ quotaBytes: 1 << 20 });
+      const [caller, put] = [rig.at(1), { key: "k", value: "v".repeat(400_000) }];
+      rig.peer(1).featureLevel = level;
+      await caller.must("Put", put);
+      await caller.must("Put", put);
+      assert.equal((await caller.ask("Put", put)).error, NO_SPACE);
+      assert.deepEqual((await caller.must("Alarm", {})).alarms, isRaised ? [{ alarm: 1 }] : undefined);
+      await rig.rest();
+      assert.equal(rig.peer(2).replica.state.record.isOutOfSpace, isRaised);
+      await caller.must("Compact", { revision: 3, physical: true });
+      await caller.must("Put", put);
+    });
+  }
+
+  it("refuses a transaction whole, and without an alarm if it is larger than the whole quota", async () => {
     const caller = (await Rig.start({ quotaBytes: 1 << 20 })).at(1);
     const success = keysUpTo(22).map((key) => ({ requestPut: { key, value } }));
     assert.equal((await caller.ask("Txn", { success })).error, NO_SPACE);

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
-import { KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, toBytes } from "@rhea/proto";
+import { KEYSPACE_SETTINGS, KeyspaceLease, KeyspaceRecord, QUOTA_ALARM_LEVEL, toBytes } from "@rhea/proto";
 import { KeyValue, type KeyValueInit } from "@rhea/proto/etcd";
 import type { Row, Rows } from "../host.js";
 import { IdMap } from "../id-map.js";
@@ -31,8 +31,8 @@ export interface Change {
 }
 
 /**
- * The NOSPACE alarm is raised above this fraction of the quota, and clears below it. Apply stores the alarm, so all
- * replicas must have the same value.
+ * The NOSPACE alarm clears when a compaction or a new quota leaves the keyspace below this fraction of its quota. Apply
+ * stores the alarm, so all replicas must have the same value.
  */
 export const ALARM_RATIO = 0.9;
 /** The size of the cache of just-written rows, each of which may go to thousands of watchers. */
@@ -190,10 +190,14 @@ export class KeyspaceState {
     return KeyValue.decode(this.read(version)).value;
   }
 
-  /** Throws `noSpace` unless this many more bytes fit. */
-  requireQuota(bytes: number): void {
+  /**
+   * Throws `noSpace` and raises the alarm unless this many more bytes fit. A write larger than the whole quota does not
+   * show that the keyspace is full.
+   */
+  requireQuota(bytes: number, featureLevel: number): void {
     if (!this.#record.isOutOfSpace && this.bytes + bytes <= this.quotaBytes) return;
-    if (!this.#record.isOutOfSpace && this.isNearQuota) this.update({ isOutOfSpace: true });
+    const isFull = this.isNearQuota || (featureLevel >= QUOTA_ALARM_LEVEL && bytes <= this.quotaBytes);
+    if (!this.#record.isOutOfSpace && isFull) this.update({ isOutOfSpace: true });
     throw ERRORS.noSpace;
   }
 

@@ -20,13 +20,13 @@ export const LEASE_TTL = { min: 2, max: 9_000_000_000 } as const;
 const STEP_DELETIONS = 32;
 
 /** `secret`: 8 random bytes. Ids that we choose fit a JavaScript number. */
-export function grantLease({ state, request, caller, secret, timestamp, reply }: ApplyContext): void {
+export function grantLease({ state, featureLevel, request, caller, secret, timestamp, reply }: ApplyContext): void {
   new Authorizer(state, caller).requireUser();
   const requested = decode(LeaseGrantRequest, request);
   if (requested.ttl > LEASE_TTL.max) throw ERRORS.leaseTooLong;
   const id = requested.id === 0n ? (asBuffer(secret).readBigUInt64BE() >> 11n) | (1n << 52n) : requested.id;
   if (state.leases.has(id)) throw ERRORS.leaseExists;
-  state.requireQuota(ROW_OVERHEAD);
+  state.requireQuota(ROW_OVERHEAD, featureLevel);
   const ttl = Math.max(requested.ttl, LEASE_TTL.min);
   startLease(state, id, ttl, timestamp);
   reply?.raw(toBytes(LeaseResponse, { id, ttl }));

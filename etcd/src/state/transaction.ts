@@ -43,6 +43,8 @@ export interface Run {
   readonly revision: number;
   /** True if it runs as part of apply, and so blocks the log. */
   readonly isApplied: boolean;
+  /** The feature level of its entry; 0 outside apply. */
+  readonly featureLevel: number;
   /** The oldest revision that it has read. */
   oldest: number;
   /** Bytes that its puts will add. */
@@ -50,9 +52,11 @@ export interface Run {
   hasWritten: boolean;
 }
 
-export function beginRun(state: KeyspaceState, authorizer: Authorizer, isApplied = false): Run {
+/** Only apply passes a `featureLevel`. */
+export function beginRun(state: KeyspaceState, authorizer: Authorizer, featureLevel?: number): Run {
   const { revision } = state;
-  return { state, authorizer, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
+  const isApplied = featureLevel !== undefined;
+  return { state, authorizer, revision, isApplied, featureLevel: featureLevel ?? 0, oldest: revision, growth: 0, hasWritten: false };
 }
 
 /** Prefetches one batch of the values that {@link execute} may compare or copy, except those of key ranges. */
@@ -91,7 +95,7 @@ export function* execute(run: Run, operation: Operation, reply: Reply | undefine
   if (operation.kind === "put") requireGranted(run.state, operation.request.lease);
   const step = operation.kind === "txn" ? yield* decide(run, operation) : check(run, operation);
   if (run.growth > MAX_GROWTH) throw ERRORS.requestTooLarge;
-  if (run.growth > 0) run.state.requireQuota(run.growth);
+  if (run.growth > 0) run.state.requireQuota(run.growth, run.featureLevel);
   yield* executeStep(run, step, reply);
   if (run.hasWritten) run.state.endRevision();
 }

@@ -98,7 +98,7 @@ export class MemoryPeer implements Group, Rows {
   propose(command: Uint8Array, proposer: Proposer): void {
     const log = this.#log;
     if (!this.isLeader) proposer.onDropped(false);
-    else if (log.proposed.push({ command, proposer }) === 1) log.time.plan(1, () => log.isHeld || log.commit());
+    else if (log.proposed.push({ command, featureLevel: this.featureLevel, proposer }) === 1) log.time.plan(1, () => log.isHeld || log.commit());
   }
 
   async readIndex(): Promise<void> {
@@ -159,8 +159,8 @@ export class MemoryPeer implements Group, Rows {
   async #applyAll(): Promise<void> {
     for (let entry; this.isServing && !this.isStalled && (entry = this.#log.entries[this.appliedIndex]);) {
       const isOwn = entry.from === this.#storeId;
-      const commands = entry.commands.map(({ command, proposer }) => ({
-        command,
+      const commands = entry.commands.map(({ proposer, ...committed }) => ({
+        ...committed,
         proposer: isOwn ? proposer : undefined,
       }));
       await this.replica.apply(commands, entry.stamp, () => this.#publish());

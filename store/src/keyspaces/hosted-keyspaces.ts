@@ -72,7 +72,8 @@ export class HostedKeyspaces implements RegionKeyspaces {
     const hosted = this.#hosted.get(region);
     if (hosted === undefined) throw new RheaError("SHUTTING_DOWN", `region ${regionId}: its keyspace has stopped here`);
     const { group, replica } = hosted;
-    const committed = commands.map(({ command, pending }) => ({
+    const committed = commands.map(({ command, featureLevel, pending }) => ({
+      featureLevel,
       command: command.value ?? EMPTY_BYTES,
       proposer: pending?.sink instanceof ProposerSink ? pending.sink.proposer : undefined,
     }));

@@ -165,6 +165,8 @@ describe("moving between etcd and a keyspace", function () {
     await assert.rejects(contentOf(await urlOf("c"), revision), /has been compacted/);
     assert.doesNotMatch(await keyspace("list"), /\nb +(serving|loading)/);
 
+    assert.match(await keyspace(`import f ${from}`, doing("lease grant 600")), /granted a lease meanwhile.*is removed/);
+
     for (const line of ["user add root:secret", "user grant-role root root", "auth enable"])
       await etcdctl(source, line);
     assert.match(await keyspace(`import e ${from}`), /PERMISSION_DENIED.*--from-user/);

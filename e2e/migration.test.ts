@@ -149,6 +149,7 @@ describe("a live migration from etcd", function () {
       // A child that survived would keep the command's output open.
       [["sleep 3600 & exit 4"], "ended with 4"],
       [["sleep 3600; true", "--switch-timeout", "100ms"], "took over 100 ms"],
+      [["true", "--via", move.address, "--switch-timeout", "2s"], "it leads to etcd"],
       [[await doing("alarm disarm", "put late 1")], "(alarm was disarmed|despite its alarm)"],
       [[await doing("role add late")], "users or roles changed"],
       [[await move.asCommand(() => move.rheactl("cutover", ["--undo"]).ended)], "alarm was disarmed"],
@@ -159,6 +160,7 @@ describe("a live migration from etcd", function () {
       );
       await move.etcdctl("put a 1");
     }
+    await assertFails(move.rheactl("cutover", ["--to", move.keyspaceAddress], "second"), /leads to another keyspace/);
     assert.match((await move.rheactl("cutover").ended).err, /move the clients now/);
     assert.deepEqual(await contentOf(move.keyspaceAddress), await contentOf(move.address));
     await assertFails(move.rheactl("cutover", [], "second"), /CORRUPT alarm already/);

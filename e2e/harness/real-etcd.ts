@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { freeAddresses } from "./hand-cluster.js";
 import { until } from "./process.js";
 
-const isOnPath = (program: string): boolean => spawnSync(program, ["--help"]).error === undefined;
+export const isOnPath = (program: string): boolean => spawnSync(program, ["--help"]).error === undefined;
 const hasEtcd = isOnPath("etcd") && isOnPath("etcdctl");
 const running = new Map<ChildProcess, Promise<unknown>>();
 
@@ -69,8 +69,12 @@ export interface EtcdCluster {
   restart(): Promise<void>;
 }
 
-/** Starts an empty cluster with etcd's default settings. */
-export async function startEtcdCluster(folder: string, count: number): Promise<EtcdCluster> {
+/** Starts an empty cluster with etcd's default settings, apart from `extraFlags`. */
+export async function startEtcdCluster(
+  folder: string,
+  count: number,
+  { program = "etcd", scheme = "http", extraFlags = [] as readonly string[] } = {},
+): Promise<EtcdCluster> {
   const addresses = await freeAddresses(2 * count);
   const peers = addresses.splice(count).map((address) => `http://${address}`);
   const flags = peers.map((peer, at) => [
@@ -78,21 +82,23 @@ export async function startEtcdCluster(folder: string, count: number): Promise<E
     `--data-dir=${folder}/m${at}`,
     `--initial-cluster=${peers.map((url, index) => `m${index}=${url}`).join()}`,
     ...["initial-advertise", "listen"].map((kind) => `--${kind}-peer-urls=${peer}`),
-    ...["advertise", "listen"].map((kind) => `--${kind}-client-urls=http://${addresses[at] ?? ""}`),
+    ...["advertise", "listen"].map((kind) => `--${kind}-client-urls=${scheme}://${addresses[at] ?? ""}`),
+    ...extraFlags,
   ]);
-  let members = await Promise.all(flags.map(startMember));
+  const startAll = () => Promise.all(flags.map((own) => startMember(own, program)));
+  let members = await startAll();
   return {
     addresses,
     async restart() {
       for (const member of members) member.kill("SIGKILL");
       for (const member of members) await running.get(member);
-      members = await Promise.all(flags.map(startMember));
+      members = await startAll();
     },
   };
 }
 
-async function startMember(flags: readonly string[]): Promise<ChildProcess> {
-  const child = spawn("etcd", flags, { stdio: ["ignore", "ignore", "pipe"] });
+async function startMember(flags: readonly string[], program = "etcd"): Promise<ChildProcess> {
+  const child = spawn(program, flags, { stdio: ["ignore", "ignore", "pipe"] });
   running.set(child, once(child, "close"));
   let said = "";
   child.stderr.on("data", (chunk: Buffer) => (said += chunk.toString()));

@@ -13,7 +13,7 @@ import { startWorkload, type Workload } from "./workload.js";
 
 const VALUE_BYTES = 4_000;
 const KEYS_PER_TXN = 125;
-const AUTH_SETUP = [
+export const AUTH_SETUP = [
   "user add root:rootpw",
   "user grant-role root root",
   "user add app:apppw",
@@ -108,7 +108,8 @@ export class Move {
       this.switchClients();
       await meanwhile?.();
     });
-    const { code, out, err } = await this.rheactl("cutover", ["--switch", command, "-o", "json"]).ended;
+    const { code, out, err } = await this.rheactl("cutover", ["--switch", command, "--via", this.address, "-o", "json"])
+      .ended;
     assert.equal(code, 0, err);
     return JSON.parse(out) as Awaited<ReturnType<Move["cutOver"]>>;
   }

@@ -9,6 +9,8 @@ import type { KeyspaceRoute } from "@rhea/proto";
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 /** The store with the client's connection routes each renewal of this stream as a separate call. */
 export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
+/** The only call that a keyspace serves while it follows an etcd. A cutover makes it as a client. */
+export const ADMISSION_PROBE_PATH = "/rhea.Probe/Admission";
 
 /** A gRPC status. Code 0 is success. */
 export interface Status {

@@ -25,6 +25,7 @@ import type {
 } from "./call.js";
 import { dialedUrlOf } from "./routing/dialed-url.js";
 import { Links } from "./routing/link.js";
+import type { KeyspaceRoutes } from "./routing/keyspace-routes.js";
 import { Locator } from "./routing/locator.js";
 import { Management } from "./routing/management.js";
 import { KeepAliveStream } from "./routing/internal-calls.js";
@@ -65,6 +66,8 @@ export class Keyspaces implements Authenticator, RoutingContext {
   readonly locator: Locator;
   /** The URLs of this store's dedicated ports, by keyspace. The store fills it once it listens. */
   readonly portUrls = new Map<string, string>();
+  /** Set by the store once it listens. */
+  routes: KeyspaceRoutes | undefined;
   readonly #admission: AdmissionController;
   readonly #passwords: Passwords;
   readonly #heap: HeapGuard;
@@ -136,7 +139,10 @@ export class Keyspaces implements Authenticator, RoutingContext {
   }
 
   addService(server: RpcServer): void {
-    server.unary(KeyspaceMethods.Manage, async (request) => this.#management.manage(this.#ofThisCluster(request)));
+    server.unary(KeyspaceMethods.Manage, async (request) => {
+      const info = await this.#management.manage(this.#ofThisCluster(request));
+      return info.follows === null ? info : { ...info, hasRoute: this.routes?.has(info.name) };
+    });
     server.unary(KeyspaceMethods.Locate, async (request) => this.#locate(this.#ofThisCluster(request).name));
     server.stream(KeyspaceMethods.Relay, (stream) => {
       const onClose = (): void => {

@@ -38,3 +38,9 @@ export function newBcryptHash(password: string, rng: Rng, bcrypt = blockingBcryp
   const salt = Buffer.from(rng.bytes(18)).toString("base64").replaceAll("+", ".");
   return bcrypt(password, `$2a$${BCRYPT.cost}$${salt}`.slice(0, BCRYPT.saltLength));
 }
+
+/** Checks a password against a stored hash, with {@link blockingBcrypt}. */
+export async function matchesBcrypt(password: string, hash: Uint8Array): Promise<boolean> {
+  const text = toLatin1(hash);
+  return BCRYPT_FORMAT.test(text) && (await blockingBcrypt(password, text.slice(0, BCRYPT.saltLength))) === text;
+}

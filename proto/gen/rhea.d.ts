@@ -313,6 +313,7 @@ export interface KeyspaceInfo {
   replayed: ReplayPosition | null;
   follows: string | null;
   cutoverId: number | null;
+  hasRoute: boolean | null;
 }
 export interface KeyspaceInfoInit {
   readonly name?: string | undefined;
@@ -333,6 +334,7 @@ export interface KeyspaceInfoInit {
   readonly replayed?: ReplayPositionInit | null | undefined;
   readonly follows?: string | null | undefined;
   readonly cutoverId?: number | null | undefined;
+  readonly hasRoute?: boolean | null | undefined;
 }
 export declare const KeyspaceInfo: MessageCodec<KeyspaceInfo, KeyspaceInfoInit>;
 export interface ReplayPosition {

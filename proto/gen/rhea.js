@@ -572,6 +572,7 @@ function readKeyspaceInfo(r) {
   let $replayed = null;
   let $follows = null;
   let $cutoverId = null;
+  let $hasRoute = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -593,12 +594,13 @@ function readKeyspaceInfo(r) {
       case 242: { const end = r.enter(); $replayed = readReplayPosition(r); r.leave(end); break; }
       case 250: $follows = r.stringVerify(); break;
       case 256: $cutoverId = r.uint64(); break;
+      case 264: $hasRoute = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId };
+  return { name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, hasRoute: $hasRoute };
 }
-function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId }, w = new Writer()) {
+function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $regionId, leaderStoreId: $leaderStoreId, settings: $settings, revision: $revision, compactedRevision: $compactedRevision, keys: $keys, leases: $leases, bytes: $bytes, isOutOfSpace: $isOutOfSpace, isAuthEnabled: $isAuthEnabled, owner: $owner, replaced: $replaced, replayed: $replayed, follows: $follows, cutoverId: $cutoverId, hasRoute: $hasRoute }, w = new Writer()) {
   if ($name != null && $name !== "") w.uint32(10).string($name);
   if ($state != null && $state !== 0) w.uint32(16).int32($state);
   if ($id != null && $id !== 0) w.uint32(24).uint64($id);
@@ -617,6 +619,7 @@ function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $reg
   if ($replayed != null) writeReplayPosition($replayed, w.uint32(242).fork()).ldelim();
   if ($follows != null) w.uint32(250).string($follows);
   if ($cutoverId != null) w.uint32(256).uint64($cutoverId);
+  if ($hasRoute != null) w.uint32(264).bool($hasRoute);
   return w;
 }
 export const KeyspaceInfo = { encode: writeKeyspaceInfo, decode: (bytes) => readKeyspaceInfo(readerOf(bytes)) };

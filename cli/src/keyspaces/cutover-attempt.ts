@@ -16,6 +16,7 @@ import {
 import type { KeyspaceInfo } from "@rhea/proto";
 import { isTransient } from "../commands/context.js";
 import { progressBar } from "../diagnostics.js";
+import type { ClientCheck } from "./client-check.js";
 import { countKeys, currentHeader, leaseIds, readLeases } from "./etcd-reads.js";
 import { raiseFence, requireFenced } from "./fence.js";
 import { Follower, replayedRevision, type Migration } from "./follower.js";
@@ -52,7 +53,7 @@ export class CutoverAttempt {
   }
 
   /** Does all the work that grows with the data, while etcd still takes writes. */
-  async prepare(passwords: Passwords, options: AuthOptions): Promise<void> {
+  async prepare(passwords: Passwords, options: AuthOptions, clients: ClientCheck): Promise<void> {
     const { context, etcd, keyspaces, progress, signal } = this.#migration;
     const { name, settings } = this.#keyspace;
     if (options.withoutAuth !== true) this.#authVersion = await authVersion(etcd);
@@ -61,6 +62,8 @@ export class CutoverAttempt {
       const snapshot = await download.read(progress, signal);
       const { auth, warning } = await authToLoad(name, snapshot.auth, passwords, options);
       if (warning !== undefined) progress.warn(warning);
+      await loadAuth(keyspaces, this.#keyspace, auth);
+      await clients.requireAdmitted(auth);
       await checkSource(
         context,
         progress,
@@ -68,7 +71,6 @@ export class CutoverAttempt {
         { ...snapshot, auth, history: undefined },
       );
       await this.#compareKeys(snapshot);
-      await loadAuth(keyspaces, this.#keyspace, auth);
       await loadLeases(keyspaces, this.#keyspace, snapshot.leases);
       this.#loadedLeases = new Set(snapshot.leases.map(({ id }) => id));
     } finally {

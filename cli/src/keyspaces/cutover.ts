@@ -5,23 +5,24 @@
  * carries this ID, and only then opens the keyspace. Only the recorded ID can open it. All state is in the keyspace and
  * etcd's alarms, so `--undo` also works after this process was killed.
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { RheaError } from "@rhea/common";
 import { stopIfInterrupted } from "@rhea/etcd/files";
 import { KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
 import { interruptible, print, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { startProgress, warn } from "../diagnostics.js";
+import { ClientCheck, type ClientOptions } from "./client-check.js";
 import { CutoverAttempt } from "./cutover-attempt.js";
 import { EtcdClient, type FromOptions } from "./etcd-client.js";
 import { liftFence, listFences, newCutoverId, requireNoOtherAlarm } from "./fence.js";
 import { isFollowing, requireSource, type Migration } from "./follower.js";
 import { readPasswords, type AuthOptions } from "./load-auth.js";
 import { replayLevelProblem } from "./load.js";
-import { acceptsNoClient, existing, recordOf } from "./manage.js";
+import { existing, recordOf } from "./manage.js";
+import { warnOfAlarmPermissions, warnOfV2 } from "./source-warnings.js";
+import { runSwitch } from "./switch-command.js";
 
-interface CutoverOptions extends FromOptions, AuthOptions {
+interface CutoverOptions extends FromOptions, AuthOptions, ClientOptions {
   readonly switch?: string;
   readonly switchTimeout?: string;
   readonly undo?: boolean;
@@ -44,20 +45,22 @@ export async function cutover(context: CommandContext, name: string, options: Cu
   }
   const [etcd, progress] = [new EtcdClient(context, options), startProgress(context)];
   try {
-    await etcd.logIn();
+    const isAuthEnabled = await etcd.logIn();
     await requireSource(etcd, info);
     if (options.undo === true) {
       await print(context, { name, undone: true }, ["RESULT"], [[await undo({ etcd, keyspaces }, info)]]);
       return;
     }
     await requireNoOtherAlarm(etcd, info);
-    if (await acceptsNoClient(context, info)) {
-      const advice = `run rheactl keyspace set ${name} with --client-ca or --password-login first`;
-      throw new RheaError("OPERATION_REFUSED", `no client could connect to keyspace ${name}: ${advice}`);
-    }
-    const { opened, revision, pauseMs } = await interruptible(context.cli, ({ signal }) =>
-      runAttempt({ context, etcd, keyspaces, progress, signal }, info, options),
-    ).finally(() => progress.clear());
+    await warnOfV2(etcd, progress);
+    if (isAuthEnabled) await warnOfAlarmPermissions(etcd, progress);
+    if (options.switch !== undefined && options.via === undefined)
+      progress.warn("without --via, nothing checks that the --switch command has moved the clients");
+    const { opened, revision, pauseMs } = await interruptible(context.cli, async ({ signal }) => {
+      const migration = { context, etcd, keyspaces, progress, signal };
+      const clients = new ClientCheck(migration, info, options);
+      return runAttempt(migration, info, clients, options).finally(() => clients.close());
+    }).finally(() => progress.clear());
     if (options.switch === undefined)
       warn(context, "move the clients now: etcd still serves reads and renews leases, which the keyspace does not see");
     const text = `keyspace ${name} serves ${opened.keys} keys and ${opened.leases} leases at revision ${revision}; writes paused for ${pauseMs} ms`;
@@ -72,11 +75,16 @@ function checkFlags(options: CutoverOptions): void {
   if (options.switch?.trim() === "") throw invalid("--switch is empty");
   if (options.switchTimeout !== undefined && options.switch === undefined)
     throw invalid("--switch-timeout needs --switch");
+  if (options.via !== undefined && options.switch === undefined) throw invalid("--via needs --switch");
+  const credential = options.toCacert ?? options.toCert ?? options.toKey ?? options.toUser;
+  if (credential !== undefined && (options.to ?? options.via) === undefined)
+    throw invalid("--to-cacert, --to-cert, --to-key and --to-user need --to or --via");
+  if (options.undo === true && options.to !== undefined) throw invalid("--undo takes no --to");
   if (options.undo === true && (options.switch ?? options.passwordsFile ?? options.withoutAuth) !== undefined)
     throw invalid("--undo takes no --switch, --passwords-file or --without-auth");
 }
 
-async function runAttempt(migration: Migration, info: KeyspaceInfo, options: CutoverOptions) {
+async function runAttempt(migration: Migration, info: KeyspaceInfo, clients: ClientCheck, options: CutoverOptions) {
   const { context, etcd, keyspaces, progress, signal } = migration;
   const passwords = readPasswords(context.cli.cwd, options);
   const switchTimeoutMs = durationMs(options.switchTimeout ?? "1m", "--switch-timeout", SWITCH_TIMEOUT);
@@ -85,7 +93,8 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, options: Cut
   const attempt = new CutoverAttempt(migration, keyspace);
   let [hasSwitched, isOpening] = [false, false];
   try {
-    await attempt.prepare(passwords, options);
+    await attempt.prepare(passwords, options, clients);
+    await clients.connectVia();
     stopIfInterrupted(signal);
     progress.clear();
     const startMs = context.cli.now();
@@ -94,7 +103,9 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, options: Cut
     stopIfInterrupted(signal);
     if (options.switch !== undefined) {
       hasSwitched = true;
-      await runSwitch(migration, options.switch, switchTimeoutMs);
+      const endMs = context.cli.now() + switchTimeoutMs;
+      await runSwitch(options.switch, context.cli.cwd, switchTimeoutMs, signal);
+      await clients.requireSwitched(endMs - context.cli.now());
       await attempt.recheck(revision);
       stopIfInterrupted(signal);
     }
@@ -118,30 +129,6 @@ async function runAttempt(migration: Migration, info: KeyspaceInfo, options: Cut
     }
     const { code, message } = RheaError.from(cause);
     throw new RheaError(code, `${message}; ${outcome}`, { cause });
-  }
-}
-
-/** Its output goes to standard error, which keeps the result parsable. */
-async function runSwitch({ context, signal }: Migration, command: string, timeoutMs: number): Promise<void> {
-  // In its own process group, so that a failure also kills its children, which could otherwise switch the clients after
-  // the undo. If it succeeds, they keep running.
-  const child = spawn(command, { cwd: context.cli.cwd, shell: true, detached: true, stdio: [0, 2, 2] });
-  const timeout = AbortSignal.timeout(timeoutMs);
-  try {
-    await once(child, "exit", { signal: AbortSignal.any([signal, timeout]) });
-    if (child.exitCode === 0) return;
-    const end = child.exitCode ?? child.signalCode ?? "";
-    throw new RheaError("OPERATION_REFUSED", `the --switch command ended with ${end}`);
-  } catch (thrown) {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
-    } catch {
-      // All of its processes have ended.
-    }
-    stopIfInterrupted(signal);
-    throw timeout.aborted
-      ? new RheaError("DEADLINE_EXCEEDED", `the --switch command took over ${timeoutMs} ms`)
-      : thrown;
   }
 }
 

@@ -2,29 +2,37 @@
  * Calls a running etcd for an import. Unlike `EtcdChannel`, which writes to Rhea's own keyspaces, it faces foreign
  * servers: it uses grpc-js, limits the size of responses, and checks that all endpoints belong to one cluster.
  */
-import { isIP } from "node:net";
 import { addAbortSignal } from "node:stream";
-import { Client, Metadata, credentials, status, type ChannelCredentials, type ServiceError } from "@grpc/grpc-js";
+import { Metadata, status, type Client, type ServiceError } from "@grpc/grpc-js";
 import { RheaError, asBuffer, type ErrorCode } from "@rhea/common";
-import { checkServerIdentity } from "@rhea/rpc";
 import {
+  AlarmRequest,
+  AlarmResponse,
   AuthenticateRequest,
   AuthenticateResponse,
+  Empty,
+  HeaderResponse,
   WatchRequest,
   WatchResponse,
+  type AlarmRequestInit,
   type MessageCodec,
   type ResponseHeader,
   type WatchCreateRequestInit,
 } from "@rhea/proto/etcd";
 import { isTransient, type CommandContext } from "../commands/context.js";
-import { readFlagFile } from "./settings.js";
+import {
+  callUnary,
+  grpcClientOf,
+  identity,
+  parseEndpoints,
+  readCredentials,
+  type CredentialOptions,
+  type Credentials,
+  type Endpoint,
+} from "./etcd-endpoint.js";
 
-export interface FromOptions {
+export interface FromOptions extends CredentialOptions<"from"> {
   readonly from: string;
-  readonly fromCacert?: string;
-  readonly fromCert?: string;
-  readonly fromKey?: string;
-  readonly fromUser?: string;
 }
 
 const MAX_RESPONSE_BYTES = 64 << 20;
@@ -61,14 +69,13 @@ interface Encoded {
   finish(): Uint8Array;
 }
 type Decoder<T> = Pick<MessageCodec<T, never>, "decode">;
-
-const identity = (bytes: Buffer): Buffer => bytes;
+type Member = Endpoint & { readonly client: Client };
 
 /** Calls stay with one endpoint until it fails. They reject with a RheaError that has etcd's own text. */
 export class EtcdClient {
   readonly #context: CommandContext;
-  readonly #endpoints: readonly { readonly url: string; readonly client: Client }[];
-  readonly #user: { readonly name: string; readonly password: string } | undefined;
+  readonly #endpoints: readonly Member[];
+  readonly #user: Credentials["user"];
   #nextIndex = 0;
   #token = "";
   #clusterId: number | undefined;
@@ -76,14 +83,19 @@ export class EtcdClient {
   /** Throws INVALID_ARGUMENT. Connects at the first call. */
   constructor(context: CommandContext, options: FromOptions) {
     this.#context = context;
-    this.#user = userOf(options.fromUser, context.cli.env["RHEA_FROM_PASSWORD"]);
-    this.#endpoints = options.from
-      .split(",")
-      .map((url) => ({ url, ...endpointOf(context.cli.cwd, url, options) }))
-      .map(({ url, address, security }) => ({
-        url,
-        client: new Client(address, security, { ...CHANNEL_OPTIONS, ...sniOptions(address) }),
-      }));
+    const { user, certificates } = readCredentials(context, "from", options);
+    this.#user = user;
+    this.#endpoints = parseEndpoints("--from", options.from, certificates).map((endpoint) => ({
+      ...endpoint,
+      client: grpcClientOf(endpoint, CHANNEL_OPTIONS),
+    }));
+  }
+
+  /** Where the next call goes. */
+  get endpoint(): Member {
+    const endpoint = this.#endpoints[this.#nextIndex % this.#endpoints.length];
+    if (endpoint === undefined) throw new RheaError("INVALID_ARGUMENT", "--from names no endpoint");
+    return endpoint;
   }
 
   close(): void {
@@ -111,19 +123,18 @@ export class EtcdClient {
     request: Encoded,
     responseCodec: Decoder<T>,
   ): Promise<T & { header: ResponseHeader }> {
-    const bytes = asBuffer(request.finish());
-    const path = `/etcdserverpb.${method}`;
-    return this.#withRetries(method, async (client, metadata, deadline) => {
-      const reply = await new Promise<Buffer | undefined>((resolve, reject) => {
-        client.makeUnaryRequest(path, identity, identity, bytes, metadata, { deadline }, (error, value) =>
-          error === null ? resolve(value) : reject(error),
-        );
-      });
-      const decoded = responseCodec.decode(reply ?? Buffer.alloc(0));
-      const { header } = decoded;
-      if (header === null) throw new Error("its answer has no header");
-      this.#checkCluster(header);
-      return { ...decoded, header };
+    return this.#withRetries(method, (send) => this.#checked(send(method, request), responseCodec));
+  }
+
+  /**
+   * etcd 3.4 sends no header with alarms. So each attempt first checks the cluster with another call to the same
+   * endpoint, which also keeps a wrong entry of `--from` from being fenced.
+   */
+  alarm(request: AlarmRequestInit): Promise<AlarmResponse> {
+    const method = "Maintenance/Alarm";
+    return this.#withRetries(method, async (send) => {
+      await this.#checked(send("Cluster/MemberList", Empty.encode({})), HeaderResponse);
+      return AlarmResponse.decode(await send(method, AlarmRequest.encode(request)));
     });
   }
 
@@ -189,17 +200,23 @@ export class EtcdClient {
     }
   }
 
+  async #checked<T extends { header: ResponseHeader | null }>(response: Promise<Buffer>, codec: Decoder<T>) {
+    const decoded = codec.decode(await response);
+    const { header } = decoded;
+    if (header === null) throw new Error("its answer has no header");
+    this.#checkCluster(header);
+    return { ...decoded, header };
+  }
+
   #checkCluster({ clusterId }: ResponseHeader): void {
     if ((this.#clusterId ??= clusterId) !== clusterId)
       throw new Error("it is of another cluster than the endpoint before it");
   }
 
   #route(method: string): { index: number; client: Client; metadata: Metadata } {
-    const endpoint = this.#endpoints[this.#nextIndex % this.#endpoints.length];
-    if (endpoint === undefined) throw new RheaError("INVALID_ARGUMENT", "--from names no endpoint");
     const metadata = new Metadata();
     if (this.#token !== "" && method !== LOG_IN) metadata.set("token", this.#token);
-    return { index: this.#nextIndex, client: endpoint.client, metadata };
+    return { index: this.#nextIndex, client: this.endpoint.client, metadata };
   }
 
   /** Converts the error, and moves on to the next endpoint if this one is unreachable. */
@@ -217,13 +234,15 @@ export class EtcdClient {
 
   async #withRetries<T>(
     method: string,
-    attempt: (client: Client, metadata: Metadata, deadline: number) => Promise<T>,
+    attempt: (send: (method: string, request: Encoded) => Promise<Buffer>) => Promise<T>,
   ): Promise<T> {
     const { cli, timeoutMs } = this.#context;
     for (let left = ROUNDS * this.#endpoints.length - 1; ; left--) {
       const { index, client, metadata } = this.#route(method);
       try {
-        return await attempt(client, metadata, Date.now() + timeoutMs);
+        return await attempt((name, request) =>
+          callUnary(client, `/etcdserverpb.${name}`, asBuffer(request.finish()), metadata, Date.now() + timeoutMs),
+        );
       } catch (cause) {
         const error = this.#onFailure(index, cause);
         if (left > 0 && method !== LOG_IN && STALE_TOKEN.test(error.message)) await this.logIn();
@@ -231,42 +250,5 @@ export class EtcdClient {
         else throw error;
       }
     }
-  }
-}
-
-function userOf(text: string | undefined, fromEnvironment: string | undefined) {
-  if (text === undefined) return undefined;
-  const [, name = "", password = fromEnvironment] = /^([^:]*)(?::(.*))?$/s.exec(text) ?? [];
-  if (password !== undefined) return { name, password };
-  throw new RheaError("INVALID_ARGUMENT", `--from-user ${name}: put the password in RHEA_FROM_PASSWORD`);
-}
-
-function hostOf(address: string): string {
-  return address.replace(/^\[|\]?:\d+$/g, "");
-}
-
-/** The TLS server name (SNI) must not be an IP address, and grpc-js cannot omit it. */
-function sniOptions(address: string) {
-  return isIP(hostOf(address)) === 0 ? {} : { "grpc.ssl_target_name_override": "etcd.invalid" };
-}
-
-function endpointOf(cwd: string, url: string, options: FromOptions): { address: string; security: ChannelCredentials } {
-  const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--from ${JSON.stringify(url)}: ${why}`);
-  const [, scheme, address] = /^(?:(https?):\/\/)?([^/\s]+:\d+)\/?$/.exec(url) ?? [];
-  if (address === undefined) throw refuse("expected http://host:port or https://host:port");
-  const file = (flag: string, path?: string) => (path === undefined ? null : readFlagFile(cwd, flag, path));
-  const ca = file("--from-cacert", options.fromCacert);
-  const [cert, key] = [file("--from-cert", options.fromCert), file("--from-key", options.fromKey)];
-  if ((cert === null) !== (key === null)) throw refuse("--from-cert and --from-key go together");
-  const hasFiles = ca !== null || cert !== null;
-  if (scheme === "http" && hasFiles) throw refuse("certificates are given, so use https://");
-  if (scheme !== "https" && !hasFiles) return { address, security: credentials.createInsecure() };
-  try {
-    const security = credentials.createSsl(ca, key, cert, {
-      checkServerIdentity: (_indicated, certificate) => checkServerIdentity(hostOf(address), certificate),
-    });
-    return { address, security };
-  } catch (thrown) {
-    throw refuse(`the certificates cannot be used: ${RheaError.from(thrown).message}`);
   }
 }

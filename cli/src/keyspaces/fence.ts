@@ -5,7 +5,7 @@
 import { randomInt } from "node:crypto";
 import type { KeyspaceRef } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { AlarmAction, AlarmRequest, AlarmResponse, AlarmType, HeaderResponse, LeaseRequest } from "@rhea/proto/etcd";
+import { AlarmAction, AlarmType, HeaderResponse, LeaseRequest } from "@rhea/proto/etcd";
 import type { EtcdClient } from "./etcd-client.js";
 
 /**
@@ -19,8 +19,7 @@ const prefixOf = (id: number): number => id - (id % IDS_PER_KEYSPACE);
 export const newCutoverId = ({ id }: KeyspaceRef): number => prefixOf(id) + randomInt(1, IDS_PER_KEYSPACE);
 
 async function alarm(etcd: EtcdClient, action: AlarmAction, memberId = 0): Promise<number[]> {
-  const request = AlarmRequest.encode({ action, memberId, alarm: AlarmType.CORRUPT });
-  return (await etcd.call("Maintenance/Alarm", request, AlarmResponse)).alarms.map((one) => one.memberId);
+  return (await etcd.alarm({ action, memberId, alarm: AlarmType.CORRUPT })).alarms.map((one) => one.memberId);
 }
 
 export async function raiseFence(etcd: EtcdClient, cutoverId: number): Promise<void> {

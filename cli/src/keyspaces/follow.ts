@@ -16,6 +16,7 @@ import { checkSource, replayLevelProblem, requireNameUnused } from "./load.js";
 import { recordOf } from "./manage.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 import { SnapshotDownload } from "./snapshot-download.js";
+import { warnOfAlarmPermissions, warnOfV2 } from "./source-warnings.js";
 
 const POLL_MS = 500;
 
@@ -29,9 +30,11 @@ export async function follow(
   const problem = await replayLevelProblem(context, "--follow");
   if (problem !== undefined) throw new RheaError("VERSION_UNSUPPORTED", problem);
   const { keyspaces } = await context.admin();
-  await etcd.logIn();
+  const isAuthEnabled = await etcd.logIn();
   // The lag is this command's output, so it is shown without a terminal too.
   const progress = startProgress({ ...context, progress: context.progress ?? true });
+  await warnOfV2(etcd, progress);
+  if (isAuthEnabled) await warnOfAlarmPermissions(etcd, progress);
   const info = await interruptible(context.cli, async ({ signal }) => {
     const migration = { context, etcd, keyspaces, progress, signal };
     const follower = new Follower(migration, await outlastOutages(migration, () => copy(migration, name, settings)));

@@ -1,7 +1,7 @@
 /**
  * `keyspace import`: a running etcd, read at one revision, as the source of a new keyspace. Nothing stops etcd's
- * writers, so `finish` checks for changes before the keyspace opens. Any write or change of users fails the import,
- * unless `--force` is given. Keys that ended with their leases are tolerated, since that happens without a writer.
+ * writers, so `finish` checks for changes before the keyspace opens. Any write, new lease or change of users fails the
+ * import, unless `--force` is given. Keys that ended with their leases are tolerated, since that needs no writer.
  */
 import { RheaError } from "@rhea/common";
 import type { LoadSource } from "@rhea/etcd/files";
@@ -14,6 +14,7 @@ import { follow } from "./follow.js";
 import { authVersion, readAccounts } from "./import-auth.js";
 import { runLoad, type LoadOptions } from "./load.js";
 import { SnapshotDownload } from "./snapshot-download.js";
+import { warnOfV2 } from "./source-warnings.js";
 
 interface ImportOptions extends LoadOptions, FromOptions {
   readonly force?: boolean;
@@ -50,6 +51,7 @@ async function openSource(
   options: ImportOptions,
 ): Promise<LoadSource> {
   const isAuthEnabled = await etcd.logIn();
+  await warnOfV2(etcd, progress);
   const readAuthVersion = async () => (options.withoutAuth === true ? "" : authVersion(etcd));
   const authBefore = await readAuthVersion();
   let contents: Contents;
@@ -72,6 +74,7 @@ async function openSource(
       if (newest > revision) late = await expiriesBetween(etcd, revision, newest);
       let finding = typeof late === "string" ? late : undefined;
       if ((await readAuthVersion()) !== authBefore) finding ??= "the source's users or roles changed meanwhile";
+      if (await hasNewLease(etcd, leases)) finding ??= "the source granted a lease meanwhile";
       if (finding === undefined) return Math.max(revision, newest);
       const what = `${finding}: it was read at revision ${revision} and is now at ${newest}`;
       if (options.force !== true)
@@ -85,6 +88,12 @@ async function openSource(
       return leases.map(({ id }) => id).filter((id) => !remaining.has(id));
     },
   };
+}
+
+/** A grant raises no revision, so only the list of leases shows it. */
+async function hasNewLease(etcd: EtcdClient, copied: Contents["leases"]): Promise<boolean> {
+  const known = new Set(copied.map(({ id }) => id));
+  return (await leaseIds(etcd)).some((id) => !known.has(id));
 }
 
 /** For a user without the root role, a server without snapshots, or a machine without space for one. */

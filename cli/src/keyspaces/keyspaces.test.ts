@@ -108,6 +108,9 @@ describe("rheactl keyspace", () => {
       ["import b --from 127.0.0.1:1 --follow --without-auth", /leaves users and roles to rheactl keyspace cutover/],
       ["cutover a --from 127.0.0.1:1", /a cutover needs feature level 10/],
       ["cutover a --from 127.0.0.1:1 --undo --switch true", /--undo takes no --switch/],
+      ["cutover a --from 127.0.0.1:1 --undo --to 127.0.0.1:2", /--undo takes no --to/],
+      ["cutover a --from 127.0.0.1:1 --via 127.0.0.1:2", /--via needs --switch/],
+      ["cutover a --from 127.0.0.1:1 --to-user a:b", /need --to or --via/],
       ["restore b /", /no plain file/],
     ] as const)
       assert.match((await run(line)).err, why);

@@ -20,7 +20,7 @@ const DESCRIBE_CONCURRENCY = 32;
 
 /** The JSON output for a keyspace. */
 export function recordOf(info: KeyspaceInfo) {
-  const { settings, state, ...rest } = info;
+  const { settings, state, hasRoute: _hasRoute, ...rest } = info;
   const { clientCas, ...numbers } = settings ?? { clientCas: null };
   const pems = (clientCas?.certificates ?? []).map((der) => new X509Certificate(der).toString());
   return { ...rest, state: STATES[state], settings: { ...numbers, ...clientSettingsOf(settings), clientCas: pems } };
@@ -70,18 +70,18 @@ function warnIfAuthNeeded(context: CommandContext, { name, settings, isAuthEnabl
     );
 }
 
-/** Whether the stores use TLS, and the keyspace accepts neither a certificate nor a password. Never fails. */
-export async function acceptsNoClient(context: CommandContext, { settings }: KeyspaceInfo): Promise<boolean> {
-  if ((settings?.clientCas?.certificates.length ?? 0) > 0 || settings?.passwordLogin === true) return false;
-  const stores = await (await context.admin()).stores().catch(() => []);
+/** Whether etcd's clients reach the stores over TLS. */
+export async function storesUseTls(context: CommandContext): Promise<boolean> {
+  const stores = await (await context.admin()).stores();
   return stores.some(({ store }) => store?.etcdUrl.startsWith("https:") === true);
 }
 
 /** Warns if clients cannot connect to a new keyspace. Never fails. */
 export async function warnIfInaccessible(context: CommandContext, info: KeyspaceInfo): Promise<void> {
-  const { name } = info;
+  const { name, settings } = info;
   warnIfAuthNeeded(context, info);
-  if (!(await acceptsNoClient(context, info))) return;
+  if ((settings?.clientCas?.certificates.length ?? 0) > 0 || settings?.passwordLogin === true) return;
+  if (!(await storesUseTls(context).catch(() => false))) return;
   const advice = `run rheactl keyspace set ${name} --client-ca FILE, or let a RheaKeyspace adopt it`;
   warn(context, `keyspace ${name} has no client CA, so nobody can connect yet: ${advice}`, { name });
 }

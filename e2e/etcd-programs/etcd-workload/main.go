@@ -1,11 +1,13 @@
 // Command etcd-workload writes, watches and holds a 10 s lock through one client, until its standard input ends. It then checks that no
 // acknowledged write or event was lost or repeated and that the lock was kept, and prints its counts as JSON.
 //
-//	etcd-workload ENDPOINT [USER:PASSWORD]
+//	etcd-workload ENDPOINT [USER:PASSWORD [CA_FILE CERT_FILE KEY_FILE]]
 package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -45,6 +47,10 @@ func main() {
 	config := clientv3.Config{Endpoints: os.Args[1:2], Logger: zap.NewNop()}
 	if len(os.Args) > 2 {
 		config.Username, config.Password, _ = strings.Cut(os.Args[2], ":")
+	}
+	if len(os.Args) > 5 {
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{must(tls.LoadX509KeyPair(os.Args[4], os.Args[5]))}}
+		require(config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(os.Args[3]))), "%s has no certificate", os.Args[3])
 	}
 	client := must(clientv3.New(config))
 	session := must(concurrency.NewSession(client, concurrency.WithTTL(10)))

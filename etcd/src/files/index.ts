@@ -27,5 +27,6 @@ export { checkFit } from "./check-fit.js";
 export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
 export { leastRevisionOf } from "../state/keyspace-state.js";
 export { ROW } from "../state/rows.js";
-export { fitsBcrypt, newBcryptHash } from "../password-hash.js";
-export { classifyCa } from "../state/client-access.js";
+export { fitsBcrypt, matchesBcrypt, newBcryptHash } from "../password-hash.js";
+export { ADMISSION_PROBE_PATH } from "../call.js";
+export { NO_CERTIFICATE, accessProblem, classifyCa } from "../state/client-access.js";

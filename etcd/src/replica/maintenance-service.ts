@@ -32,6 +32,7 @@ import type { RowIterator } from "../host.js";
 import type { Image } from "../image.js";
 import { isScryptHash } from "../password-hash.js";
 import { Reply } from "../replies/reply.js";
+import { requireAccess, requireAdmitted } from "../state/authorizer.js";
 import { hashUpTo } from "../state/compaction.js";
 import { heapBytesOfKey } from "../state/keyspace-state.js";
 import { checkManagement, describe } from "../state/manage.js";
@@ -75,6 +76,14 @@ const SNAPSHOT_WRITE_LIMIT = new EtcdError(
 export function* status(context: CallContext): Work<Reply> {
   (yield* context.replica.prepareMemberCall(context.outbox.call)).requireUser();
   return statusNow(context);
+}
+
+/** Returns only a header, which has the keyspace's ID, if the connection is admitted now or after the cutover. */
+export function* probeAdmission(context: CallContext): Work<Reply> {
+  const { state, health } = context.replica;
+  yield* health.catchUp();
+  (state.record.follows === null ? requireAccess : requireAdmitted)(state, context.outbox.call.caller);
+  return context.reply(HeaderResponse, {});
 }
 
 /**

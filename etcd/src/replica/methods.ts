@@ -3,7 +3,7 @@
  * it.
  */
 import { KeyspaceMethods } from "@rhea/proto";
-import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
+import { ADMISSION_PROBE_PATH, CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { MemoryPressure } from "../memory-pressure.js";
 import type { Action } from "../state/commands.js";
@@ -46,8 +46,9 @@ const idempotentOnLeader = (service: Service): Method => ({ ...writes(service), 
 const sheddable = (method: Method): Method => ({ ...method, isSheddable: true });
 const changesAuth = (action: Action): Method => writes((context, request) => auth.change(context, action, request));
 
-/** The internal calls behind the health and metrics endpoints. */
+/** The internal calls behind the health and metrics endpoints, and a cutover's checks. */
 export const PROBE = {
+  admission: ADMISSION_PROBE_PATH,
   member: "/rhea.Probe/Member",
   serializable: "/rhea.Probe/Serializable",
   linearizable: "/rhea.Probe/Linearizable",
@@ -97,6 +98,7 @@ export type MethodName = keyof typeof ETCD_METHODS;
 /** By path: what a keyspace's own clients may call. */
 export const METHODS: ReadonlyMap<string, Method> = new Map([
   ...Object.entries(ETCD_METHODS).map(([name, method]) => [`/etcdserverpb.${name}`, method] as const),
+  [PROBE.admission, reads(maintenance.probeAdmission)],
   [PROBE.member, reads(maintenance.probe("member"))],
   [PROBE.serializable, reads(maintenance.probe("serializable"))],
   [PROBE.linearizable, reads(maintenance.probe("linearizable"))],

@@ -3,6 +3,12 @@ import { createRandom } from "@rhea/testkit";
 import { parseKeyspaceRoutes } from "./keyspace-routes.js";
 
 describe("keyspace routes", () => {
+  it("knows which keyspaces have a port or server name", () => {
+    const routes = parseKeyspaceRoutes(["a=2400"], ["b=etcd.test"]);
+    assert.deepEqual([routes.has("a"), routes.has("b"), routes.has("c")], [true, true, false]);
+    assert.ok(parseKeyspaceRoutes([], [], "etcd.test").has("c"));
+  });
+
   it("prefer a listed server name, and take exactly one label before the domain", () => {
     const routes = parseKeyspaceRoutes([], ["a=b.etcd.test"], "etcd.test");
     const names = ["B.etcd.test.", "c.etcd.test", "c.d.etcd.test", "etcd.test", "c.xetcd.test", "_.etcd.test", ""];

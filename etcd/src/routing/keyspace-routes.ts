@@ -7,6 +7,8 @@ export interface KeyspaceRoutes {
   readonly ports: ReadonlyMap<string, number>;
   /** The keyspace that a server name selects, if any. */
   keyspaceOf(serverName: string): string | undefined;
+  /** Whether any port or server name selects the keyspace. */
+  has(keyspace: string): boolean;
 }
 
 /** The last label is not a number, because clients send no SNI for an IP address. */
@@ -57,5 +59,6 @@ export function parseKeyspaceRoutes(
       byHost.get(host) ?? (rest.join(".") === domain && keyspaceNameProblem(label) === undefined ? label : undefined)
     );
   };
-  return { ports, keyspaceOf };
+  const listed = new Set([...ports.keys(), ...byHost.values()]);
+  return { ports, keyspaceOf, has: (keyspace) => domain !== undefined || listed.has(keyspace) };
 }

@@ -73,6 +73,11 @@ export function requireAccess(state: KeyspaceState, caller: KeyspaceCaller | nul
   if (phase === Phase.KEYSPACE_LOADING && state.record.replaced !== null) throw ERRORS.replacing;
   if (phase === Phase.KEYSPACE_LOADING && state.record.follows !== null) throw ERRORS.following;
   if (phase !== Phase.KEYSPACE_SERVING) throw phase === Phase.KEYSPACE_LOADING ? ERRORS.loading : ERRORS.absent;
+  requireAdmitted(state, caller);
+}
+
+/** The part of {@link requireAccess} that concerns the caller's connection. */
+export function requireAdmitted(state: KeyspaceState, caller: KeyspaceCaller | null): void {
   if (caller === null || caller.authority === "") return;
   if (caller.authority !== NO_CERTIFICATE && !state.trusts(caller.authority)) throw ERRORS.foreignCertificate;
   const problem = accessProblem(state.record, caller);

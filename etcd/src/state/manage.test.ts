@@ -117,7 +117,11 @@ describe("a keyspace that is deleted", () => {
   it("hands its last changes to no watcher of the next, though one entry ends it and makes that", async () => {
     const rig = await Rig.start();
     const logged = (action: Action, request: Uint8Array = new Uint8Array()) => {
-      return { command: toBytes(KeyspaceCommand, { action: numberOf(action), request }), featureLevel: rig.featureLevel, proposer: undefined };
+      return {
+        command: toBytes(KeyspaceCommand, { action: numberOf(action), request }),
+        featureLevel: rig.featureLevel,
+        proposer: undefined,
+      };
     };
     const managing = (request: ManageKeyspaceRequestInit) => logged("manage", toBytes(ManageKeyspaceRequest, request));
     rig.log.proposed.push(

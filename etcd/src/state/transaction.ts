@@ -56,7 +56,16 @@ export interface Run {
 export function beginRun(state: KeyspaceState, authorizer: Authorizer, featureLevel?: number): Run {
   const { revision } = state;
   const isApplied = featureLevel !== undefined;
-  return { state, authorizer, revision, isApplied, featureLevel: featureLevel ?? 0, oldest: revision, growth: 0, hasWritten: false };
+  return {
+    state,
+    authorizer,
+    revision,
+    isApplied,
+    featureLevel: featureLevel ?? 0,
+    oldest: revision,
+    growth: 0,
+    hasWritten: false,
+  };
 }
 
 /** Prefetches one batch of the values that {@link execute} may compare or copy, except those of key ranges. */

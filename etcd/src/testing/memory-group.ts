@@ -98,7 +98,8 @@ export class MemoryPeer implements Group, Rows {
   propose(command: Uint8Array, proposer: Proposer): void {
     const log = this.#log;
     if (!this.isLeader) proposer.onDropped(false);
-    else if (log.proposed.push({ command, featureLevel: this.featureLevel, proposer }) === 1) log.time.plan(1, () => log.isHeld || log.commit());
+    else if (log.proposed.push({ command, featureLevel: this.featureLevel, proposer }) === 1)
+      log.time.plan(1, () => log.isHeld || log.commit());
   }
 
   async readIndex(): Promise<void> {

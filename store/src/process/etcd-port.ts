@@ -67,6 +67,7 @@ export async function serveEtcd(
   if (port === undefined) return { url: "", onSlowCause, close };
   const scheme = config["tls.certFile"] === undefined ? "http" : "https";
   const origin = `${scheme}://${advertised.replace(/:\d+$/, "")}`;
+  keyspaces.routes = routes;
   for (const [keyspace, number] of routes.ports) keyspaces.portUrls.set(keyspace, `${origin}:${number}`);
   return { url: `${origin}:${port.address.replace(/^.*:/, "")}`, onSlowCause, close };
 }

@@ -74,7 +74,11 @@ export interface RegionMerges {
 }
 
 /** One entry's commands. `pending` is set if they were proposed on this store. */
-export type KeyspaceCommands = readonly { readonly command: Command; readonly featureLevel: number; readonly pending: PendingCommand | undefined }[];
+export type KeyspaceCommands = readonly {
+  readonly command: Command;
+  readonly featureLevel: number;
+  readonly pending: PendingCommand | undefined;
+}[];
 
 /** The store's keyspaces as its regions see them. */
 export interface RegionKeyspaces {

@@ -47,8 +47,8 @@ const URGENT_MESSAGE_BYTES = 2 << 10;
 const SLOW_BYTES_PER_MS = 1_000;
 
 /**
- * Traffic that proves liveness while a ping is queued behind it: more than keepalives, and more than HTTP/2 sends
- * without a window update.
+ * Traffic that proves liveness while a ping is queued behind it: more than keepalives, and more than HTTP/2's
+ * initial window. A wider window fills at once, so it delays the detection of a dead store by one check at most.
  */
 const PROGRESS_BYTES = { received: 4_096, sent: 128 << 10 } as const;
 /** gRPC may still buffer this many bytes after it reports them as sent. */

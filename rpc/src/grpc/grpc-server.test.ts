@@ -111,7 +111,7 @@ describe("a gRPC server", () => {
     assert.ok(seen.most <= 2, `${seen.most} calls were worked on in one turn`);
   });
 
-  it("lets a store send 8 MiB in one round trip, and a client 64 KiB", async () => {
+  it("lets a store send 8 MiB in one round trip, and a new client 64 KiB", async () => {
     for (const [role, bytes] of [
       ["store", 8 << 20],
       ["client", 65_535],

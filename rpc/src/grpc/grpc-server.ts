@@ -2,7 +2,7 @@
  * The gRPC server of stores and PD members. It authenticates and authorizes each call before reading any message, and
  * applies per-caller limits. A guest is another cluster that shares this PD and has its own CAs.
  */
-import type { Http2Session } from "node:http2";
+import type { Http2Session, Http2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerCertificate, TLSSocket } from "node:tls";
@@ -32,6 +32,7 @@ import { CallFlows, type CallFlow } from "../limits/call-flow.js";
 import { limitCalls } from "../limits/call-limit.js";
 import { PROOF_HEADER, type ClusterKey } from "../auth/cluster-key.js";
 import { ConnectionLimit } from "../limits/connection-limit.js";
+import { ReceiveWindows } from "../limits/receive-windows.js";
 import { ServerSecurity } from "../internals/grpc-credentials.js";
 import { listenersOf, streamOf } from "../internals/grpc-js.js";
 import { beforeDestroy } from "../internals/node-streams.js";
@@ -54,11 +55,6 @@ const CONNECTIONS = 4_096;
 const UNAUTHENTICATED_CONNECTIONS = 384;
 /** If a call ends with more unsent bytes than this, its connection is closed. */
 const LEFT_OVER_BYTES = 4_096;
-/**
- * The flow-control window for peers. With the default 64 KiB, heartbeats would wait seconds behind a large entry.
- * Clients keep the default, which bounds their memory.
- */
-const MEMBER_WINDOW_BYTES = 8 << 20;
 const LINGER_MS = 500;
 
 interface Options extends ServerRules {
@@ -112,7 +108,9 @@ export class GrpcServer implements RpcServer {
   readonly #connections = new ConnectionLimit(CONNECTIONS, UNAUTHENTICATED_CONNECTIONS);
   /** Each session's identity, cached because parsing a certificate takes longer than most calls. */
   readonly #identities = new WeakMap<Http2Session, Caller | RheaError | undefined>();
-  readonly #enlarged = new WeakSet<Http2Session>();
+  readonly #onEnded = (owner: string, why: string): void =>
+    this.#options.logger.log("warn", "ended a connection", { owner, why });
+  readonly #windows = new ReceiveWindows(this.#onEnded);
   #openCalls = 0;
   /** Set during shutdown. */
   #onIdle: (() => void) | undefined;
@@ -124,10 +122,7 @@ export class GrpcServer implements RpcServer {
     this.#guests = new GuestTrust(options.logger);
     if (options.source !== undefined && options.isRevoked !== undefined)
       this.#revocations = new RevocationGuard(options.isRevoked, (session, caller) => {
-        options.logger.log("warn", "ended a connection", {
-          owner: callerUri(caller),
-          why: "its certificate is revoked",
-        });
+        this.#onEnded(callerUri(caller), "its certificate is revoked");
         (this.#connections.socketOf(session.socket) ?? session).destroy();
       });
   }
@@ -234,7 +229,8 @@ export class GrpcServer implements RpcServer {
         if (session?.destroyed === false) {
           this.#connections.markAuthenticated(session.socket, owner);
           this.#watchConnection(call, session.socket);
-          if (kind !== "unary" && method.callers?.includes("client") === false) this.#enlargeWindow(session);
+          if (kind !== "unary" && method.callers?.includes("client") === false) this.#windows.markMember(session);
+          else this.#windows.markAuthenticated(session, owner);
         }
         serve(call, { remote, caller }, flow);
         // Resume only once the service is listening, because messages and the end of the call may have arrived already.
@@ -250,13 +246,6 @@ export class GrpcServer implements RpcServer {
       if (!session.destroyed) session.ping(() => undefined);
     };
     if (socket !== undefined) this.#options.keepalive.add({ socket, ping });
-  }
-
-  #enlargeWindow(session: Http2Session): void {
-    if (this.#enlarged.has(session)) return;
-    this.#enlarged.add(session);
-    session.settings({ initialWindowSize: MEMBER_WINDOW_BYTES });
-    session.setLocalWindowSize(MEMBER_WINDOW_BYTES);
   }
 
   /**
@@ -342,8 +331,6 @@ export class GrpcServer implements RpcServer {
   }
 
   listen(address: string): Promise<string> {
-    const onEnded = (owner: string, why: string) =>
-      this.#options.logger.log("warn", "ended a connection", { owner, why });
     return new Promise((resolve, reject) => {
       this.#server.bindAsync(address, this.#security ?? grpc.ServerCredentials.createInsecure(), (error, port) => {
         for (const listener of listenersOf(this.#server)) {
@@ -360,7 +347,7 @@ export class GrpcServer implements RpcServer {
                   "PERMISSION_DENIED",
                 );
               },
-              onEnded,
+              onEnded: this.#onEnded,
             });
           }
           this.#connections.watch(listener);
@@ -373,9 +360,10 @@ export class GrpcServer implements RpcServer {
                 ? (session.socket.remoteAddress ?? "")
                 : callerUri(caller);
             },
-            onEnded,
+            this.#onEnded,
             (session) => this.#connections.socketOf(session.socket),
           );
+          listener.prependListener("stream", (stream: Http2Stream) => this.#windows.track(stream));
         }
         if (error === null) resolve(`${address.slice(0, address.lastIndexOf(":"))}:${String(port)}`);
         else reject(new RheaError("UNAVAILABLE", `cannot listen on ${address}: ${error.message}`, { cause: error }));
@@ -408,6 +396,7 @@ export class GrpcServer implements RpcServer {
     await Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]);
     this.#connections.close();
     this.#flows.close();
+    this.#windows.close();
     this.#revocations?.close();
     this.#security?.release();
   }

@@ -6,6 +6,8 @@
 import type { Readable } from "node:stream";
 
 const LARGE_BYTES = 8 << 10;
+/** The reader can pause only between chunks, so a wide window must not arrive as one. */
+const EARLY_CHUNK_BYTES = 64 << 10;
 /** A chunk is copied if its backing buffer exceeds twice its length by more than this. */
 const SPARE_BYTES = 128;
 
@@ -14,9 +16,11 @@ const SPARE_BYTES = 128;
  * meanwhile.
  */
 export function compactChunks(stream: Readable): () => void {
-  // Data that arrived together with the headers is already buffered.
-  const early = stream.readableLength > 0 ? (stream.read(stream.readableLength) as Buffer) : undefined;
-  if (early !== undefined) stream.unshift(copyOf(early, early.length));
+  // Data that came with the headers is already buffered. Reading it by size would raise the high-water mark.
+  const early = Buffer.allocUnsafeSlow(stream.readableLength);
+  for (let at = 0; at < early.length;) at += (stream.read() as Buffer).copy(early, at);
+  for (let end = early.length; end > 0; end -= EARLY_CHUNK_BYTES)
+    stream.unshift(early.subarray(Math.max(0, end - EARLY_CHUNK_BYTES), end));
   const push = stream.push.bind(stream);
   /**
    * Collects small chunks while the reader is behind. To keep the order, it is pushed before any later chunk or EOF.
@@ -39,9 +43,21 @@ export function compactChunks(stream: Readable): () => void {
       return push(chunk.buffer.byteLength > 2 * chunk.length + SPARE_BYTES ? copyOf(chunk, chunk.length) : chunk);
     if (tail === undefined || length + chunk.length > tail.length) tail = copyOf(tail, 2 * (length + chunk.length));
     length += chunk.copy(tail, length);
+    // Keeps `readableLength` close to what is buffered.
+    if (length >= LARGE_BYTES) forward();
     return false;
   };
   return forward;
+}
+
+/** Reports each chunk as it arrives. A paused stream has no event for that. Call it before `compactChunks`. */
+export function afterPush(stream: Readable, listener: (bytes: number) => void): void {
+  const push = stream.push.bind(stream);
+  stream.push = (chunk: Buffer | null): boolean => {
+    const hasCapacity = push(chunk);
+    if (chunk !== null) listener(chunk.length);
+    return hasCapacity;
+  };
 }
 
 /** Avoids Node's buffer pool, where a small buffer retains 8 KiB. */

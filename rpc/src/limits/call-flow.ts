@@ -13,8 +13,8 @@ const HEADER_BYTES = 5;
 /** Messages up to this size never wait. A larger one must advance by this much to count as making progress. */
 const SMALL_BYTES = 64 << 10;
 /** Budget for partly received large messages, per method: for one owner, and for all. */
-const OWNER_BYTES = 16 << 20;
-const ALL_BYTES = 64 << 20;
+export const OWNER_BYTES = 16 << 20;
+export const ALL_BYTES = 64 << 20;
 /** Budget for unary responses that an owner has not read yet, per method. Services bound their own streams. */
 const OWNER_RESPONSE_BYTES = 8 << 20;
 /**
@@ -25,7 +25,7 @@ const OWNER_CALLS = 2_048;
 /** Rate limit per owner, since even an empty message costs CPU time. Any excess is carried into the next window. */
 const RATE_LIMIT = { messages: 1_000, ms: 40 } as const;
 /** Timeouts count ticks instead of elapsed time, so that a pause of this process does not expire them. */
-const TICK_MS = 500;
+export const TICK_MS = 500;
 const TIMEOUT_TICKS = { stalled: 20, stalledWhileOthersWait: 3, waiting: 40, ended: 4 } as const;
 /** A response's timeout grows by one tick for this many bytes. */
 const BYTES_PER_TICK = 256 << 10;

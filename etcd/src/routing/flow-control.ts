@@ -10,6 +10,8 @@ import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/
  * would stall, as could happen during an upgrade.
  */
 const WINDOW_BYTES = 128 << 10;
+/** A receiver widens a window by acknowledging more than it has consumed, which every version's sender accepts. */
+const MAX_EXTRA_BYTES = (1 << 20) - WINDOW_BYTES;
 /** The overhead that each frame adds to the window. */
 const FRAME_BYTES = 64;
 const MESSAGE_BYTES = 1 << 20;
@@ -70,6 +72,11 @@ export class FrameSender {
   };
 }
 
+/** The bytes by which several calls may still widen their receive windows. */
+export interface WindowBudget {
+  freeBytes: number;
+}
+
 /** Flow control for one end of one call. */
 export class FlowWindow {
   readonly call: number;
@@ -84,8 +91,13 @@ export class FlowWindow {
    */
   #unacknowledgedBytes = 0;
   #isPaused = false;
+  #budget: WindowBudget | undefined;
+  /** Taken from the budget until `close`, because credit cannot be revoked. */
+  #extraBytes = 0;
 
-  constructor(call: number, sender: FrameSender) {
+  /** With a `budget`, the receive window grows by what is consumed, and so doubles in each round trip. */
+  constructor(call: number, sender: FrameSender, budget?: WindowBudget) {
+    this.#budget = budget;
     this.call = call;
     this.#sender = sender;
   }
@@ -113,6 +125,20 @@ export class FlowWindow {
     this.#isPaused = isPaused;
     if (isPaused || this.#unacknowledgedBytes < WINDOW_BYTES / 2) return;
     const frame = this.#sender.frameFor(this.call);
-    [frame.taken, this.#unacknowledgedBytes] = [(frame.taken ?? 0) + this.#unacknowledgedBytes, 0];
+    const grownBytes = Math.min(
+      this.#unacknowledgedBytes,
+      MAX_EXTRA_BYTES - this.#extraBytes,
+      this.#budget?.freeBytes ?? 0,
+    );
+    if (this.#budget !== undefined) this.#budget.freeBytes -= grownBytes;
+    this.#extraBytes += grownBytes;
+    frame.taken = (frame.taken ?? 0) + this.#unacknowledgedBytes + grownBytes;
+    this.#unacknowledgedBytes = 0;
+  }
+
+  /** Returns what the window has taken from its budget. */
+  close(): void {
+    if (this.#budget !== undefined) this.#budget.freeBytes += this.#extraBytes;
+    this.#budget = undefined;
   }
 }

@@ -1,7 +1,7 @@
 /** Client side of the relay stream, over which this store forwards etcd calls to replicas on another store. */
 import { TransientMap, type Clock, type RpcChannel, type RpcStream, type TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type QueueDelay, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
-import { WATCH_PATH, requestMemoryBytes, type CallListener } from "../call.js";
+import { KEEP_ALIVE_PATH, WATCH_PATH, requestMemoryBytes, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
@@ -14,6 +14,8 @@ const RECONNECT_DELAY_MS = 50;
 const QUEUED_BYTES = 32 << 20;
 /** While `fromBytes` are unsent, each keyspace may add `watchBytes` of watch requests. */
 const CONGESTION = { fromBytes: 2 << 20, watchBytes: 8 << 20 } as const;
+/** What the calls of a link may add to their response windows. Watches last long, so they have their own budget. */
+const WINDOW_BUDGET_BYTES = 4 << 20;
 const CANCELLED = outcomeOf({ code: 1, message: "" });
 
 type OnDelay = (delay: QueueDelay) => void;
@@ -36,6 +38,8 @@ class Link {
   readonly #calls = new TransientMap<number, { readonly call: ReplicaCall; readonly flow: FlowWindow }>();
   /** By keyspace: the bytes of watch requests since the link became congested. */
   readonly #congestedBytes = new Map<string, number>();
+  readonly #watchBudget = { freeBytes: WINDOW_BUDGET_BYTES };
+  readonly #callBudget = { freeBytes: WINDOW_BUDGET_BYTES };
   readonly #timer: TimerHandle;
   readonly #onUnusable: () => void;
   #onOpened: () => void = () => undefined;
@@ -67,7 +71,9 @@ class Link {
       call.end(outcomeOf(ERRORS.misdirected));
       return NOOP_LISTENER;
     }
-    const flow = new FlowWindow(++this.#lastCall, this.#sender);
+    const budget = call.path === WATCH_PATH ? this.#watchBudget : this.#callBudget;
+    // A stream of renewals needs no wider window, and would keep it for good.
+    const flow = new FlowWindow(++this.#lastCall, this.#sender, call.path === KEEP_ALIVE_PATH ? undefined : budget);
     const { keyspace, path, caller, requiresLeader } = call;
     this.#calls.set(flow.call, { call, flow });
     // The wire field is a uint32 in which 0 means no deadline, so an overdue call must send 1.
@@ -151,6 +157,7 @@ class Link {
   }
 
   #forget(id: number): void {
+    this.#calls.get(id)?.flow.close();
     this.#calls.delete(id);
     if (this.state === "leaving" && this.#calls.size === 0) this.close();
   }

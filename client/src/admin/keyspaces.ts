@@ -142,14 +142,27 @@ export interface KeyspaceAdmin {
 /** The timeout per store. It lets a call try three stores within its default 10 s. */
 const ATTEMPT_MS = 4_000;
 const PAUSE_MS = 200;
+/** After this long without a response, PD is asked again which stores are up. */
+const HINT_MS = 2_000;
+const AVOID_MS = 60_000;
 const REGIONS_PER_PAGE = 10_000;
 
 type Dependencies = Pick<Environment, "scheduler" | "rng" | "clock">;
 
+/** Lets the hundreds of calls of a restore go straight to the keyspace's leader, without asking PD. */
+interface StoreHints {
+  /** By store ID, as PD last listed them. */
+  addresses: ReadonlyMap<number, string>;
+  /** Where the last call succeeded, or the leader that its response named. */
+  next: { readonly address: string; readonly atMs: number } | undefined;
+  /** By address. A leader that has failed is not preferred for a while, because other stores may still reach it. */
+  readonly avoidedUntilMs: Map<string, number>;
+}
+
 export function keyspaceCalls(pd: PdClient, withTimeout: WithTimeout, dependencies: Dependencies): KeyspaceAdmin {
-  const last = { address: "" };
+  const hints: StoreHints = { addresses: new Map(), next: undefined, avoidedUntilMs: new Map() };
   const manage = (request: ManageKeyspaceRequestInit, options: CallOptions | undefined) =>
-    callAnyStore(pd, { ...dependencies, last }, request, withTimeout(options));
+    callAnyStore(pd, { ...dependencies, hints }, request, withTimeout(options));
   return {
     create: (name, keyspace, options) =>
       manage(
@@ -207,13 +220,18 @@ function levelNeededBy(request: ManageKeyspaceRequestInit): { level: number; wha
     : undefined;
 }
 
-/**
- * Starts with the store that responded last: a restore makes hundreds of calls, and must not wait for a hung store each
- * time.
- */
+/** The addresses of the stores that are up, or of all if none is. */
+async function listStores(pd: PdClient, options: ReturnType<WithTimeout>): Promise<Map<number, string>> {
+  const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);
+  const all = stores.flatMap(({ store }) => store ?? []);
+  const up = all.filter(({ state }) => state === StoreState.STORE_UP);
+  return new Map((up.length > 0 ? up : all).map(({ storeId, address }) => [storeId, address]));
+}
+
+/** Starts with the hinted store, and then tries each in turn. */
 async function callAnyStore(
   pd: PdClient,
-  { scheduler, rng, clock, last }: Dependencies & { readonly last: { address: string } },
+  { scheduler, rng, clock, hints }: Dependencies & { readonly hints: StoreHints },
   request: ManageKeyspaceRequestInit,
   options: ReturnType<WithTimeout>,
 ): Promise<KeyspaceInfo> {
@@ -231,24 +249,32 @@ async function callAnyStore(
         needsLevel(`keyspace ${request.name ?? ""}: ${needed.what}`, needed.level, featureLevel),
       );
   }
-  const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);
-  const all = stores.flatMap(({ store }) => store ?? []);
-  const up = all.filter(({ state }) => state === StoreState.STORE_UP);
-  const candidates = up.length > 0 ? up : all;
-  const named = { ...request, clusterId: pd.header.clusterId };
-  const known = candidates.findIndex(({ address }) => address === last.address);
-  for (let attempt = known >= 0 ? known : rng.int(Math.max(1, candidates.length)); ; attempt++) {
-    const store = candidates[attempt % candidates.length];
-    if (store === undefined) throw new RheaError("UNAVAILABLE", "the cluster has no store yet; retry when one is up");
+  const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
+  const isHintFresh = clock.monotonicMs() - (hints.next?.atMs ?? -Infinity) < HINT_MS;
+  let address = hints.next?.address;
+  for (let attempt = 0; ; attempt++) {
+    if (attempt === (isHintFresh ? 1 : 0)) hints.addresses = await listStores(pd, { ...options, timeoutMs: leftMs() });
+    const candidates = [...hints.addresses.values()];
+    const known = candidates.indexOf(address ?? "");
+    const index = known < 0 ? rng.int(Math.max(1, candidates.length)) : known + Math.min(attempt, 1);
+    address = candidates[index % candidates.length];
+    if (address === undefined) throw new RheaError("UNAVAILABLE", "the cluster has no store yet; retry when one is up");
     try {
-      const timeoutMs = Math.max(1, Math.min(ATTEMPT_MS, endMs - clock.monotonicMs()));
-      const info = await pd.callAt(store.address, KeyspaceMethods.Manage, named, { ...options, timeoutMs });
-      last.address = store.address;
+      const timeoutMs = Math.min(ATTEMPT_MS, leftMs());
+      // The cluster's ID is known only after the first call to PD.
+      const named = { ...request, clusterId: pd.header.clusterId };
+      const info = await pd.callAt(address, KeyspaceMethods.Manage, named, { ...options, timeoutMs });
+      // Only a load is worth a connection to the leader.
+      const isLoading = info.state === KeyspaceState.KEYSPACE_LOADING;
+      const leader = isLoading ? hints.addresses.get(info.leaderStoreId) : undefined;
+      const isUsable = leader !== undefined && clock.monotonicMs() >= (hints.avoidedUntilMs.get(leader) ?? -Infinity);
+      hints.next = { address: isUsable ? leader : address, atMs: clock.monotonicMs() };
       return info;
     } catch (thrown) {
-      last.address = "";
+      hints.next = undefined;
       const error = RheaError.from(thrown);
       const isRetryable = error.retryable || error.code === "DEADLINE_EXCEEDED";
+      if (isRetryable) hints.avoidedUntilMs.set(address, clock.monotonicMs() + AVOID_MS);
       if (!isRetryable || pd.isClosed || clock.monotonicMs() + PAUSE_MS >= endMs) throw error;
     }
     await sleep(scheduler, PAUSE_MS);

@@ -27,8 +27,8 @@ export function encodeKey(keyValue: KeyValue): Uint8Array {
 }
 
 /** Whether a batch of `rows` must be sent before another row would bring it to `bytes`. */
-export function isBatchFull(rows: number, bytes: number): boolean {
-  return rows > 0 && (rows + 1 >= KEYSPACE_LOAD_LIMITS.rows || bytes > BATCH_BYTES);
+export function isBatchFull(rows: number, bytes: number, maxBytes = BATCH_BYTES): boolean {
+  return rows > 0 && (rows + 1 >= KEYSPACE_LOAD_LIMITS.rows || bytes > maxBytes);
 }
 
 type Send = (rows: Uint8Array[]) => Promise<unknown>;

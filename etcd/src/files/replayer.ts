@@ -4,6 +4,9 @@ import type { KeyValue } from "@rhea/proto/etcd";
 import { positionAfter } from "../state/replay.js";
 import { encodeKey, isBatchFull } from "./batch-sender.js";
 
+/** Each batch costs two round trips, so it takes nearly all of the 2 MiB that a request may have. */
+const BATCH_BYTES = (2 << 20) - (64 << 10);
+
 /** All that an etcd has not compacted. */
 export interface History {
   readonly revision: number;
@@ -49,7 +52,7 @@ export class Replayer {
   async add(version: KeyValue): Promise<void> {
     if (version.modRevision <= this.#end.revision) return;
     const row = encodeKey(version);
-    if (isBatchFull(this.#keys.length, this.#bytes + row.length)) await this.#enqueue().taken;
+    if (isBatchFull(this.#keys.length, this.#bytes + row.length, BATCH_BYTES)) await this.#enqueue().taken;
     this.#keys.push(row);
     this.#bytes += row.length;
     this.#end = positionAfter(this.#end, version.modRevision);

@@ -70,6 +70,19 @@ describe("a keyspace that follows an etcd", () => {
     assert.deepEqual([keys, compactedRevision, rig.peer(1).replica.state.rowCount], [2_500, 2, 2_501]);
   });
 
+  it("takes 5 MB in three requests @slow", async () => {
+    const { rig } = await following();
+    const versions = keysUpTo(50).map((key) => ({ ...KeyValue.decode(put(key, 2)), value: Buffer.alloc(100_000) }));
+    const history = { revision: 2, compactedRevision: 0, versionCount: versions.length, versions: () => versions };
+    let requests = 0;
+    const send = (batch: ReplayBatch) => {
+      requests++;
+      return rig.beginManaging({ ...batch, action: Action.KEYSPACE_REPLAY });
+    };
+    const { keys } = await rig.time.finish(replayHistory(send, history, 1));
+    assert.deepEqual([keys, requests], [50, 3]);
+  });
+
   it("attaches keys to leases that arrive later, and opens only with all of them", async () => {
     const { rig, replay, setCutover, load, open } = await following();
     assert.equal((await replay({ keys: [put("a", 2, 5n), put("b", 3, 6n), deletion("b", 4)], revision: 4 })).leases, 1);

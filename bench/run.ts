@@ -12,6 +12,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   lifecycle: () => import("./lifecycle.js"),
   "slow-disks": () => import("./cloud/slow-disks.js"),
   "scale-out": () => import("./cloud/scale-out.js"),
+  distance: () => import("./cloud/distance.js"),
   failover: () => import("./failover.js"),
   "slow-store": () => import("./slow-store.js"),
   locks: () => import("./locks.js"),

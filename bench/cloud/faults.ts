@@ -1,4 +1,4 @@
-/** Makes local processes behave as on cloud hardware: slow syncs, and CPU quotas. Linux only. */
+/** Makes local processes behave as on cloud hardware: slow syncs, network delay, and CPU quotas. Linux only. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, rmdirSync, writeFileSync } from "node:fs";
@@ -22,13 +22,28 @@ export async function interceptSyncs(name: string): Promise<DelaySyncs> {
       writeFileSync(join(delays, String(pid)), String(ms));
     };
   }
+  return rerunUnder("slow-sync", name, "BENCH_SYNC_DELAYS");
+}
+
+/**
+ * As {@link interceptSyncs}, under delay-line.c. The returned function sets the round-trip time of all TCP connections
+ * to 127.0.0.1. Needs root, `cc` and `ip`.
+ */
+export async function interceptPackets(name: string): Promise<(roundTripMs: number) => void> {
+  const folder = process.env["BENCH_PACKET_DELAY"];
+  if (folder === undefined) return rerunUnder("delay-line", name, "BENCH_PACKET_DELAY");
+  return (roundTripMs) => writeFileSync(join(folder, "round-trip-ms"), Int32Array.of(roundTripMs), { flag: "r+" });
+}
+
+/** Compiles `wrapper`.c and runs the benchmark under it. Both get a shared folder, the benchmark in `variable`. */
+async function rerunUnder(wrapper: string, name: string, variable: string): Promise<never> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
-  const program = join(folder, "slow-sync");
-  execFileSync("cc", ["-O2", "-pthread", "-o", program, fileURLToPath(new URL("slow-sync.c", import.meta.url))]);
+  const program = join(folder, wrapper);
+  execFileSync("cc", ["-O2", "-pthread", "-o", program, fileURLToPath(new URL(`${wrapper}.c`, import.meta.url))]);
   const [, script = "", ...flags] = process.argv;
   const child = spawn(program, [folder, process.execPath, ...process.execArgv, script, name, ...flags], {
     // A sync through io_uring would bypass seccomp.
-    env: { ...process.env, BENCH_SYNC_DELAYS: folder, UV_USE_IO_URING: "0" },
+    env: { ...process.env, [variable]: folder, UV_USE_IO_URING: "0" },
     stdio: "inherit",
   });
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => child.kill(signal));

@@ -26,13 +26,13 @@ export interface System {
 /** After a failure the cluster's folder stays. */
 export function withKeyspaceCluster<T>(
   use: (cluster: KeyspaceCluster) => Promise<T>,
-  { canCut = false } = {},
+  { canCut = false, spareStores = 0 } = {},
 ): Promise<T> {
   const cluster = new KeyspaceCluster({ canCut });
   let hasFailed = false;
   const run = async () => {
     try {
-      await cluster.open(STORES);
+      await cluster.open(STORES, spareStores);
       return await use(cluster);
     } catch (error) {
       hasFailed = true;

@@ -56,9 +56,8 @@ const PD_LEADS = pd("rhea_pd_is_leader", 'pod="demo-pd-0"');
 const PD_UNREACHABLE = cluster("rhea_cluster_pd_unreachable");
 const LATEST_POINT = cluster("rhea_cluster_backup_latest_restorable_timestamp_seconds");
 const VERIFIED = cluster("rhea_cluster_backup_last_verified_timestamp_seconds");
-const COLOCATED = ["rhea_operator_regions_with_colocated_majority", "rhea_operator_pd_majority_colocated"].map((name) =>
-  cluster(name, 'level="node"'),
-);
+const COLOCATED_REGIONS = cluster("rhea_operator_regions_with_colocated_majority", 'level="node"');
+const COLOCATED_PD = cluster("rhea_operator_pd_majority_colocated", 'level="node"');
 const VANISHES = "1+0x60 stale";
 
 export const ALERT_CASES: Readonly<Record<string, Cases>> = {
@@ -70,8 +69,8 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   RheaRegionsWithoutQuorum: threshold(cluster("rhea_cluster_regions_no_quorum"), 1, 0),
   RheaRegionsUnderReplicated: threshold(cluster("rhea_cluster_regions_under_replicated"), 1, "0+0x60 1+0x10"),
   RheaMajorityColocated: {
-    firing: COLOCATED.map((series) => ({ [series]: 1 })),
-    quiet: COLOCATED.map((series) => ({ [series]: "0+0x60 1+0x10" })),
+    firing: [{ [COLOCATED_REGIONS]: 1 }, { [COLOCATED_REGIONS]: 0, [COLOCATED_PD]: 1 }],
+    quiet: [{ [COLOCATED_REGIONS]: "0+0x60 1+0x10" }, { [COLOCATED_PD]: "0+0x60 1+0x10" }],
   },
   RheaClusterNotReady: threshold(cluster("rhea_cluster_ready"), 0, 1),
   RheaClusterBlocked: threshold(cluster("rhea_cluster_blocked"), 1, 0),

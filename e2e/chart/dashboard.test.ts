@@ -42,7 +42,7 @@ function serveOperatorGauges() {
   const metrics = createPlatformMetrics(registry);
   const identity = { namespace: "kv", name: "demo" };
   metrics.record(identity, 3, { regions: { total: 1, underReplicated: 0, noQuorum: 0 } }, undefined, 0);
-  metrics.recordColocation(identity, { node: [], zone: [] });
+  metrics.recordColocation(identity, { node: [], zone: [], pd: { node: [], zone: [] } });
   const page = async () => ({ status: 200, contentType: registry.contentType, body: await registry.metrics() });
   return startStatusServer({ address: "127.0.0.1:0", routes: { "/metrics": page } });
 }

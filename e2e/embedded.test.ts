@@ -10,7 +10,10 @@ import { blocksOf, prepareFolder } from "./harness/page.js";
 import { killAll, launch, run } from "./harness/process.js";
 import { CLUSTER_ID, TlsCluster } from "./harness/tls-cluster.js";
 
-const [ONE_NODE = "", GUIDE = "", HELLO = "", ...UNTESTED] = blocksOf("embedded/README.md").map(({ code }) => code);
+// The blocks with a file name run in embedded-pd.test.ts.
+const [ONE_NODE = "", GUIDE = "", HELLO = "", ...UNTESTED] = blocksOf("embedded/README.md")
+  .filter(({ file }) => file === "")
+  .map(({ code }) => code);
 const portOf = (address: string): string => address.split(":")[1] ?? "";
 
 describe("an embedded node", function () {

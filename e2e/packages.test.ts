@@ -1,6 +1,6 @@
 /** The tarballs of `npm run packages`, each installed alone in an empty folder. */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
@@ -9,12 +9,10 @@ import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
 import { checkDashboard } from "./harness/dashboard.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
-import { prebuiltRelease } from "./harness/release.js";
+import { INSTALL, NO_REGISTRY, packedTarballs } from "./harness/release.js";
 import { checkS3Client } from "./harness/s3-client.js";
 
 const { version } = JSON.parse(readFileSync(inClone("package.json"), "utf8")) as { version: string };
-const NO_REGISTRY = /code (?:ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ENETUNREACH|ETIMEDOUT|ENOTCACHED|FETCH_ERROR)/;
-const INSTALL = ["install", "--prefix=.", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
 /** npm has their programs, for Linux. */
 const NODES = process.platform === "linux" ? ["20.19.0", "22.12.0", "24.0.0"] : [];
 const NODE_CACHE = resolve(process.env["XDG_CACHE_HOME"] ?? `${homedir()}/.cache`, "rhea-test-nodes");
@@ -75,11 +73,6 @@ describe("npm run packages", function () {
   }
   const node = (folder: string, ...args: string[]) => exec(folder, process.execPath, ...args);
 
-  function pack(): string {
-    execFileSync(process.execPath, [inClone("scripts/packages.mjs"), at()], { stdio: "pipe", timeout: 400_000 });
-    return at();
-  }
-
   /** Installs a Node once, into the user's cache directory. */
   function installNode(wanted: string): string {
     const [folder, name] = [`node-${wanted}`, `node-linux-${process.arch}`];
@@ -112,7 +105,7 @@ describe("npm run packages", function () {
   }
 
   it("writes tarballs that work alone on Node 20, 22 and 24, with their types (skipped if no registry answers) @long", async function () {
-    const tarballs = prebuiltRelease() ?? pack();
+    const tarballs = packedTarballs(at());
     for (const name of [...Object.keys(PROGRAMS), "rheactl"]) {
       mkdirSync(at(name));
       const tarball = `${tarballs}/${name === "rheactl" ? "" : "rhea-"}${name}-${version}.tgz`;

@@ -1,10 +1,11 @@
 /**
- * embedded: a store and its client in the caller's process, without PD. Called by applications. It schedules nothing:
- * nodes and regions are fixed by the options. It installs no signal handlers, sets no flags and never ends the process.
+ * embedded: a store and its client in the caller's process. Called by applications. It schedules nothing: either a
+ * separate PD does, or nodes and regions are fixed by the options. It installs no signal handlers, sets no flags and
+ * never ends the process.
  */
 export { embed, readOptions } from "./env-node/embed.js";
 export type { EmbeddedRhea } from "./env-node/embed.js";
-export type { EmbedOptions, StoreOptions, TlsOptions } from "./options.js";
+export type { EmbedOptions, PlacementDriverOptions, StoreOptions, TlsOptions } from "./options.js";
 export type { Logger, LogLevel } from "@rhea/common";
 // Whoever has installed only this package needs the client's errors and types too.
 export * from "@rhea/client";

@@ -74,7 +74,15 @@ export class LocalServer implements RpcServer {
     this.abort("it was closed");
   }
 
-  /** Ends all calls and refuses new ones, permanently. The first reason stays. */
+  /** Drops the services and allows another `listen`, for a store that restarts. Channels stay usable. */
+  reset(): this {
+    this.#unary.clear();
+    this.#streams.clear();
+    this.#isClosed = false;
+    return this;
+  }
+
+  /** Ends all calls and refuses new ones, until `reset`. The first reason stays. */
   abort(why: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

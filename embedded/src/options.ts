@@ -26,43 +26,74 @@ export interface StoreOptions {
   readonly raftDataPath?: string;
   /**
    * The node's one port, for clients and other nodes. `ip` defaults to 127.0.0.1. Absent: a single node that opens no
-   * port.
+   * port, and has no PD.
    */
   readonly serverAddress?: { readonly ip?: string; readonly port: number };
+}
+
+/** Whether a placement driver (PD) manages the node. A data folder keeps the mode that it was created with. */
+export interface PlacementDriverOptions {
+  /** Default true: there is no PD, and the options fix the nodes and regions. False needs `initialPdServerList`. */
+  readonly fake?: boolean;
+  /** `host:port` of PD's members, separated by commas. */
+  readonly initialPdServerList?: string;
+  /** Accepted for RheaKV's files. It selects nothing, because a PD has only one raft group. */
+  readonly pdGroupId?: string;
 }
 
 /** PEM files for mutual TLS. They are read again when they change. docs/operating/security.md describes the roles. */
 export interface TlsOptions {
   readonly caFile: string;
   /**
-   * For the node's host, with the URI `rhea://<clusterId>/store/store-<N>`. N is the place of its address in the sorted
-   * server list, from 1.
+   * For the node's host, with the URI `rhea://<clusterId>/store/<name>`. Without PD, the name is `store-<N>`, where N is
+   * the place of the node's address in the sorted server list, from 1.
    */
   readonly certFile: string;
   readonly keyFile: string;
   /**
-   * With the URI `rhea://<clusterId>/admin/<any name>`: the client shows it to the other nodes. A single node needs
-   * none.
+   * With the URI `rhea://<clusterId>/admin/<any name>`: the client shows it to the other nodes. A single node
+   * without PD needs none.
    */
   readonly clientCertFile?: string;
   readonly clientKeyFile?: string;
+  /** For a guest of a shared PD: the CAs with which the store verifies PD. Default: `caFile`. */
+  readonly pdCaFile?: string;
+  /** Needed with `pdCaFile`: the CAs of both files, with which the client verifies PD and the stores. */
+  readonly clientCaFile?: string;
 }
 
 /**
- * What `embed` starts. `clusterId`, `clusterName`, `initialServerList` and `splitKeys` are the same on all nodes, and
- * never change.
+ * What `embed` starts. Without PD, `clusterId`, `clusterName`, `initialServerList` and `splitKeys` are the same on all
+ * nodes, and never change.
  */
 export interface EmbedOptions {
-  /** Default 1. */
+  /** Default: 1 without PD, and otherwise the cluster that PD belongs to. */
   readonly clusterId?: number;
-  /** Default "rhea". */
+  /** Default "rhea". Under PD it only labels the log. */
   readonly clusterName?: string;
-  /** An embedded cluster has no PD. */
-  readonly placementDriverOptions?: { readonly fake?: true };
+  /** Default: no PD. */
+  readonly placementDriverOptions?: PlacementDriverOptions;
   readonly storeEngineOptions: StoreOptions;
-  /** `host:port` of all nodes, this one too, separated by commas, in any order; 9 at most. Default: this node alone. */
+  /**
+   * Under PD: the name of the store and its folder, unique in the cluster. Needed with `tls`. Default: a generated name,
+   * which is kept in the folder `port-<port>`.
+   */
+  readonly name?: string;
+  /** Under PD: `host:port` at which others reach this node. Default: `serverAddress`. */
+  readonly advertiseAddress?: string;
+  /** Under PD: the node's location, such as `{ zone: "a" }`, by which PD spreads replicas. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /**
+   * Under PD: the id of a store whose disk is lost. PD re-creates its replicas at once, and this node may take over its
+   * name and address. It applies only to a start with empty folders, so it can stay in the options.
+   */
+  readonly replacesStore?: number;
+  /**
+   * `host:port` of nodes, separated by commas, in any order. Without PD: all nodes, this one too; 9 at most; by default
+   * this node alone. Under PD it is optional, and names more nodes to ask for routes while PD is down.
+   */
   readonly initialServerList?: string;
-  /** The keys at which the keyspace is divided into regions; 99 at most. Default: one region. */
+  /** Without PD: the keys at which the keyspace is divided into regions; 99 at most. Default: one region. */
   readonly splitKeys?: readonly string[];
   /** Modules for `execute`: files, or folders of .mjs and .js files. Give all nodes the same. Default: none. */
   readonly procedures?: readonly string[];
@@ -75,8 +106,8 @@ export interface EmbedOptions {
   /** Needed off loopback, unless `insecure` is set. */
   readonly tls?: TlsOptions;
   /**
-   * Without TLS, nodes know each other by this file of at least 16 random bytes. Default: one that is made for the user
-   * who runs the process.
+   * Without TLS, nodes know each other by this file of at least 16 random bytes. Under PD, it must be PD's key.
+   * Default without PD: one that is made for the user who runs the process.
    */
   readonly clusterKeyFile?: string;
   /** Allows plain text on any address: whoever reaches the port has full access. Default false. */
@@ -103,11 +134,16 @@ const withoutDefault = <T extends { default: unknown }>({ default: _, ...rest }:
 const SETTINGS = {
   clusterId: { type: "integer", min: 1, doc: "the cluster's id" },
   clusterName: { type: "string", format: "name", doc: "the cluster's name" },
-  "placementDriverOptions.fake": {
-    type: "boolean",
-    only: true,
-    doc: "an embedded cluster has no PD; to use a cluster that has one, call connect of @rhea/client",
+  "placementDriverOptions.fake": { type: "boolean", doc: "whether the node runs without PD" },
+  "placementDriverOptions.initialPdServerList": {
+    type: "string",
+    doc: "host:port of PD's members, separated by commas",
   },
+  "placementDriverOptions.pdGroupId": { type: "string", doc: "RheaKV's name for PD's raft group" },
+  name: { type: "string", format: "name", doc: "the store's name, unique in its cluster" },
+  advertiseAddress: STORE_CONFIG.advertiseAddress,
+  labels: withoutDefault(STORE_CONFIG.labels),
+  replacesStore: { type: "integer", min: 1, doc: "the id of a store whose disk is lost" },
   "storeEngineOptions.storageType": { type: "string", values: ["RocksDB", "Memory"], doc: "the key-value engine" },
   "storeEngineOptions.rocksDBOptions.dbPath": { type: "string", isPath: true, doc: "the folder for the data" },
   "storeEngineOptions.rocksDBOptions.sync": {
@@ -130,6 +166,8 @@ const SETTINGS = {
   "tls.keyFile": { type: "string", isPath: true, doc: "PEM file of the store's private key" },
   "tls.clientCertFile": { type: "string", isPath: true, doc: "PEM file of the client's certificate" },
   "tls.clientKeyFile": { type: "string", isPath: true, doc: "PEM file of the client's private key" },
+  "tls.pdCaFile": STORE_CONFIG["tls.pdCaFile"],
+  "tls.clientCaFile": { type: "string", isPath: true, doc: "PEM file of the CAs of both PD and the stores" },
   clusterKeyFile: { type: "string", isPath: true, doc: "file of at least 16 random bytes, the same for all nodes" },
   insecure: { type: "boolean", doc: "whether plain text is allowed on any address" },
   logLevel: { type: "string", values: ["error", "warn", "info", "debug"], doc: "minimum log level" },
@@ -150,6 +188,9 @@ export function settingsOf(options: EmbedOptions, expandPath?: (path: string) =>
   return settings;
 }
 
+/** Options of `connect` that follow from the node's own. */
+const DERIVED = ["pd", "clusterId", "tls", "dial", "cacheDir"];
+
 function problemOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Settings): string | undefined {
   // A `tls` whose paths came from unset environment variables must not fall back to plain text.
   if (tls !== undefined && settings["tls.caFile"] === undefined) return "tls has no caFile: give it, or leave tls out";
@@ -157,6 +198,9 @@ function problemOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Set
     return "client must be an object, such as { timeoutMs: 5000 }";
   if ((client as ConnectOptions | undefined)?.stores !== undefined)
     return "client.stores would be ignored: name the nodes in initialServerList";
+  const derived = Object.entries(client ?? {}).find(([name, value]) => DERIVED.includes(name) && value !== undefined);
+  if (derived !== undefined && settings["placementDriverOptions.fake"] === false)
+    return `client.${derived[0]} would be ignored: the client reaches the cluster as its node does`;
   // The client reports a misspelled timeout only if `timeoutMs` is absent, and `failoverRetries` would supply one.
   const timeout = Object.keys(client ?? {}).find((name) => /^timeout/i.test(name) && name !== "timeoutMs");
   if (timeout !== undefined && client?.timeoutMs === undefined && settings.failoverRetries !== undefined)

@@ -7,7 +7,16 @@ const GUIDE = /```yaml\n(.*?)```/s.exec(readFileSync(new URL("../README.md", imp
 const LIST = "127.0.0.1:8181,127.0.0.1:8182,127.0.0.1:8183";
 const TLS = { caFile: "ca", certFile: "cert", keyFile: "key" };
 
+const PD = { fake: false, initialPdServerList: "127.0.0.1:7400" };
+const UNDER_PD = { placementDriverOptions: PD, clusterKeyFile: "key" };
+const BOTH_TLS = { ...TLS, clientCertFile: "cert", clientKeyFile: "key" };
+
 const plan = (options: unknown) => planNode(settingsOf(options as EmbedOptions));
+function regionsOf(options: unknown) {
+  const planned = plan(options);
+  assert.ok(planned.kind === "fixed");
+  return planned.fakePd.regions;
+}
 const node = (more: object = {}, ip = "127.0.0.1", port = 8181) => ({
   storeEngineOptions: { rocksDBOptions: { dbPath: "db" }, serverAddress: { ip, port } },
   ...more,
@@ -33,7 +42,6 @@ describe("options in a file", () => {
   const wrong = [
     ["an unknown key", "dbPath:", "dbPth:", 16, 5, /unknown key "storeEngineOptions.rocksDBOptions.dbPth"/],
     ["sync: false", "sync: true", "sync: false", 14, 11, /sync" must be true: .*would lose acknowledged writes/],
-    ["a real PD", "fake: true", "fake: false", 9, 9, /fake" must be true: .*connect/],
     ["a port that is none", "port: 8181", "port: 81810", 21, 11, /port" must be a whole number in 0\.\.65535/],
   ] as const;
   for (const [what, from, to, line, column, message] of wrong) {
@@ -57,7 +65,7 @@ describe("the plan of a node", () => {
   });
 
   it("orders regions by the bytes of their keys", () => {
-    const { regions } = plan(node({ splitKeys: ["\u{1f600}", "\uff5e"] })).fakePd;
+    const regions = regionsOf(node({ splitKeys: ["\u{1f600}", "\uff5e"] }));
     assert.deepEqual(
       regions.map(({ startKey, endKey }) => [String(startKey), String(endKey)]),
       [
@@ -76,7 +84,7 @@ describe("the plan of a node", () => {
       { initialServerList: LIST, splitKeys: ["m"] },
       { initialServerList: LIST, clusterName: "other" },
     ];
-    const peers = layouts.flatMap((more) => plan(node(more)).fakePd.regions.flatMap(({ voters }) => voters));
+    const peers = layouts.flatMap((more) => regionsOf(node(more)).flatMap(({ voters }) => voters));
     assert.equal(new Set(peers.map(({ peerId }) => peerId)).size, peers.length);
   });
 
@@ -86,6 +94,18 @@ describe("the plan of a node", () => {
     assert.equal(plan(node({ tls: TLS }, "10.0.0.1")).security.kind, "tls");
   });
 
+  it("takes RheaKV's file with a PD, and asks the listed nodes for routes", () => {
+    const underPd = "fake: false\n  pdGroupId: pd_test--1\n  initialPdServerList: 127.0.0.1:9180,127.0.0.1:9181";
+    const { client } = plan({ ...parseOptions("guide.yaml", GUIDE.replace("fake: true", underPd)), insecure: true });
+    assert.deepEqual([client.pd, client.stores?.join()], [["127.0.0.1:9180", "127.0.0.1:9181"], LIST]);
+  });
+
+  it("keeps the folder of a node under PD when its IP address changes", () => {
+    for (const ip of ["127.0.0.1", "127.0.0.2"]) assert.equal(plan(node(UNDER_PD, ip)).folder, "port-8181");
+  });
+
+  const pdAt = (initialPdServerList?: string) =>
+    node({ ...UNDER_PD, placementDriverOptions: { ...PD, initialPdServerList } });
   const wrong: readonly (readonly [what: string, options: unknown, message: RegExp])[] = [
     ["no options", undefined, /expected an object of options/],
     ["no folder", { storeEngineOptions: {} }, /dbPath is missing/],
@@ -105,6 +125,32 @@ describe("the plan of a node", () => {
     ["plain text to another machine", node({ initialServerList: "127.0.0.1:8181,b:1" }), /anybody who reaches b:1/],
     ["a part of TLS", node({ tls: { caFile: "ca" } }), /TLS needs all of/],
     ["TLS without the client's certificate", node({ tls: TLS, initialServerList: LIST }), /clientCertFile/],
+    [
+      "PD's addresses with fake: true",
+      node({ placementDriverOptions: { ...PD, fake: true } }),
+      /initialPdServerList applies only under PD/,
+    ],
+    ["labels without PD", node({ labels: { zone: "a" } }), /labels applies only under PD/],
+    ["fake: false without PD's addresses", pdAt(), /needs .*initialPdServerList/],
+    ["a URL for PD", pdAt("http://pd:1"), /initialPdServerList: "http:\/\/pd:1" is not host:port/],
+    ["its own address for PD", pdAt(LIST), /PD is a separate process/],
+    ["plain text to a PD on another machine", pdAt("pd:1"), /anybody who reaches pd:1/],
+    [
+      "PD without a port",
+      { ...UNDER_PD, storeEngineOptions: { rocksDBOptions: { dbPath: "db" } } },
+      /needs a serverAddress/,
+    ],
+    ["PD with split keys", node({ ...UNDER_PD, splitKeys: ["m"] }), /splitKeys needs fake: true/],
+    ["PD without its key", node({ placementDriverOptions: PD }), /set clusterKeyFile/],
+    ["PD with a wildcard address", node({ ...UNDER_PD, insecure: true }, "::"), /set advertiseAddress/],
+    ["PD with TLS but no name", node({ ...UNDER_PD, tls: BOTH_TLS }), /needs name/],
+    ["PD without the client's certificate", node({ ...UNDER_PD, tls: TLS }), /clientCertFile/],
+    [
+      "PD's CA for the store alone",
+      node({ ...UNDER_PD, tls: { ...BOTH_TLS, pdCaFile: "ca" } }),
+      /needs tls.clientCaFile/,
+    ],
+    ["another PD for the client", node({ ...UNDER_PD, client: { pd: ["a:1"] } }), /client.pd would be ignored/],
   ];
   for (const [what, options, message] of wrong)
     it(`refuses ${what}`, () => assert.throws(() => plan(options), { code: "INVALID_CONFIG", message }));

@@ -4,7 +4,7 @@
  */
 import type { ConnectOptions } from "@rhea/client";
 import { RheaError, crc32, tlsFiles, type TlsFiles } from "@rhea/common";
-import { EMBEDDED_LEVEL, STORE_CONFIG, type FakePd, type InitialRegion } from "@rhea/store";
+import { EMBEDDED_LEVEL, STORE_CONFIG, type FakePd, type InitialRegion, type StoreConfig } from "@rhea/store";
 import type { Settings } from "./options.js";
 
 /** The address of a node without a port. No connection is ever made to it. */
@@ -16,8 +16,22 @@ const MAX_KEY_BYTES = 4_096;
 const ATTEMPT_MS = 5_000;
 const ADDRESS = /^(?:[a-z0-9._-]+|\[[0-9a-f:.]+\]):(\d{1,5})$/;
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
+const WILDCARD = /^(?:0\.0\.0\.0|\[[0:]+\]):/;
+const PD_LIST = "placementDriverOptions.initialPdServerList";
+const ONLY_UNDER_PD = [
+  PD_LIST,
+  "placementDriverOptions.pdGroupId",
+  "name",
+  "advertiseAddress",
+  "labels",
+  "replacesStore",
+  "tls.pdCaFile",
+  "tls.clientCaFile",
+] as const;
+/** Recorded in place of a layout. Releases without this mode refuse it as another layout. */
+const PD_LAYOUT = JSON.stringify({ placementDriver: true });
 
-/** What all nodes of a cluster agree on forever. Nodes that differed in it could form two majorities. */
+/** What all nodes of a cluster without PD agree on forever. Nodes that differed in it could form two majorities. */
 export interface Layout {
   readonly clusterName: string;
   /** Sorted; store N is the N-th. Empty for a single node, whose address may change. */
@@ -29,25 +43,47 @@ export interface Layout {
 export type Security =
   /** There is no port to guard. */
   | { readonly kind: "closed" }
-  | { readonly kind: "tls"; readonly store: TlsFiles; readonly client: TlsFiles | undefined }
+  | {
+      readonly kind: "tls";
+      readonly store: TlsFiles;
+      readonly client: TlsFiles | undefined;
+      readonly pdCaFile?: string | undefined;
+    }
   /** Plain text; other nodes prove themselves by a key. Without a file: the default one. */
   | { readonly kind: "key"; readonly file: string | undefined }
   | { readonly kind: "insecure" };
 
-export interface NodePlan {
-  /** `store-N`, which names the node's folders and appears in its certificate. */
-  readonly name: string;
+interface CommonPlan {
+  /** The node's own folder, within `dbPath` and `raftDataPath`. */
+  readonly folder: string;
+  /** The store's name, which appears in its certificate. Undefined: generated at the first start. */
+  readonly name: string | undefined;
+  readonly clusterName: string;
   readonly address: string;
   readonly engine: "leveldb" | "memory";
   readonly dbPath: string;
   readonly raftDataPath: string;
   readonly procedures: readonly string[];
   readonly changelog: Readonly<Record<"changelog.keepMs" | "changelog.maxBytes", number>>;
-  readonly layout: Layout;
-  readonly fakePd: FakePd;
   readonly security: Security;
   readonly client: ConnectOptions;
 }
+
+/** A node whose options fix the cluster's nodes and regions. */
+export interface FixedPlan extends CommonPlan {
+  readonly kind: "fixed";
+  readonly layout: Layout;
+  readonly fakePd: FakePd;
+}
+
+/** A node that is a store of a PD. */
+export interface PdPlan extends CommonPlan {
+  readonly kind: "pd";
+  readonly store: Pick<StoreConfig, "pd" | "clusterId" | "advertiseAddress" | "labels">;
+  readonly replacesStore: number | undefined;
+}
+
+export type NodePlan = FixedPlan | PdPlan;
 
 function refuse(message: string): never {
   throw new RheaError("INVALID_CONFIG", `embed: ${message}`);
@@ -55,26 +91,16 @@ function refuse(message: string): never {
 
 /** Throws INVALID_CONFIG for options that do not fit together. */
 export function planNode(settings: Settings): NodePlan {
+  return settings["placementDriverOptions.fake"] === false ? planUnderPd(settings) : planFixed(settings);
+}
+
+function planCommon(settings: Settings): Omit<CommonPlan, "folder" | "name" | "address" | "security" | "client"> {
   const dbPath = settings["storeEngineOptions.rocksDBOptions.dbPath"] ?? "";
   if (dbPath === "") refuse("storeEngineOptions.rocksDBOptions.dbPath is missing: name a folder for the data");
   const raftDataPath = settings["storeEngineOptions.raftDataPath"] ?? dbPath;
   if (raftDataPath === "") refuse("storeEngineOptions.raftDataPath is empty: name a folder, or leave it out");
-  const own = ownAddress(settings);
-  const servers = serversOf(settings.initialServerList, own);
-  const address = own ?? NO_PORT;
-  // Its JSON is stored with the data, compared as text and hashed into peer ids, so its fields, their order and their
-  // defaults must not change.
-  const layout: Layout = {
-    clusterName: settings.clusterName ?? "rhea",
-    initialServerList: servers.length > 1 ? servers : [],
-    splitKeys: sortedKeys(settings.splitKeys ?? []),
-  };
-  const clusterId = settings.clusterId ?? 1;
-  const stores = servers.map((at, i) => ({ storeId: i + 1, name: `store-${i + 1}`, address: at }));
-  const regions = regionsOf(layout, stores.length);
   return {
-    name: `store-${servers.indexOf(address) + 1}`,
-    address,
+    clusterName: settings.clusterName ?? "rhea",
     engine: settings["storeEngineOptions.storageType"] === "Memory" ? "memory" : "leveldb",
     dbPath,
     raftDataPath,
@@ -83,10 +109,70 @@ export function planNode(settings: Settings): NodePlan {
       "changelog.keepMs": settings["changelog.keepMs"] ?? STORE_CONFIG["changelog.keepMs"].default,
       "changelog.maxBytes": settings["changelog.maxBytes"] ?? STORE_CONFIG["changelog.maxBytes"].default,
     },
+  };
+}
+
+function planUnderPd(settings: Settings): PdPlan {
+  const common = planCommon(settings);
+  const { name, clusterId, advertiseAddress, labels = {}, replacesStore, initialServerList, splitKeys = [] } = settings;
+  const pd = addressesOf(PD_LIST, settings[PD_LIST] ?? refuse(`fake: false needs ${PD_LIST}, the addresses of PD`));
+  const address =
+    ownAddress(settings) ?? refuse("fake: false needs a serverAddress, at which other nodes reach this one");
+  const advertised = advertiseAddress ?? address;
+  if (WILDCARD.test(advertised) || advertiseAddress?.endsWith(":0") === true)
+    refuse(`other nodes cannot reach ${advertised}: set advertiseAddress to this node's host and port`);
+  if (pd.includes(advertised))
+    refuse(`${PD_LIST} has this node's address ${advertised}: PD is a separate process, rhea-pd`);
+  if (splitKeys.length > 0) refuse("splitKeys needs fake: true: PD splits regions by itself, or on rheactl split");
+  const stores = initialServerList === undefined ? [] : addressesOf("initialServerList", initialServerList);
+  const security = securityOf(settings, [address, advertised, ...pd, ...stores]);
+  if (security.kind === "key" && security.file === undefined)
+    refuse("PD must authenticate this node: set clusterKeyFile to PD's --cluster-key-file, or tls, or insecure: true");
+  if (security.kind === "tls" && name === undefined)
+    refuse("tls with fake: false needs name, as in the certificate's URI rhea://CLUSTER_ID/store/NAME");
+  return {
+    ...common,
+    kind: "pd",
+    // Without the host, so that a node whose IP address has changed still finds its data.
+    folder: name ?? `port-${portOf(address)}`,
+    name,
+    address,
+    security,
+    store: { pd, clusterId, advertiseAddress, labels },
+    replacesStore,
+    client: { pd, stores, clusterId, labels, ...readsOf(settings), ...timeoutOf(settings) },
+  };
+}
+
+function planFixed(settings: Settings): FixedPlan {
+  const common = planCommon(settings);
+  const misplaced = ONLY_UNDER_PD.find((key) => settings[key] !== undefined);
+  if (misplaced !== undefined)
+    refuse(`${misplaced} applies only under PD: set placementDriverOptions.fake to false, or leave it out`);
+  const own = ownAddress(settings);
+  const servers = serversOf(settings.initialServerList, own);
+  const address = own ?? NO_PORT;
+  // Its JSON is stored with the data, compared as text and hashed into peer ids, so its fields, their order and their
+  // defaults must not change.
+  const layout: Layout = {
+    clusterName: common.clusterName,
+    initialServerList: servers.length > 1 ? servers : [],
+    splitKeys: sortedKeys(settings.splitKeys ?? []),
+  };
+  const clusterId = settings.clusterId ?? 1;
+  const stores = servers.map((at, i) => ({ storeId: i + 1, name: `store-${i + 1}`, address: at }));
+  const regions = regionsOf(layout, stores.length);
+  const name = `store-${servers.indexOf(address) + 1}`;
+  return {
+    ...common,
+    kind: "fixed",
+    folder: name,
+    name,
+    address,
     layout,
     fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: EMBEDDED_LEVEL },
     security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),
-    client: { clusterId, ...readsOf(settings), ...timeoutOf(settings) },
+    client: { clusterId, stores: layout.initialServerList, ...readsOf(settings), ...timeoutOf(settings) },
   };
 }
 
@@ -111,15 +197,20 @@ function ownAddress(settings: Settings): string | undefined {
   return ADDRESS.test(address) ? address : refuse(`serverAddress.ip "${host}" is no host name or IP address`);
 }
 
-function serversOf(list: string | undefined, own: string | undefined): string[] {
-  if (list === undefined) return [own ?? NO_PORT];
+function addressesOf(option: string, list: string): string[] {
   const servers = list.split(",").map((one) => one.trim().toLowerCase());
-  if (servers.length > MAX_NODES) refuse(`initialServerList has ${servers.length} nodes, ${MAX_NODES} are allowed`);
   for (const [i, server] of servers.entries()) {
     if (!(portOf(server) >= 1 && portOf(server) <= 65_535))
-      refuse(`initialServerList: "${server}" is not host:port with a port in 1..65535`);
-    if (servers.indexOf(server) !== i) refuse(`initialServerList has ${server} twice`);
+      refuse(`${option}: "${server}" is not host:port with a port in 1..65535`);
+    if (servers.indexOf(server) !== i) refuse(`${option} has ${server} twice`);
   }
+  return servers;
+}
+
+function serversOf(list: string | undefined, own: string | undefined): string[] {
+  if (list === undefined) return [own ?? NO_PORT];
+  const servers = addressesOf("initialServerList", list);
+  if (servers.length > MAX_NODES) refuse(`initialServerList has ${servers.length} nodes, ${MAX_NODES} are allowed`);
   if (own === undefined) refuse("initialServerList needs a serverAddress, which says which of the nodes this is");
   if (!servers.includes(own)) refuse(`serverAddress ${own} is not in initialServerList (${servers.join(", ")})`);
   return servers.sort();
@@ -155,8 +246,11 @@ function securityOf(settings: Settings, servers: readonly string[]): Security {
   const { "tls.caFile": caFile, "tls.clientCertFile": certFile, "tls.clientKeyFile": keyFile } = settings;
   const store = tlsFiles({ caFile, certFile: settings["tls.certFile"], keyFile: settings["tls.keyFile"] });
   if (store !== undefined) {
+    const { "tls.pdCaFile": pdCaFile, "tls.clientCaFile": clientCaFile } = settings;
+    if (pdCaFile !== undefined && clientCaFile === undefined)
+      refuse("tls.pdCaFile needs tls.clientCaFile, a file with the CAs of both PD and the stores");
     if (certFile !== undefined && keyFile !== undefined)
-      return { kind: "tls", store, client: { caFile: store.caFile, certFile, keyFile } };
+      return { kind: "tls", store, pdCaFile, client: { caFile: clientCaFile ?? store.caFile, certFile, keyFile } };
     if (servers.length === 1) return { kind: "tls", store, client: undefined };
     refuse("tls.clientCertFile and tls.clientKeyFile are needed too: a store's certificate may not read or write keys");
   }
@@ -168,13 +262,20 @@ function securityOf(settings: Settings, servers: readonly string[]): Security {
   refuse(`without TLS anybody who reaches ${open} could read and delete all data: set tls, or insecure: true`);
 }
 
-/** Throws INVALID_CONFIG unless `layout` is the one that `file` has recorded as `text`. */
-export function requireSameLayout(layout: Layout, file: string, text: string): void {
-  if (text.trim() === JSON.stringify(layout)) return;
-  throw new RheaError(
-    "INVALID_CONFIG",
-    `embed: these data were created with ${text.trim()} (${file}), but the options say ${JSON.stringify(layout)}. ` +
-      "Nodes and regions cannot change: restore the options, or start a new cluster in empty folders",
-    { details: { file } },
-  );
+/** What `dbPath` records about its cluster. */
+export const layoutText = (plan: NodePlan): string => (plan.kind === "pd" ? PD_LAYOUT : JSON.stringify(plan.layout));
+
+/** Throws INVALID_CONFIG unless the plan has the mode and layout that `file` has recorded as `text`. */
+export function requireSameLayout(plan: NodePlan, file: string, text: string): void {
+  const [recorded, wanted] = [text.trim(), layoutText(plan)];
+  if (recorded === wanted) return;
+  const wasFake = recorded !== PD_LAYOUT;
+  const problem =
+    wasFake && plan.kind === "fixed"
+      ? `${recorded} (${file}), but the options say ${wanted}. ` +
+        "Nodes and regions cannot change: restore the options, or start a new cluster in empty folders"
+      : `fake: ${wasFake} (${file}), and cannot be opened with fake: ${!wasFake}. They are unchanged. To move the keys: ` +
+        "1. start the old nodes with their old options, and stop writing; 2. start new nodes in empty folders; " +
+        '3. copy the keys and sequences with the program under "Move keys between modes" in the README of @rhea/embedded';
+  throw new RheaError("INVALID_CONFIG", `embed: these data were created with ${problem}`, { details: { file } });
 }

@@ -1,6 +1,6 @@
 /** The client in Node: real clock, timers, randomness and gRPC. */
-import { RheaError, type Scheduler, type TlsFiles } from "@rhea/common";
-import { nodeClock, nodeRng } from "@rhea/common/env-node";
+import { RheaError, type TlsFiles } from "@rhea/common";
+import { keepAliveScheduler, nodeClock, nodeRng } from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
@@ -8,21 +8,6 @@ import { checkConnect } from "../arguments/connect.js";
 import type { ClientEnvironment } from "../environment.js";
 import type { ConnectOptions } from "../options.js";
 import { fileCache } from "./file-cache.js";
-
-/**
- * Timers that keep the process alive: the client sets them only while a call is outstanding, and a caller awaits it.
- */
-const callScheduler: Scheduler = {
-  setTimer(delayMs, run) {
-    const timer = setTimeout(run, delayMs);
-    return {
-      cancel: () => clearTimeout(timer),
-    };
-  },
-  nextTurn(run) {
-    setImmediate(run);
-  },
-};
 
 const warn = ({ message, code }: RheaError): void => process.emitWarning(message, { type: "RheaWarning", code });
 
@@ -53,7 +38,7 @@ function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientE
     );
   }
   const net = environment.net ?? grpcNet({ tls, dial });
-  return { clock: nodeClock, scheduler: callScheduler, rng: nodeRng, warn, ...environment, net };
+  return { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, warn, ...environment, net };
 }
 
 /**

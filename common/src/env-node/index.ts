@@ -1,5 +1,5 @@
 /** Node's implementations of the injected environment. Imported by process mains, `env-node` folders and tests only. */
-export { nodeClock, nodeRng, nodeScheduler } from "./time.js";
+export { keepAliveScheduler, nodeClock, nodeRng, nodeScheduler } from "./time.js";
 export { nodeDisk } from "./disk.js";
 export { createLogger } from "./log.js";
 export type { ProcessLogger } from "./log.js";

@@ -29,6 +29,15 @@ export const nodeScheduler: Scheduler = {
   },
 };
 
+/** Timers that keep the process alive, for a client: it sets them only while a caller awaits a call. */
+export const keepAliveScheduler: Scheduler = {
+  ...nodeScheduler,
+  setTimer(delayMs, run) {
+    const timer = setTimeout(run, delayMs);
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
 /** The system's random source. It must be cryptographically secure: token secrets and encryption salts come from it. */
 export const nodeRng: Rng = {
   int: (bound) => randomInt(bound),

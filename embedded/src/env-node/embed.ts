@@ -2,19 +2,29 @@
  * The entry point of `@rhea/embedded`: starts a store in the caller's process, and returns a client that is connected
  * to it.
  */
-import type { RheaClient } from "@rhea/client";
+import { createClient, type ConnectOptions, type RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
-import { RheaError, type Disk, type Net } from "@rhea/common";
-import { createLogger, expandHome, nodeDisk, readUserFile } from "@rhea/common/env-node";
+import { RheaError, type Disk, type Logger, type LogLevel, type Net } from "@rhea/common";
+import {
+  createLogger,
+  expandHome,
+  keepAliveScheduler,
+  nodeClock,
+  nodeDisk,
+  nodeRng,
+  readUserFile,
+} from "@rhea/common/env-node";
 import { grpcNet } from "@rhea/rpc";
 import { parseOptions, settingsOf, type EmbedOptions } from "../options.js";
-import { planNode } from "../plan.js";
+import { planNode, type NodePlan } from "../plan.js";
 import { startNode } from "./start-node.js";
 
 /** A client whose process is a node of the cluster. It keeps the process alive until it is closed. */
 export interface EmbeddedRhea extends RheaClient {
   /** `host:port` of this node; undefined if it has no port. */
   readonly address: string | undefined;
+  /** The id of this node's store, as `kv.admin` and `rheactl` take it. */
+  readonly storeId: number;
   /**
    * Rejects outstanding calls with SHUTTING_DOWN, transfers leadership to other nodes (3 s at most) and stops the
    * store. Resolves when its port and folders are free. Idempotent.
@@ -32,33 +42,54 @@ export function readOptions(file: string): EmbedOptions {
 }
 
 /**
- * Starts a node in this process. It does not wait for the other nodes; calls do, until a majority runs.
+ * Starts a node in this process. It does not wait for the other nodes; calls do, until a majority runs. Under PD,
+ * a node needs PD for its first start, and waits for it as long as for a call.
  *
- * @throws RheaError INVALID_CONFIG; LOCKED if the folders are in use; UNAVAILABLE if the port is; CLUSTER_MISMATCH,
- *   CORRUPTION, DISK_LOST, STALE_IDENTITY or DISK_FAILED for folders that cannot be used. Nothing stays open then.
+ * @throws RheaError INVALID_CONFIG; LOCKED if the folders are in use; UNAVAILABLE if the port is, or PD does not answer;
+ *   CLUSTER_MISMATCH, PERMISSION_DENIED or ALREADY_EXISTS if PD refuses the node; CLUSTER_MISMATCH, CORRUPTION,
+ *   DISK_LOST, STALE_IDENTITY or DISK_FAILED for folders that cannot be used. Nothing stays open then.
  */
 export function embed(options: EmbedOptions): Promise<EmbeddedRhea> {
   return embedOn(nodeDisk, options);
 }
 
+/** The cluster's log level applies only to the default logger; the application's own does its own filtering. */
+function loggingOf(
+  { clusterName, folder }: NodePlan,
+  { logger, logLevel = "warn" }: EmbedOptions,
+): { logger: Logger; onLogLevel: (level: string) => void } {
+  if (logger !== undefined) return { logger, onLogLevel: () => undefined };
+  const own = createLogger({ name: `${clusterName} ${folder}`, level: logLevel });
+  return { logger: own, onLogLevel: (level) => own.setLevel(level === "" ? logLevel : (level as LogLevel)) };
+}
+
 /** {@link embed} with the log and snapshots on a disk of the caller's choice. */
 export async function embedOn(disk: Disk, options: EmbedOptions): Promise<EmbeddedRhea> {
-  const plan = planNode(settingsOf(options, expandHome));
-  const { security, layout, name } = plan;
-  const logger =
-    options.logger ?? createLogger({ name: `${layout.clusterName} ${name}`, level: options.logLevel ?? "warn" });
+  const planned = planNode(settingsOf(options, expandHome));
+  const plan = { ...planned, client: { ...planned.client, ...options.client } };
+  const { security } = plan;
+  const { logger, onLogLevel } = loggingOf(plan, options);
   const remote = grpcNet({ tls: security.kind === "tls" ? security.client : undefined, logger });
-  const node = await startNode(plan, disk, logger);
+  const warn = ({ message, code }: RheaError): void => logger.log("warn", message, { code });
+  const clientOn = async (net: Net, more: ConnectOptions): Promise<RheaClient> =>
+    createClient(
+      { ...plan.client, ...more },
+      { clock: nodeClock, scheduler: keepAliveScheduler, rng: nodeRng, net, warn },
+    );
+  // Wrong client options must fail before the store registers with PD.
+  if (plan.kind === "pd") await (await clientOn(remote, { pd: plan.store.pd })).close();
+  const node = await startNode(plan, { disk, logger, onLogLevel, clientNet: remote });
   // Each attempt picks its store again, so a retry goes from local to remote and back by itself.
   const net: Net = {
     ...remote,
     connect: (address) => (address === node.address ? node.local : remote).connect(address),
   };
-  const stores = [...new Set([node.address, ...layout.initialServerList])];
-  const connecting = connect(
-    { ...plan.client, ...options.client, stores },
-    { net, warn: ({ message, code }) => logger.log("warn", message, { code }) },
-  );
+  const stores = [...new Set([node.address, ...(planned.client.stores ?? [])])];
+  // Under PD, the client does not wait for a first route: a restore or recovery needs the store before there is one.
+  const connecting =
+    plan.kind === "pd"
+      ? clientOn(net, { stores, pd: plan.store.pd, clusterId: node.clusterId })
+      : connect({ ...plan.client, stores }, { net, warn });
   let client: RheaClient;
   try {
     client = await Promise.race([connecting, node.failed]);
@@ -78,6 +109,9 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
   return {
     ...client,
     address: security.kind === "closed" ? undefined : node.address,
+    get storeId() {
+      return node.storeId();
+    },
     close: () => (closing ??= client.close().finally(() => node.close())),
   };
 }

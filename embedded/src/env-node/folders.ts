@@ -1,4 +1,4 @@
-/** The files of an embedded node beside its store's: its folders, the record of the layout, and the cluster's key. */
+/** The files of an embedded node beside its store's: its folders, its layout and name, and the cluster's key. */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { link, mkdir, open, readFile, realpath, rm, stat } from "node:fs/promises";
@@ -6,9 +6,10 @@ import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { RheaError } from "@rhea/common";
 import { lockDirectory, nodeDisk, type DirectoryLock } from "@rhea/common/env-node";
-import { requireSameLayout, type NodePlan } from "../plan.js";
+import { layoutText, requireSameLayout, type NodePlan } from "../plan.js";
 
 const LAYOUT_FILE = "layout.json";
+const NAME_FILE = "name";
 const KEY_FILE = "cluster.key";
 const KEY_BYTES = 32;
 
@@ -20,15 +21,16 @@ export interface Folders {
   release(): Promise<void>;
 }
 
-/** Throws LOCKED, INVALID_CONFIG for another layout, DISK_FAILED. */
-export async function lockFolders({ name, dbPath, raftDataPath, layout }: NodePlan): Promise<Folders> {
+/** Throws LOCKED, INVALID_CONFIG for another mode or layout, DISK_FAILED. */
+export async function lockFolders(plan: NodePlan): Promise<Folders> {
+  const { folder: name, dbPath, raftDataPath } = plan;
   const [dataDir, logHome] = await withDiskErrorAdvice("dbPath and raftDataPath must be writable folders", async () => {
     // Check the layout before creating the node's folders. Another server list could give this node another name, and
     // it would start without its data.
     const file = join(dbPath, LAYOUT_FILE);
     await nodeDisk.mkdir(dbPath);
-    await createOnce(file, `${JSON.stringify(layout)}\n`);
-    requireSameLayout(layout, file, await readFile(file, "utf8"));
+    await createOnce(file, `${layoutText(plan)}\n`);
+    requireSameLayout(plan, file, await readFile(file, "utf8"));
     return [await privateFolder(join(dbPath, name)), await privateFolder(join(raftDataPath, name))] as const;
   });
   // LevelDB's own lock is per process, and a failed second attempt within the same process releases it.
@@ -45,16 +47,27 @@ export async function lockFolders({ name, dbPath, raftDataPath, layout }: NodePl
   return { dataDir, logDir: join(logHome, "log"), release };
 }
 
+/** Returns the store's name. A default name is random, because hosts and ports are reused. Throws DISK_FAILED. */
+export async function storeName({ name }: NodePlan, { dataDir }: Folders): Promise<string> {
+  if (name !== undefined) return name;
+  return withDiskErrorAdvice("dbPath must be a writable folder", async () => {
+    const file = join(dataDir, NAME_FILE);
+    await createOnce(file, `node-${randomBytes(4).toString("hex")}\n`);
+    return (await readFile(file, "utf8")).trim();
+  });
+}
+
 /**
  * Returns the default cluster key file, and creates it at the first start. Nodes on loopback share a machine but not
  * necessarily a folder, so the key belongs to the OS user. Throws INVALID_CONFIG if others can access it, or
  * DISK_FAILED.
  */
-export function defaultKeyFile({ layout }: NodePlan, { dataDir }: Folders): Promise<string> {
+export function defaultKeyFile(plan: NodePlan, { dataDir }: Folders): Promise<string> {
   return withDiskErrorAdvice(
     "set clusterKeyFile to a file of at least 16 random bytes, the same for all nodes",
     async () => {
-      const folder = layout.initialServerList.length === 0 ? dataDir : await privateFolder(join(stateHome(), "rhea"));
+      const isAlone = plan.kind === "fixed" && plan.layout.initialServerList.length === 0;
+      const folder = isAlone ? dataDir : await privateFolder(join(stateHome(), "rhea"));
       const file = join(folder, KEY_FILE);
       await createOnce(file, randomBytes(KEY_BYTES));
       const { uid, mode } = await stat(file);

@@ -3,22 +3,29 @@
  * error.
  */
 import { resolve } from "node:path";
+import type { Admin } from "@rhea/client";
+import { connectAdmin } from "@rhea/client/env-node";
 import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, type RheaError } from "@rhea/common";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { ClusterKey, grpcNet } from "@rhea/rpc";
-import { STORE_CONFIG, startStore, type RunningStore, type StoreConfig } from "@rhea/store";
+import { STORE_CONFIG, superviseStore, type Procedure, type RunningStore, type StoreConfig } from "@rhea/store";
 import { logRepair, openStoreKv, readProcedures } from "@rhea/store/env-node";
+import { joinHooks } from "../join.js";
 import { KillSwitch } from "../kill-switch.js";
 import { killableDisk, killableNet, openKillableKv } from "../killable-env.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
 import type { NodePlan } from "../plan.js";
-import { defaultKeyFile, lockFolders, type Folders } from "./folders.js";
+import { defaultKeyFile, lockFolders, storeName, type Folders } from "./folders.js";
 
 const FOR_EVER_MS = 2 ** 31 - 1;
 
 /** A store that has started. */
 export interface RunningNode {
+  /** As other nodes and clients know it. */
   readonly address: string;
+  readonly clusterId: number;
+  /** It changes if the store starts over after PD rejected its disk as stale. */
+  readonly storeId: () => number;
   readonly local: LocalServer;
   /** Rejects with a RheaError if the store stops by itself. */
   readonly failed: Promise<never>;
@@ -28,8 +35,18 @@ export interface RunningNode {
   close(): Promise<void>;
 }
 
+export interface NodeDependencies {
+  readonly disk: Disk;
+  readonly logger: Logger;
+  /** Called with the cluster's log level, or "" for the node's own. */
+  readonly onLogLevel: (level: string) => void;
+  /** The network with the client's credentials. */
+  readonly clientNet: Net;
+}
+
 /** If it fails, nothing stays open. */
-export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Promise<RunningNode> {
+export async function startNode(plan: NodePlan, dependencies: NodeDependencies): Promise<RunningNode> {
+  const { logger } = dependencies;
   const procedures = readProcedures(plan.procedures);
   const folders = await lockFolders(plan);
   const local = new LocalServer(nodeScheduler);
@@ -54,30 +71,41 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
   /** The promises of a killed store never settle. */
   const unlessFailed = <T>(work: Promise<T>): Promise<T> => Promise.race([work, failed]);
 
-  let store: RunningStore;
-  try {
-    const config = configOf(plan, folders);
-    const net = killableNet(killSwitch, await netOf(plan, folders, local, logger));
-    const env = {
-      clock: nodeClock,
-      scheduler: killSwitch.scheduler,
-      rng: nodeRng,
-      disk: killableDisk(killSwitch, disk),
-      net,
-      logger,
-    };
-    const openKv = (directory: string) =>
-      openKillableKv(killSwitch, () => openStoreKv(config, directory, logRepair(logger)));
-    store = await unlessFailed(
-      startStore(config, { env, openKv, procedures, fakePd: plan.fakePd, statusAddress: "", onFatal }),
-    );
-  } catch (thrown) {
-    await (releasing ??= release());
-    throw writeError("starting", thrown);
-  }
+  const [started, stopping] = [deferred(), deferred()];
+  const current = { address: "", clusterId: 0, storeId: 0 };
+  const onRunning = (store: RunningStore | undefined): void => {
+    if (store === undefined) return;
+    const {
+      registered,
+      identity: { clusterId, storeId },
+    } = store;
+    Object.assign(current, { address: registered.address, clusterId, storeId });
+    started.resolve();
+  };
+  const hasStarted = (): boolean => current.storeId !== 0;
+  const shutdown = stopping.promise.then(() => "close()");
+  const running = runStore(plan, {
+    ...dependencies,
+    procedures,
+    folders,
+    local,
+    killSwitch,
+    shutdown,
+    hasStarted,
+    onRunning,
+    onFatal,
+  });
+  // Once it is being closed, `close` reports the error instead.
+  Promise.race([running, stopping.promise]).catch((thrown: unknown) => onFatal(writeError("starting", thrown)));
+  await unlessFailed(started.promise).catch(async (error: unknown) => {
+    await releasing;
+    throw writeError("starting", error);
+  });
   const close = async (): Promise<void> => {
     try {
-      if (!killSwitch.isKilled) await unlessFailed(store.close());
+      if (killSwitch.isKilled) return;
+      stopping.resolve();
+      await unlessFailed(running);
     } catch (thrown) {
       throw writeError("closing", thrown);
     } finally {
@@ -86,25 +114,80 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
       await (releasing ??= release());
     }
   };
-  return { address: store.address, local, failed, close };
+  return { ...current, storeId: () => current.storeId, local, failed, close };
 }
 
-function configOf({ name, address, engine, fakePd, changelog }: NodePlan, { dataDir, logDir }: Folders): StoreConfig {
+interface StoreRun extends NodeDependencies {
+  readonly procedures: readonly Procedure[];
+  readonly folders: Folders;
+  readonly local: LocalServer;
+  readonly killSwitch: KillSwitch;
+  readonly shutdown: Promise<string>;
+  readonly hasStarted: () => boolean;
+  readonly onRunning: (store: RunningStore | undefined) => void;
+  readonly onFatal: (error: RheaError) => void;
+}
+
+/** Runs the store until `shutdown`, as `rhea-store` does, but with all its I/O behind the kill switch. */
+async function runStore(plan: NodePlan, run: StoreRun): Promise<void> {
+  const { folders, local, killSwitch, disk, logger, clientNet, hasStarted, ...passedOn } = run;
+  const name = await storeName(plan, folders);
+  const config = configOf(plan, folders, name);
+  const { net, pdNet } = await netsOf(plan, name, folders, local, logger);
+  const adminOn = (via: Net) => (): Admin =>
+    connectAdmin({ ...plan.client, pd: config.pd, clusterId: config.clusterId }, { net: via });
+  const joining = { name, asStore: adminOn(pdNet), asClient: adminOn(clientNet), hasStarted, onFatal: run.onFatal };
+  await superviseStore(config, {
+    ...passedOn,
+    ...(plan.kind === "pd" ? { fakePd: undefined, ...joinHooks(plan, joining) } : { fakePd: plan.fakePd }),
+    statusAddress: "",
+    hasOnePort: true,
+    env: {
+      clock: nodeClock,
+      scheduler: killSwitch.scheduler,
+      rng: nodeRng,
+      disk: killableDisk(killSwitch, disk),
+      net: killableNet(killSwitch, net),
+      pdNet: killableNet(killSwitch, pdNet),
+      logger,
+    },
+    openKv: (directory) => openKillableKv(killSwitch, () => openStoreKv(config, directory, logRepair(logger))),
+  });
+}
+
+function configOf(plan: NodePlan, { dataDir, logDir }: Folders, name: string): StoreConfig {
+  const { address, engine, changelog, security } = plan;
   // The defaults of rhea-store, but not its environment variables: those of this process are the application's.
   const defaults = loadConfig(STORE_CONFIG, { argv: ["--name", name, "--data-dir", dataDir], env: {} });
   // The heap limit is the application's too, so the cache does not follow it.
   const cache = { "leveldb.cacheBytes": 32 << 20 };
-  return { ...defaults, ...cache, ...changelog, clusterId: fakePd.clusterId, address, engine, logDir };
+  const config = { ...defaults, ...cache, ...changelog, address, engine, logDir };
+  if (plan.kind === "fixed") return { ...config, clusterId: plan.fakePd.clusterId };
+  // With a certificate, a new store requires roles even before PD has told it the feature level.
+  return { ...config, ...plan.store, "tls.certFile": security.kind === "tls" ? security.store.certFile : undefined };
 }
 
-async function netOf(plan: NodePlan, folders: Folders, local: LocalServer, logger: Logger): Promise<Net> {
-  const { security, name } = plan;
-  if (security.kind === "closed") return { connect: (address) => local.connect(address), createServer: () => local };
+async function netsOf(
+  plan: NodePlan,
+  name: string,
+  folders: Folders,
+  local: LocalServer,
+  logger: Logger,
+): Promise<{ net: Net; pdNet: Net }> {
+  const { security } = plan;
+  if (security.kind === "closed") {
+    const net: Net = { connect: (address) => local.connect(address), createServer: () => local };
+    return { net, pdNet: net };
+  }
   const keyFile = security.kind === "key" ? (security.file ?? (await defaultKeyFile(plan, folders))) : undefined;
   const key = keyFile === undefined ? undefined : new ClusterKey(resolve(keyFile), "store", name);
   const net = grpcNet({ tls: security.kind === "tls" ? security.store : undefined, key, logger });
+  const hasPdCa = security.kind === "tls" && security.pdCaFile !== undefined;
   return {
-    connect: (address) => net.connect(address),
-    createServer: (rules) => alsoOnPort(local, net.createServer(rules)),
+    net: {
+      connect: (address) => net.connect(address),
+      createServer: (rules) => alsoOnPort(local.reset(), net.createServer(rules)),
+    },
+    pdNet: hasPdCa ? grpcNet({ tls: { ...security.store, caFile: security.pdCaFile }, logger }) : net,
   };
 }

@@ -56,6 +56,8 @@ export interface PdClientOptions {
   readonly onConfig?: (config: ClusterConfig) => void;
   /** Called with the cause when PD starts to avoid this store as slow, and with "" when it stops. */
   readonly onSlowCause?: (cause: string) => void;
+  /** Called with each error that will be retried, until PD has accepted the store. */
+  readonly onJoinFailed?: ((error: RheaError) => void) | undefined;
   /** PD refuses this store permanently: the process must stop. */
   readonly onRefused: (error: RheaError) => void;
 }
@@ -172,6 +174,7 @@ export class PdClient {
         }
         if (!this.#isClosed)
           this.#logger.log("warn", "heartbeats to PD are failing", { error: error.message, code: error.code });
+        if (!this.#isClosed && !this.#hasJoined) this.#options.onJoinFailed?.(error);
         pd.failOver(error);
       }
       if (this.#isOpen()) await pd.pause(RECONNECT_MS);

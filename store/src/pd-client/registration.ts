@@ -27,8 +27,8 @@ export async function registerStore(
   who: {
     readonly clusterId: number | undefined;
     readonly name: string;
-    /** The store of this name whose data PD let it set aside. */
-    readonly replaces?: number | undefined;
+    /** Stores of this name whose data is known to be lost or set aside. */
+    readonly replaces?: readonly number[] | undefined;
   },
   rng: Rng,
 ): Promise<void> {
@@ -38,7 +38,7 @@ export async function registerStore(
   const { stores } = await pd.call(PdMethods.GetStores, { header }, CALL_MS);
   const known = stores.find(
     ({ store }) =>
-      store?.name === who.name && store.state !== StoreState.STORE_TOMBSTONE && store.storeId !== who.replaces,
+      store?.name === who.name && store.state !== StoreState.STORE_TOMBSTONE && !who.replaces?.includes(store.storeId),
   )?.store;
   if (known !== undefined && known !== null) {
     throw new RheaError(

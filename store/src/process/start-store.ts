@@ -81,6 +81,14 @@ export interface StoreDependencies {
    * The store entered or left recovery mode, and must be abandoned and started again. Absent: it cannot be recovered.
    */
   readonly onRestart?: () => void;
+  /** Serves raft on the clients' port, also under PD. */
+  readonly hasOnePort?: boolean;
+  /**
+   * Called before a store with empty directories asks PD for an id, and may throw to prevent that. Returns the ids of
+   * lost stores whose name it may take over.
+   */
+  readonly beforeRegistering?: () => Promise<readonly number[]>;
+  readonly onJoinFailed?: PdClientOptions["onJoinFailed"];
   /** What the configuration has no key for; for the simulator. */
   readonly engine?: Pick<StoreEngineOptions, "observer" | "raft" | "limits">;
 }
@@ -325,7 +333,7 @@ function engineOptions(
 /** Opens the listeners, and returns them with the store's description for PD. */
 async function openPorts(
   config: StoreConfig,
-  { env, fakePd, statusAddress, openEtcdPort }: StoreDependencies,
+  { env, fakePd, statusAddress, openEtcdPort, hasOnePort }: StoreDependencies,
   claimed: Claimed,
   { engine, recovery, revocations }: Pick<RunningStore, "engine" | "recovery" | "revocations">,
   latency: LatencyMonitor,
@@ -337,7 +345,7 @@ async function openPorts(
       ...env,
       hadData: !claimed.isNew,
       isRevoked: revocations.isRevoked,
-      hasOnePort: fakePd !== undefined && listed === undefined,
+      hasOnePort: hasOnePort ?? (fakePd !== undefined && listed === undefined),
       isWithoutPd: fakePd !== undefined,
       hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,
       addTo: (server) => {
@@ -391,7 +399,7 @@ async function placeKeyspace(pd: PdChannel, clusterId: number, name: string): Pr
 }
 
 function createPdClient(
-  { env, activeMs, onLogLevel, onFatal }: StoreDependencies,
+  { env, activeMs, onLogLevel, onJoinFailed, onFatal }: StoreDependencies,
   { addresses, users, revocations, learners, timestamps }: Caches,
   options: Pick<PdClientOptions, "pd" | "engine" | "clusterId" | "store"> &
     Pick<RunningStore, "dataDirectory" | "usedSize">,
@@ -404,7 +412,7 @@ function createPdClient(
     if (clusterConfig.revocations !== null) revocations.add(clusterConfig.revocations.list);
     if (clusterConfig.users !== null) users.update(clusterConfig.users.list);
   };
-  const listeners = { onConfig, onSlowCause, onRefused: onFatal };
+  const listeners = { onConfig, onSlowCause, onJoinFailed, onRefused: onFatal };
   const client = new PdClient({ ...options, ...listeners, env, addresses, learners, timestamps, measure });
   latency.start((measured) => client.reportLatency(measured));
   return client;
@@ -438,7 +446,7 @@ async function prepareDirectory(disk: Disk, directory: string): Promise<void> {
 /** Gives a store without identity one, or finds out that it must not have one. */
 async function makeIdentity(
   config: StoreConfig,
-  { env, fakePd, onPhase }: StoreDependencies,
+  { env, fakePd, onPhase, beforeRegistering }: StoreDependencies,
   directories: IdentityDirectories,
   kv: KvEngine,
   pd: PdChannel | undefined,
@@ -454,7 +462,8 @@ async function makeIdentity(
     );
   }
   if (pd !== undefined) {
-    const who = { clusterId: config.clusterId, name: config.name, replaces };
+    const replaced = replaces === undefined ? await beforeRegistering?.() : [replaces];
+    const who = { clusterId: config.clusterId, name: config.name, replaces: replaced };
     const logger = rateLimitedLogger(env.logger, env.clock);
     await whenPdHasRecords(
       pd,

@@ -1,0 +1,103 @@
+/**
+ * What an embedded node adds to a store's registration with PD. `rhea-store` logs most refusals and keeps trying, but
+ * an application awaits `embed` and needs an error. No operator replaces a lost store here, so its successor does.
+ */
+import { storeStateName, type Admin, type StoreInfo } from "@rhea/client";
+import { RheaError, withClosers } from "@rhea/common";
+import type { PdPlan } from "./plan.js";
+
+interface JoinDependencies {
+  /** The store's name. */
+  readonly name: string;
+  /** Connect to PD with the credentials of the store, and of the client. */
+  readonly asStore: () => Admin;
+  readonly asClient: () => Admin;
+  readonly hasStarted: () => boolean;
+  readonly onFatal: (error: RheaError) => void;
+}
+
+interface JoinHooks {
+  readonly beforeRegistering: () => Promise<readonly number[]>;
+  readonly onJoinFailed: (error: RheaError) => void;
+}
+
+/** Returns the hooks for `startStore`. */
+export function joinHooks(plan: PdPlan, { name, asStore, asClient, hasStarted, onFatal }: JoinDependencies): JoinHooks {
+  let isFirstStart = false;
+  return {
+    beforeRegistering: () =>
+      withClosers(async (closers) => {
+        isFirstStart = true;
+        const admin = closers.keep(asClient());
+        // Both must be accepted before anything changes.
+        await listStores(plan, closers.keep(asStore()));
+        const replaced = await retireLostStore(plan, name, await listStores(plan, admin), admin);
+        await closers.close();
+        return replaced;
+      }),
+    onJoinFailed: (error) => {
+      // A store with data serves without PD. UNAVAILABLE means that PD has been tried for 10 s.
+      const isLasting = !error.retryable || error.code === "UNAVAILABLE";
+      if (error.code === "PERMISSION_DENIED" || (isFirstStart && !hasStarted() && isLasting))
+        onFatal(joinError(plan, error));
+    },
+  };
+}
+
+function joinError({ store: { pd } }: PdPlan, cause: RheaError): RheaError {
+  const what = `embed: cannot join the PD at ${pd.join(", ")}: ${cause.message}`;
+  if (cause.code !== "DEADLINE_EXCEEDED") return new RheaError(cause.code, what, { cause });
+  const advice = "A node's first start needs PD: check that rhea-pd runs there, and that both or neither use TLS";
+  return new RheaError("UNAVAILABLE", `${what}. ${advice}`, { cause });
+}
+
+async function listStores(plan: PdPlan, admin: Admin): Promise<StoreInfo[]> {
+  try {
+    return await admin.stores({ includeTombstones: true });
+  } catch (thrown) {
+    throw joinError(plan, RheaError.from(thrown));
+  }
+}
+
+/**
+ * Retires `replacesStore`, and returns the ids of all retired stores. Throws if another store has this node's name or
+ * address. Empty folders alone retire nothing, because a wrong path or an unmounted volume looks the same.
+ */
+async function retireLostStore(
+  plan: PdPlan,
+  name: string,
+  listed: readonly StoreInfo[],
+  admin: Admin,
+): Promise<number[]> {
+  const { replacesStore, dbPath, folder } = plan;
+  const address = plan.store.advertiseAddress ?? plan.address;
+  const stores = listed.flatMap(({ store, connected, diskLost }) =>
+    store === null ? [] : { ...store, connected, diskLost },
+  );
+  if (replacesStore !== undefined && !stores.some(({ storeId }) => storeId === replacesStore))
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `embed: replacesStore: PD knows no store ${replacesStore}: see rheactl stores`,
+    );
+  const members = stores.filter(({ state }) => storeStateName(state) !== "tombstone");
+  const lost = members.find(({ storeId }) => storeId === replacesStore);
+  if (lost?.connected === true)
+    throw new RheaError("INVALID_CONFIG", `embed: replacesStore: store ${lost.storeId} (${lost.name}) is running`);
+  const retired = members.filter((store) => store === lost || store.diskLost);
+  const other = members.find((store) => !retired.includes(store) && (store.name === name || store.address === address));
+  if (other !== undefined) {
+    const known = `embed: PD knows ${other.name} at ${other.address} as store ${other.storeId}`;
+    if (other.connected)
+      throw new RheaError("ALREADY_EXISTS", `${known}, which is running: give this node its own name and address`);
+    throw new RheaError(
+      "DISK_LOST",
+      `${known}, but the folder ${folder} in ${dbPath} has no data. Check dbPath, raftDataPath and name. ` +
+        `If that store's disk is lost, start this node with replacesStore: ${other.storeId}`,
+    );
+  }
+  if (lost !== undefined) {
+    await admin.reportDiskLost(lost.storeId, { reason: `replaced by ${name}` });
+    await admin.drainStore(lost.storeId);
+  }
+  return retired.map(({ storeId }) => storeId);
+}

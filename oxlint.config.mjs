@@ -92,6 +92,9 @@ const imports = ({ injected = [], random = false, home }) => ({
       paths: [
         ...packageHomes.filter(({ name }) => name !== home),
         ...injected.map((name) => ({ name, message: `${name} ${INJECTED}`, allowTypeImports: true })),
+        ...(injected.includes("@rhea/rpc")
+          ? [{ name: "@rhea/client", importNames: ["connect"], message: `The network ${INJECTED}` }]
+          : []),
         ...(random
           ? withAndWithoutPrefix(["crypto"]).map((name) => ({
               name,

@@ -24,7 +24,7 @@ const NODE_CACHE = resolve(process.env["XDG_CACHE_HOME"] ?? `${homedir()}/.cache
 const PROGRAMS = {
   client: `
     export { RheaError } from "@rhea/client";
-    import { connect } from "@rhea/client/env-node";
+    import { connect } from "@rhea/client";
     /** @param {string} address */
     export const open = (address) => connect({ stores: [address] });
     // @ts-expect-error

@@ -53,6 +53,7 @@ describe("rules: lint @slow", function () {
     ["performance", "export const p = performance.now();", /no-restricted-globals.*clock is injected/],
     ["node:fs", 'export { readFileSync } from "node:fs";', /no-restricted-imports.*node:fs is injected/],
     ["node:net", 'export { connect } from "node:net";', /no-restricted-imports.*node:net is injected/],
+    ["connect", 'export { connect } from "@rhea/client";', /no-restricted-imports.*The network is injected/],
     ["gRPC", 'export { Server } from "@grpc/grpc-js";', /no-restricted-imports.*grpc-js is injected/],
     ["randomBytes", 'export { randomBytes } from "node:crypto";', /no-restricted-imports.*Randomness is injected/],
   ]);

@@ -1,9 +1,11 @@
 /**
  * client: the library that people import. Routes calls to the regions' leaders, batches them over one stream per store,
  * retries within a deadline, applies every write at most once. Called by applications, the operator (administration),
- * rheactl and the benchmarks. It keeps no data and decides nothing about placement. `@rhea/client/env-node` has
- * `connect` for Node; here is what works in any environment.
+ * rheactl and the benchmarks. It keeps no data and decides nothing about placement. All but `connect` works in
+ * any environment. `@rhea/client/env-node` has `connectAdmin` too.
  */
+export { connect } from "./connect.js";
+export type { Connection } from "./env-node/index.js";
 export { createAdmin, createClient } from "./client.js";
 export type { ClientStats, RheaClient } from "./client.js";
 export { RheaError } from "@rhea/common";

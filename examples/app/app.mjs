@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import process from "node:process";
-import { connect } from "@rhea/client/env-node";
+import { connect } from "@rhea/client";
 
 const directory = process.env.RHEA_CLIENT_DIR ?? "/etc/rhea/client";
 const read = (name) => readFileSync(join(directory, name), "utf8").trim();

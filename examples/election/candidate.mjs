@@ -1,6 +1,6 @@
 // One of several copies of a service, of which one at a time does the work: `node candidate.mjs NAME [PD] [LEASE_MS]`.
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "@rhea/client/env-node";
+import { connect } from "@rhea/client";
 
 const [name = `pid-${process.pid}`, pd = "127.0.0.1:7400", leaseMs = "5000"] = process.argv.slice(2);
 const kv = await connect({ pd: pd.split(",") });

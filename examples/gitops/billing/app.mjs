@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "@rhea/client/env-node";
+import { connect } from "@rhea/client";
 
 const prefix = "billing/config/";
 const file = process.env.RHEA_CLUSTER_FILE ?? ".rhea/cluster.json";

@@ -53,7 +53,11 @@ async function regionsOn({ admin }: RheaClient, id: number): Promise<number> {
 describe("the packed @rhea/embedded under PD", function () {
   this.timeout(900_000);
   const closers = new Closers();
-  afterEach(() => closers.close().finally(killAll));
+  const all: Running[] = [];
+  afterEach(async function () {
+    await closers.close().finally(killAll);
+    if (this.currentTest?.state === "failed") for (const { ended } of all) console.log((await ended).err);
+  });
   const at = folderPerTest();
 
   async function startPd(address: string): Promise<Running> {
@@ -61,6 +65,7 @@ describe("the packed @rhea/embedded under PD", function () {
       ...["--name", "pd", "--data-dir", at("pd"), "--cluster-key-file", at("key"), "--region.max-keys", "100"],
       ...["--address", address, "--status-address", "127.0.0.1:0"],
     ]);
+    all.push(pd);
     await pd.says(/ready: /, WAIT_MS);
     return pd;
   }
@@ -88,7 +93,7 @@ describe("the packed @rhea/embedded under PD", function () {
     writeFileSync(at("app/main.mjs"), APPLICATION);
     writeFileSync(at("key"), randomBytes(32));
     const [pdAddress = "", ...addresses] = await freeAddresses(5);
-    const [nodes, all]: [Running[], Running[]] = [[], []];
+    const nodes: Running[] = [];
     const start = (i: number, more: object = {}): Promise<number> => {
       const serverAddress = { port: Number(addresses[i]?.split(":")[1]) };
       const options = {

@@ -116,7 +116,7 @@ describe("an embedded node under PD", function () {
     const guest = await start(1, { name: "app", clusterId: 4711 });
     assert.equal(await guest.getAndPut("owner", "guest"), undefined);
     assert.equal(String(await host.get("owner")), "host");
-    assert.ok((await guest.timestamp()) < (await guest.timestamp()));
+    assert.ok((await guest.getTimestamp()) < (await guest.getTimestamp()));
     const stores = (await host.admin.stores()).map(({ store }) => [store?.address, store?.labels["zone"]]);
     assert.deepEqual([stores, host.address], [[[advertiseAddress, "a"]], advertiseAddress]);
     assert.deepEqual([listeners(), Buffer.poolSize], before);
@@ -190,18 +190,20 @@ describe("an embedded node under PD", function () {
     assert.equal(await guest.getAndPut("owner", "guest"), undefined);
   });
 
-  it("reports its removal to the application, whose calls go on @long", async () => {
+  it("tells the application at its next start that it was removed, and calls go on @long", async () => {
     await startPd("pd", "--replicas", "1");
     const [removed] = [await start(0), await start(1)];
     await removed.put("a", "1");
-    await rheactl("drain", String(removed.storeId));
-    const reported = () => until("onFatal", async () => failures.shift(), WAIT_MS);
-    const { code, message } = await reported();
-    assert.match(`${code}: ${message}`, /^STALE_IDENTITY: .*removed from the cluster/);
-    assert.equal(String(await removed.get("a")), "1");
+    await rheactl("drain", "--wait", String(removed.storeId));
+    await until("it is a tombstone", async () => (await removed.admin.stores()).length === 1, WAIT_MS);
     await removed.close();
-    await start(0).catch((error: unknown) => failures.push(error as RheaError));
-    assert.equal((await reported()).code, "STALE_IDENTITY");
+    const refused = await start(0);
+    const { code, message } = await until("onFatal", async () => failures.shift(), WAIT_MS);
+    assert.match(`${code}: ${message}`, /^STALE_IDENTITY: .*removed from the cluster/);
+    assert.equal(String(await refused.get("a")), "1");
+    await refused.close();
+    rmSync(at("db-0"), { recursive: true });
+    assert.notEqual((await start(0)).storeId, removed.storeId);
   });
 
   it("starts over as a new store when its disk is stale @long", async () => {

@@ -45,8 +45,8 @@ export interface PlacementDriverOptions {
 export interface TlsOptions {
   readonly caFile: string;
   /**
-   * For the node's host, with the URI `rhea://<clusterId>/store/<name>`. Without PD, the name is `store-<N>`, where N is
-   * the place of the node's address in the sorted server list, from 1.
+   * For the node's host, with the URI `rhea://<clusterId>/store/<name>`. Without PD, the name is `store-<N>`, where N
+   * is the place of the node's address in the sorted server list, from 1.
    */
   readonly certFile: string;
   readonly keyFile: string;
@@ -75,8 +75,8 @@ export interface EmbedOptions {
   readonly placementDriverOptions?: PlacementDriverOptions;
   readonly storeEngineOptions: StoreOptions;
   /**
-   * Under PD: the name of the store and its folder, unique in the cluster. Needed with `tls`. Default: a generated name,
-   * which is kept in the folder `port-<port>`.
+   * Under PD: the name of the store and its folder, unique in the cluster. Needed with `tls`. Default: a generated
+   * name, which is kept in the folder `port-<port>`.
    */
   readonly name?: string;
   /** Under PD: `host:port` at which others reach this node. Default: `serverAddress`. */

@@ -45,7 +45,7 @@ export function readOptions(file: string): EmbedOptions {
  * Starts a node in this process. It does not wait for the other nodes; calls do, until a majority runs. Under PD,
  * a node needs PD for its first start, and waits for it as long as for a call.
  *
- * @throws RheaError INVALID_CONFIG; LOCKED if the folders are in use; UNAVAILABLE if the port is, or PD does not answer;
+ * @throws RheaError INVALID_CONFIG; LOCKED if the folders are in use; UNAVAILABLE if the port is, or PD is down;
  *   CLUSTER_MISMATCH, PERMISSION_DENIED or ALREADY_EXISTS if PD refuses the node; CLUSTER_MISMATCH, CORRUPTION,
  *   DISK_LOST, STALE_IDENTITY or DISK_FAILED for folders that cannot be used. Nothing stays open then.
  */

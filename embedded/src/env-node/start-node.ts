@@ -75,11 +75,8 @@ export async function startNode(plan: NodePlan, dependencies: NodeDependencies):
   const current = { address: "", clusterId: 0, storeId: 0 };
   const onRunning = (store: RunningStore | undefined): void => {
     if (store === undefined) return;
-    const {
-      registered,
-      identity: { clusterId, storeId },
-    } = store;
-    Object.assign(current, { address: registered.address, clusterId, storeId });
+    const { clusterId, storeId } = store.identity;
+    Object.assign(current, { address: store.registered.address, clusterId, storeId });
     started.resolve();
   };
   const hasStarted = (): boolean => current.storeId !== 0;

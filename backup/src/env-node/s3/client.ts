@@ -6,6 +6,7 @@ import { credentialsProvider } from "./credentials.js";
 import type { BufferedResponse, HttpOptions } from "./http.js";
 import { loadSdk } from "./load-sdk.js";
 import { bucketUrl, resolveRegion, type S3Settings } from "./settings.js";
+import { trimResponse } from "./trim-response.js";
 
 /**
  * A web console on the wrong port may answer 200 to everything, which the SDK takes for a stored object or an empty
@@ -44,13 +45,19 @@ export function lazyClient(bucket: string, options: S3Settings & HttpOptions): (
     new (await loadSdk()).S3({
       ...config,
       credentials,
+      requestHandler: {
+        async handle(request: HttpRequest) {
+          const { response } = await config.requestHandler.handle(request);
+          return { response: trimResponse(response, "list-type" in request.query) };
+        },
+      },
       // The SDK's own rules ignore the addressing style for some bucket names, and refuse regions such as my_zone.
       endpointProvider: () => ({ url, properties: { authSchemes } }),
       // Not every server accepts the default CRC32 headers. Uploads have Content-MD5, and manifests have SHA-256.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       expectContinueHeader: false,
-      // Restore points and retention go by this machine's clock, so skew must be reported.
+      // This machine's clock takes part in dating restore points, so skew must be reported.
       disableClockSkewCorrection: true,
     });
   let client: Promise<S3> | undefined;

@@ -94,6 +94,11 @@ export function s3Error(thrown: unknown, region: string, permission: string): Rh
   }
   const known = KNOWN.get(failure.code);
   if (known) return error(...known);
+  if (status === 413 || failure.code === "EntityTooLarge")
+    return error(
+      "INVALID_CONFIG",
+      "the server or a proxy limits the size of uploads: raise that limit (client_max_body_size in nginx)",
+    );
   if (status === 401 || status === 403)
     return error("PERMISSION_DENIED", `access denied: the bucket must exist, and the credentials need ${permission}`);
   if (/^[\w-]+$/.test(failure.region) && failure.region !== region) {

@@ -1,7 +1,7 @@
 /** The values that a native key, or a key of a keyspace, had at the restore points. */
 import { hash } from "node:crypto";
 import { fromLatin1 } from "@rhea/common";
-import { ROW } from "@rhea/etcd/files";
+import { ROW, leaseKey } from "@rhea/etcd/files";
 import { TxnIntent } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import type { RestorePoint } from "../repository/restore-point.js";
@@ -56,16 +56,18 @@ function nativeKeyTracker(key: string): Tracker<KeyVersion> {
 
 function etcdKeyTracker(name: string, key: Buffer): Tracker<KeyVersion> {
   const keyspace = new KeyspaceTracker(name);
-  const versions = new Map<string, KeyVersion>();
+  const versions = new Map<string, { version: KeyVersion; lease: bigint }>();
+  const leases = new Map<string, true>();
   return {
     key: keyspace.key,
     canBeIn: (region) => keyspace.canBeIn(region),
     apply(change) {
       keyspace.apply(change);
+      applyTo(leases, change, (row) => keyspace.kindOf(row.key) === ROW.lease || undefined);
       applyTo(versions, change, (row) => {
         const stored = keyspace.kindOf(row.key) === ROW.version ? KeyValue.decode(row.value) : undefined;
         if (stored === undefined || !key.equals(stored.key)) return undefined;
-        return stored.version === 0 ? ABSENT : versionOf(stored.value);
+        return { version: stored.version === 0 ? ABSENT : versionOf(stored.value), lease: stored.lease };
       });
     },
     observe() {
@@ -73,7 +75,9 @@ function etcdKeyTracker(name: string, key: Buffer): Tracker<KeyVersion> {
       // Version rows sort by revision, and a deletion is a row with version 0.
       let newest = "";
       for (const rowKey of versions.keys()) if (rowKey > newest) newest = rowKey;
-      return versions.get(newest) ?? ABSENT;
+      const { version = ABSENT, lease = 0n } = versions.get(newest) ?? {};
+      // The keys of a revoked lease are deleted in batches, after the lease itself.
+      return lease === 0n || leases.has(NAMESPACE.keyspaces + keyspace.key + leaseKey(lease)) ? version : ABSENT;
     },
   };
 }

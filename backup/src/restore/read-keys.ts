@@ -1,7 +1,4 @@
-/**
- * Reads the keys of a restore point, without a cluster. Unlike a restore, it includes a keyspace's keys whose lease was
- * revoked and that were not deleted yet.
- */
+/** Reads the keys that a restore of a point would give, without a cluster. */
 import { asBuffer, fromLatin1, isInRange, toLatin1, type KeyRange } from "@rhea/common";
 import type { KeyspaceContents } from "@rhea/etcd/files";
 import { KeyspaceState, keyspaceRange } from "@rhea/proto";
@@ -56,8 +53,11 @@ export async function* readKeys(
  */
 async function* sortedKeys(contents: KeyspaceContents, { start, end }: KeyRange, scratch: Scratch) {
   const sorter = new ChangeSorter(scratch);
+  const leases = new Set(contents.leases.map(({ id }) => id));
   try {
     for await (const stored of contents.keys()) {
+      // The keys of a revoked lease are deleted in batches, after the lease itself.
+      if (stored.lease !== 0n && !leases.has(stored.lease)) continue;
       const [key, value] = [toLatin1(stored.key), asBuffer(stored.value)];
       if (isInRange(key, start, end))
         await sorter.add([{ kind: "put", key: NAMESPACE.values + key, value, expiresAtMs: Infinity }]);

@@ -26,7 +26,7 @@ export { Replayer, type History, type ReplayBatch } from "./replayer.js";
 export { checkFit } from "./check-fit.js";
 export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
 export { leastRevisionOf } from "../state/keyspace-state.js";
-export { ROW } from "../state/rows.js";
+export { ROW, leaseKey } from "../state/rows.js";
 export { fitsBcrypt, matchesBcrypt, newBcryptHash } from "../password-hash.js";
 export { ADMISSION_PROBE_PATH } from "../call.js";
 export { NO_CERTIFICATE, accessProblem, classifyCa } from "../state/client-access.js";

@@ -17,7 +17,7 @@ export { BackupAgent } from "./agent/agent.js";
 export { parseSchedule } from "./agent/schedule.js";
 export { backupOnce, type BackupOptions } from "./agent/once.js";
 export { ChainWriter } from "./agent/chain-writer.js";
-export { listBackups, listPoints } from "./repository/list.js";
+export { listBackups, listPoints, streamPoints, type ListedPoint } from "./repository/list.js";
 export { findPoint, parseAt, resolvePoint } from "./repository/resolve.js";
 export { verifyPoint } from "./repository/verify.js";
 export { cutSource, type CutSourceOptions } from "./cut/cut-source.js";

@@ -52,6 +52,7 @@ export interface ReleaseCutResponse {
   replicas: CutReplica[];
   needsLongerHold: boolean;
   restoring: boolean;
+  wallMs: number;
 }
 export interface ReleaseCutResponseInit {
   readonly boot?: string | undefined;
@@ -59,6 +60,7 @@ export interface ReleaseCutResponseInit {
   readonly replicas?: readonly CutReplicaInit[] | undefined;
   readonly needsLongerHold?: boolean | undefined;
   readonly restoring?: boolean | undefined;
+  readonly wallMs?: number | undefined;
 }
 export declare const ReleaseCutResponse: MessageCodec<ReleaseCutResponse, ReleaseCutResponseInit>;
 export interface CutReplica {

@@ -107,6 +107,7 @@ function readReleaseCutResponse(r) {
   let $replicas = [];
   let $needsLongerHold = false;
   let $restoring = false;
+  let $wallMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -115,17 +116,19 @@ function readReleaseCutResponse(r) {
       case 26: { const end = r.enter(); $replicas.push(readCutReplica(r)); r.leave(end); break; }
       case 32: $needsLongerHold = r.bool(); break;
       case 40: $restoring = r.bool(); break;
+      case 48: $wallMs = r.uint64(); break;
       default: r.skipField(tag);
     }
   }
-  return { boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring };
+  return { boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring, wallMs: $wallMs };
 }
-function writeReleaseCutResponse({ boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring }, w = new Writer()) {
+function writeReleaseCutResponse({ boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring, wallMs: $wallMs }, w = new Writer()) {
   if ($boot != null && $boot !== "") w.uint32(10).string($boot);
   if ($leaders != null) for (let i = 0; i < $leaders.length; i++) writeCutLeader($leaders[i], w.uint32(18).fork()).ldelim();
   if ($replicas != null) for (let i = 0; i < $replicas.length; i++) writeCutReplica($replicas[i], w.uint32(26).fork()).ldelim();
   if ($needsLongerHold != null && $needsLongerHold !== false) w.uint32(32).bool($needsLongerHold);
   if ($restoring != null && $restoring !== false) w.uint32(40).bool($restoring);
+  if ($wallMs != null && $wallMs !== 0) w.uint32(48).uint64($wallMs);
   return w;
 }
 export const ReleaseCutResponse = { encode: writeReleaseCutResponse, decode: (bytes) => readReleaseCutResponse(readerOf(bytes)) };

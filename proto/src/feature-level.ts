@@ -73,6 +73,8 @@ export const WEIGHTS_LEVEL = 8;
 export const KEYSPACE_CLIENTS_LEVEL = 8;
 /** From this level on certificates can be revoked, and a keyspace's tokens can expire. */
 export const CREDENTIALS_LEVEL = 10;
+/** From this level on the backup agent packs small files in a directory. Older builds would report them missing. */
+export const BACKUP_PACKS_LEVEL = 11;
 /** From this level on a command can be atomic across regions. */
 export const TRANSACTIONS_LEVEL = 8;
 /** From this level on every store takes the steps of transactions in batches. */

@@ -18,6 +18,7 @@ export {
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
 export {
+  BACKUP_PACKS_LEVEL,
   BASE_LEVEL,
   BOUNDED_READS_LEVEL,
   CHANGELOG_LEVEL,

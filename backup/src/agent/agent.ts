@@ -4,12 +4,15 @@
  * point.
  */
 import { RheaError, type Environment } from "@rhea/common";
+import { BACKUP_PACKS_LEVEL } from "@rhea/proto";
+import { compactRepository } from "../repository/compaction.js";
 import { parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";
-import { applyRetention } from "../repository/retention.js";
+import { applyRetention, type MaintenanceOptions } from "../repository/retention.js";
 import { cancellable, pause } from "./cancellation.js";
 import { ChainWriter, gapsError, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
+import { ClusterClock, agreedTime } from "./cluster-clock.js";
 import type { BackupOptions } from "./once.js";
 import { loadNewestChain } from "./resume.js";
 import type { Schedule } from "./schedule.js";
@@ -22,6 +25,9 @@ const DAY_MS = 24 * HOUR_MS;
 const VERIFY_INTERVAL_MS = 6 * HOUR_MS;
 const FULL_VERIFY_INTERVAL_MS = 7 * DAY_MS;
 const MAX_BASE_BACKOFF_MS = 6 * HOUR_MS;
+const SUMMARY_INTERVAL_MS = 6 * HOUR_MS;
+/** An hour, at the default interval. */
+const ROUNDS_PER_PACKING = 720;
 const MAINTENANCE_POLL_MS = 1_000;
 const MAINTENANCE_RETRY_MS = 60_000;
 /** Must stay below the operator's `STOP_GRACE_MS` for local jobs, after which it kills the agent. */
@@ -58,10 +64,11 @@ export class BackupAgent {
   readonly #failures: TaskFailures;
   readonly #metadataFailures: TaskFailures;
   readonly #verifier: Verifier;
+  readonly #clock: ClusterClock;
   /** The segments (parts of chains) that this process wrote. Retention gives only the others a grace period. */
   readonly #ownSegments = new Set<string>();
-  /** When each maintenance task may run next, in monotonic time. */
-  readonly #dueMs = { base: 0, verification: 0, fullPass: 0, retention: 0 };
+  /** When each maintenance task may run next, in monotonic time. All are due at the start, so restarts skip none. */
+  readonly #dueMs = { base: 0, verification: 0, fullPass: 0, retention: 0, compaction: 0 };
   #metadata: ClusterMetadata | undefined;
   #clusterId: number | undefined;
   /** Appends to the current chain. Maintenance may replace it during a round, whose point is then not published. */
@@ -84,6 +91,7 @@ export class BackupAgent {
   constructor(options: AgentOptions) {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
     this.#verifier = new Verifier(this.#options.repository);
+    this.#clock = new ClusterClock(options.env);
     this.#failures = new TaskFailures(options.env, options.signal);
     this.#metadataFailures = new TaskFailures(options.env, options.signal);
   }
@@ -91,6 +99,7 @@ export class BackupAgent {
   status(): BackupStatus {
     const latest = this.#latest;
     const error = this.#failures.summary;
+    const warning = [this.#clock.warning, this.#warning].filter((each) => each !== undefined).join("; ");
     return {
       ...(latest !== undefined && {
         earliestRestorableTime: rfc3339(this.#earliestMs ?? latest.timeMs),
@@ -100,7 +109,7 @@ export class BackupAgent {
       ...(this.#verifiedMs !== undefined && { lastVerifiedTime: rfc3339(this.#verifiedMs) }),
       completedRounds: this.#completedRounds,
       ...(error !== "" && { error }),
-      ...(this.#warning !== undefined && { warning: this.#warning }),
+      ...(warning !== "" && { warning }),
     };
   }
 
@@ -143,19 +152,26 @@ export class BackupAgent {
   }
 
   #newWriter(start: Pick<ChainWriterOptions, "resume" | "reuse">): ChainWriter {
-    return new ChainWriter({ ...this.#options, ...start, metadata: () => this.#metadata });
+    return new ChainWriter({
+      ...this.#options,
+      ...start,
+      metadata: () => this.#metadata,
+      onCut: (cut, agreedMs) => this.#clock.observe(cut, agreedMs),
+    });
   }
 
   async #archive(force: boolean): Promise<void> {
     const { repository, cuts, signal, env } = this.#options;
-    if (this.#clusterId === undefined) {
+    if (this.#writer === undefined) {
       await checkKey(repository);
       // This cut also keeps the stores tracking changes while the chain is loaded.
       const cut = await cuts.take(signal);
       this.#clusterId = cut.clusterId;
+      this.#clock.observe(cut, agreedTime(cut));
       await cut.close();
+      const resume = await loadNewestChain(repository, cut.clusterId, env.logger, agreedTime(cut, Infinity));
+      this.#writer = this.#newWriter({ resume });
     }
-    this.#writer ??= this.#newWriter({ resume: await loadNewestChain(repository, this.#clusterId, env.logger) });
     const writer = this.#writer;
     const entry = await this.#completeRound(writer, force);
     if (writer !== this.#writer) return;
@@ -194,7 +210,7 @@ export class BackupAgent {
   async #maintain(): Promise<void> {
     const { env, retentionMs = Infinity, intervalMs, verifyIntervalMs = VERIFY_INTERVAL_MS } = this.#options;
     const runIfDue = async (
-      task: "base" | "verification" | "retention",
+      task: "base" | "verification" | "retention" | "compaction",
       pauseMs: number,
       work: () => Promise<void>,
     ) => {
@@ -203,6 +219,17 @@ export class BackupAgent {
       if (await this.#failures.attempt(task, work)) return;
       this.#dueMs[task] = env.clock.monotonicMs() + Math.min(pauseMs, MAINTENANCE_RETRY_MS);
     };
+    const clusterId = this.#clusterId;
+    if (clusterId === undefined || this.#writer === undefined) return;
+    // These two come first, because an agent that keeps restarting may never finish a base or a full verification.
+    const { store } = this.#options.repository;
+    const compact = () => compactRepository(store, this.#maintenanceOptions(clusterId));
+    if (store.usesInodes !== true) await runIfDue("compaction", SUMMARY_INTERVAL_MS, compact);
+    else if ((this.#metadata?.featureLevel ?? 0) >= BACKUP_PACKS_LEVEL)
+      await runIfDue("compaction", ROUNDS_PER_PACKING * intervalMs, compact);
+    // While the newest chain is damaged, an expired one may be the last good backup.
+    if (this.#damage === undefined)
+      await runIfDue("retention", Math.min(HOUR_MS, retentionMs), () => this.#expire(clusterId));
     if (this.#needsBase()) await runIfDue("base", intervalMs, () => this.#buildBase());
     else this.#failures.clear("base");
     if (env.clock.monotonicMs() >= this.#dueMs.fullPass) {
@@ -214,10 +241,6 @@ export class BackupAgent {
     const latest = this.#latest;
     if (latest !== undefined && latest.chain !== this.#damage?.chain)
       await runIfDue("verification", verifyIntervalMs, () => this.#verify(latest));
-    // While the newest chain is damaged, an expired one may be the last good backup.
-    const clusterId = this.#clusterId;
-    if (clusterId !== undefined && this.#writer !== undefined && this.#damage === undefined)
-      await runIfDue("retention", Math.min(HOUR_MS, retentionMs), () => this.#expire(clusterId));
   }
 
   #needsBase(): boolean {
@@ -226,7 +249,7 @@ export class BackupAgent {
     const chain = this.#latest?.chain;
     if (chain === undefined || state?.last.entry.chain !== chain || this.#writer?.isStartingChain === true)
       return false;
-    const isScheduled = this.#options.schedule(parseChain(chain).startMs) <= this.#options.env.clock.wallMs();
+    const isScheduled = this.#options.schedule(parseChain(chain).startMs) <= this.#clock.nowMs();
     return isScheduled || chain === this.#damage?.chain || state.ranges.changeCount > MAX_CHANGE_BLOCKS;
   }
 
@@ -260,7 +283,8 @@ export class BackupAgent {
     try {
       const { objects, bytes } = await this.#verifier.verify(entry);
       env.logger.log("info", "verified", { point: pointId(entry), objects, bytes });
-      this.#verifiedMs = env.clock.wallMs();
+      if (this.#verifiedMs === undefined) this.#dueMs.retention = 0; // it has kept a spare chain so far
+      this.#verifiedMs = this.#clock.nowMs();
       this.#damage = undefined;
     } catch (thrown) {
       const { code } = RheaError.from(thrown);
@@ -276,20 +300,31 @@ export class BackupAgent {
     }
   }
 
-  async #expire(clusterId: number): Promise<void> {
-    const { repository, env, retentionMs = Infinity } = this.#options;
+  #maintenanceOptions(clusterId: number): MaintenanceOptions {
     const activeChains = [this.#writer, this.#nextWriter]
       .flatMap((writer) => [writer?.segment?.chain, writer?.state?.last.entry.chain])
       .filter((chain) => chain !== undefined);
-    const rules = { clusterId, nowMs: env.clock.wallMs(), retentionMs, activeChains, ownSegments: this.#ownSegments };
-    const { deleted, earliestMs, refusal } = await applyRetention(repository, rules);
+    return {
+      clusterId,
+      nowMs: this.#clock.nowMs(),
+      steadyMs: this.#clock.steadyMs(),
+      retentionMs: this.#options.retentionMs ?? Infinity,
+      activeChains,
+      ownSegments: this.#ownSegments,
+      isVerified: this.#verifiedMs !== undefined,
+    };
+  }
+
+  async #expire(clusterId: number): Promise<void> {
+    const { repository, env, retentionMs = Infinity } = this.#options;
+    const { deleted, earliestMs, refusal } = await applyRetention(repository, this.#maintenanceOptions(clusterId));
     this.#earliestMs = earliestMs ?? this.#earliestMs;
     if (deleted > 0) env.logger.log("info", "deleted expired backups", { objects: deleted });
     const hidden = repository.store.keepsDeletedVersions?.() === true ? HIDDEN_WARNING : undefined;
     this.#warning = refusal === undefined ? hidden : REFUSED_WARNING;
     if (this.#warning !== undefined && (deleted > 0 || refusal !== undefined))
       env.logger.log("warn", this.#warning, { reason: refusal?.message });
-    // Each pass lists every point, which is wasted while nothing can be deleted.
+    // Each pass lists the recent points, which is wasted while nothing can be deleted.
     if (refusal !== undefined || retentionMs === Infinity)
       this.#dueMs.retention = env.clock.monotonicMs() + Math.min(DAY_MS, retentionMs);
   }

@@ -1,4 +1,5 @@
 import { RheaError, type Scheduler } from "@rhea/common";
+import { listFolders } from "../objects/object-store.js";
 import type { Repository } from "../repository/restore-point.js";
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
@@ -31,6 +32,8 @@ export function cancellable({ store, codec }: Repository, signal: AbortSignal | 
       put: async (name, body) => checked().put(name, body),
       get: async (name) => checked().get(name),
       list: (prefix) => checked().list(prefix),
+      folders: async (parent) => listFolders(checked(), parent),
+      usesInodes: store.usesInodes,
       delete: async (name) => checked().delete(name),
       keepsDeletedVersions: () => store.keepsDeletedVersions?.() ?? false,
     },

@@ -25,6 +25,7 @@ import { objectRef } from "../repository/read-blocks.js";
 import type { ClusterMetadata, Repository } from "../repository/restore-point.js";
 import { WRITER_GRACE_MS } from "../repository/retention.js";
 import { BlockPacker } from "./block-packer.js";
+import { MAX_CLOCK_STEP_MS, agreedTime } from "./cluster-clock.js";
 import { copyRegions } from "./copy-regions.js";
 import { behindError, findOrigin, isBehind, newestManifest } from "./history.js";
 import { planRegion, type RegionPlan } from "./plan-region.js";
@@ -55,6 +56,8 @@ export interface ChainWriterOptions {
   readonly resume?: ChainState | undefined;
   /** The chain whose full copies a base may refer to. */
   readonly reuse?: () => ChainState | undefined;
+  /** Gets each cut with the time that it is given. */
+  readonly onCut?: (cut: Cut, agreedMs: number) => void;
   readonly signal?: AbortSignal | undefined;
   /** The bytes read in this round, and an estimate of its total. */
   readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
@@ -120,13 +123,24 @@ export class ChainWriter {
     await this.#flush();
     const cut = await this.#options.cuts.take(this.#options.signal);
     try {
-      if (cut.regions.length > 0) this.#pending = await this.#archive(cut, force);
+      if (cut.regions.length > 0) this.#pending = await this.#archive(await this.#dated(cut), force);
     } finally {
       await cut.close();
     }
     await (this.#pending === undefined ? this.#checkHead() : this.#flush());
     if (cut.regions.length === 0 || this.#state === undefined) throw gapsError(cut.gaps);
     return this.#state;
+  }
+
+  async #dated(cut: Cut): Promise<Cut> {
+    const { repository, reuse, onCut } = this.#options;
+    const isTie = agreedTime(cut) !== agreedTime(cut, Infinity);
+    const previous = isTie
+      ? ((this.#state ?? reuse?.())?.last ?? (await newestManifest(repository, cut.clusterId)))
+      : undefined;
+    const timeMs = agreedTime(cut, previous?.timeMs);
+    onCut?.(cut, timeMs);
+    return { ...cut, timeMs };
   }
 
   /** Abandons the chain if this writer's head is missing, as when the destination was emptied. */
@@ -156,14 +170,15 @@ export class ChainWriter {
 
   /**
    * Returns `state` if its revisions are comparable with the cut's, it has the current key, and no retention can have
-   * deleted it.
+   * deleted it. Dates rise within a chain, so one that is dated in the future is not continued.
    */
   #ifUsable(state: ChainState | undefined, cut: Cut): ChainState | undefined {
     const isUsable =
       state?.last.clusterId === cut.clusterId &&
       state.last.keyId === this.#options.repository.codec.keyId &&
       state.last.storeBoots.some((boot) => cut.storeBoots.includes(boot)) &&
-      Math.abs(cut.timeMs - state.last.timeMs) < WRITER_GRACE_MS / 2;
+      state.last.timeMs - cut.timeMs <= MAX_CLOCK_STEP_MS &&
+      cut.timeMs - state.last.timeMs < WRITER_GRACE_MS / 2;
     return isUsable ? state : undefined;
   }
 

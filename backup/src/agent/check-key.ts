@@ -1,5 +1,5 @@
 import { RheaError } from "@rhea/common";
-import { listHeads } from "../repository/catalog.js";
+import { listHeads } from "../repository/chain.js";
 import { headName, parseManifestName, type SegmentId } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";
 import type { Repository } from "../repository/restore-point.js";

@@ -4,7 +4,7 @@
  */
 import { RheaError } from "@rhea/common";
 import type { Cut } from "../cut/cut.js";
-import { findLastEntry, listHeads } from "../repository/catalog.js";
+import { findLastEntry, listHeads } from "../repository/chain.js";
 import { firstReadable, type Manifest, type Origin } from "../repository/manifest.js";
 import { headName, parseChain, parseManifestName, rfc3339 } from "../repository/names.js";
 import { mapConcurrently } from "../repository/read-ahead.js";
@@ -14,15 +14,23 @@ export async function newestManifest(repository: Repository, clusterId: number):
   const { store } = repository;
   const ids = await listHeads(store, `${clusterId}-`);
   const heads = await mapConcurrently(ids, (id) => store.get(headName(id)));
-  // Consider the last two chains, because one keeps growing while the base of the next is copied.
-  const recent = [...new Set(ids.map(({ chain }) => chain))].filter((chain) => !parseChain(chain).isOnce).slice(-2);
+  // A chain keeps growing while the base of the next is copied, and a wrong clock may have dated another after both.
+  const recent = [...new Set(ids.map(({ chain }) => chain))].filter((chain) => !parseChain(chain).isOnce).slice(-3);
   const growing = ids.filter(({ chain }) => recent.includes(chain));
   const tails = await mapConcurrently(growing, async (id) => (await findLastEntry(store, id)) ?? []);
   const entries = [...heads.flatMap((head) => parseManifestName(head?.toString() ?? "") ?? []), ...tails.flat()];
-  return firstReadable(
-    repository,
-    entries.sort((a, b) => b.timeMs - a.timeMs),
-  );
+  entries.sort((a, b) => b.timeMs - a.timeMs);
+  let newest = await firstReadable(repository, entries);
+  if (newest === undefined) return undefined;
+  for (const name of recent) {
+    if (name === newest.entry.chain || !newest.entry.isComplete) continue;
+    const last = await firstReadable(
+      repository,
+      entries.filter(({ chain }) => chain === name),
+    );
+    if (last !== undefined && last.highestRevision > newest.highestRevision) newest = last;
+  }
+  return newest;
 }
 
 /**

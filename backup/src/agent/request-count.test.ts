@@ -1,6 +1,6 @@
 /** Counts the requests that docs/operating/s3.md gives, with the real agent in virtual time. */
 import assert from "node:assert/strict";
-import type { ObjectStore } from "../objects/object-store.js";
+import { listFolders, type ObjectStore } from "../objects/object-store.js";
 import { archiveFixture } from "../testing/archive-fixture.js";
 import { parseSchedule } from "./schedule.js";
 
@@ -16,6 +16,7 @@ async function requestsOfFirstDay(isBusy: boolean) {
     put: (name, body) => store.put(name, body).finally(() => counts.put++),
     get: (name) => store.get(name).finally(() => counts.get++),
     delete: (name) => store.delete(name).finally(() => counts.delete++),
+    folders: (parent) => listFolders(store, parent).finally(() => counts.list++),
     async *list(prefix) {
       let keys = 0;
       for await (const object of store.list(prefix)) {

@@ -14,11 +14,11 @@ export interface BackupStatus {
    */
   readonly completedRounds: number;
   /**
-   * Present while archiving, a new base, verification or retention is failing. This and `warning` are served without
+   * Present while archiving or a maintenance task, such as retention, is failing. This and `warning` are served without
    * authentication, so they must not name keys, keyspaces, buckets or roles.
    */
   readonly error?: string;
-  /** Present while the destination keeps expired backups. Archiving is unaffected. */
+  /** Present while the destination keeps expired backups, or the clocks disagree. Archiving goes on. */
   readonly warning?: string;
 }
 

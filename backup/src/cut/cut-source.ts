@@ -8,7 +8,7 @@
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
-import type { Cut, CutSource } from "./cut.js";
+import { CLOCK_TOLERANCE_MS, type Cut, type CutSource } from "./cut.js";
 import { openCut } from "./open-cut.js";
 import { selectRegions } from "./select-regions.js";
 import { StoreConnections, type StoreDirectory, type StoreConnection } from "./store-connections.js";
@@ -117,8 +117,12 @@ async function attempt(
     throw restoring();
   }
   const storeBoots = reports.map(({ boot }) => boot).sort();
+  const toleranceMs = CLOCK_TOLERANCE_MS + clock.monotonicMs() - beganMs;
+  const storeTimesMs = reports
+    .filter(({ wallMs }) => wallMs > 0)
+    .map(({ wallMs }) => (Math.abs(wallMs - timeMs) <= toleranceMs ? timeMs : wallMs));
   return {
-    cut: { clusterId, restoredFrom, timeMs, storeBoots, regions, gaps, ...opened },
+    cut: { clusterId, restoredFrom, timeMs, storeTimesMs, storeBoots, regions, gaps, ...opened },
     pausedMs,
     needsLongerHold: reports.some(({ wasHeld, needsLongerHold }) => needsLongerHold || !wasHeld),
   };

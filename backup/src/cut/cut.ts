@@ -4,6 +4,9 @@
  */
 import type { KeyRange } from "@rhea/common";
 
+/** Clocks that differ by no more than this agree. */
+export const CLOCK_TOLERANCE_MS = 5_000;
+
 /** The counters of a region at a cut. Manifests store them as JSON, so the fields must keep their names. */
 export interface RangeState extends KeyRange {
   /** Rises with every change to the range's rows, across splits and merges. */
@@ -36,6 +39,8 @@ export interface Cut {
   readonly restoredFrom?: string;
   /** The instant of the cut in Unix time, by the caller's clock. */
   readonly timeMs: number;
+  /** The same instant by each store's clock, or `timeMs` where that agrees. Stores before 0.3.0 do not tell. */
+  readonly storeTimesMs?: readonly number[];
   /**
    * Identifies each store process that took part. Revisions of two cuts are comparable only if they share a process,
    * since disks can be rolled back.

@@ -114,6 +114,7 @@ export function directoryObjectStore(root: string): ObjectStore {
 
   return {
     location: root,
+    usesInodes: true,
     put: (name, body) =>
       withPath("write", name, async (path) => {
         const partial = join(root, PARTIAL, randomUUID());
@@ -136,6 +137,12 @@ export function directoryObjectStore(root: string): ObjectStore {
         throw diskError(`list ${root}`, cause);
       }
     },
+    folders: (parent) =>
+      withPath("list", parent.slice(0, -1), async (path) => {
+        await refuseBrokenLink(root);
+        const entries = (await ifExists(readdir(path, { withFileTypes: true }))) ?? [];
+        return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+      }),
     delete: (name) =>
       withPath("delete", name, async (path) => {
         await ifExists(unlink(path));

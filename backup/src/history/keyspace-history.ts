@@ -107,17 +107,17 @@ export async function keyspaceHistory(
 }
 
 /**
- * For each name, the keyspaces that served from `lookbackMs` before `point` on, oldest first. Skips those that were
- * never used, except at `point` itself.
+ * For each name, the keyspaces that served from `lookbackMs` before `point` to `untilMs`, oldest first. Skips those
+ * that were never used, except at `point` itself.
  */
 export async function incarnationsSince(
   dependencies: HistoryDependencies,
   { clusterId, timeMs }: RestorePoint,
   names: readonly string[],
-  lookbackMs: number,
+  { lookbackMs, untilMs }: { readonly lookbackMs: number; readonly untilMs: number },
 ): Promise<Map<string, Incarnation[]>> {
   const newTrackers = () => names.map((name) => new KeyspaceTracker(name));
-  const histories = await readPeriods(dependencies, { clusterId, sinceMs: timeMs - lookbackMs }, newTrackers);
+  const histories = await readPeriods(dependencies, { clusterId, sinceMs: timeMs - lookbackMs, untilMs }, newTrackers);
   const byName = new Map<string, Incarnation[]>();
   for (const [index, name] of names.entries()) {
     const byId = new Map<number, Incarnation>();

@@ -1,7 +1,7 @@
 /** Joins the points of a cluster's chains into periods in which something stayed the same. */
-import { listChains, type Chain } from "../repository/catalog.js";
+import { chainsUpTo, endOf, listChains, startOf } from "../repository/catalog.js";
 import { pointId, rfc3339 } from "../repository/names.js";
-import type { Repository } from "../repository/restore-point.js";
+import { MAX_POINT_GAP_MS, type Repository } from "../repository/restore-point.js";
 import { relatedChains } from "../repository/select-cluster.js";
 import { replayChain, type Observation, type Tracker } from "./replay.js";
 
@@ -34,7 +34,14 @@ export interface Period<State> {
   readonly state: State;
 }
 
-const endOf = ({ entries }: Chain): number => entries.at(-1)?.timeMs ?? 0;
+/** Adds to a chain's observations. Of a run in which nothing changes, only the first and the last are kept. */
+function extendRun<State extends Comparable>(observations: Observation<State>[], next: Observation<State>): void {
+  const isSame = (other: Observation<State> | undefined): boolean =>
+    other?.entry.segment === next.entry.segment &&
+    other.states.every((state, at) => state?.identity === next.states[at]?.identity);
+  if (isSame(observations.at(-1)) && isSame(observations.at(-2))) observations.pop();
+  observations.push(next);
+}
 
 /**
  * Returns the periods of each tracker, oldest first.
@@ -49,19 +56,30 @@ export async function readPeriods<State extends Comparable>(
 ): Promise<Period<State>[][]> {
   const { repository } = dependencies;
   const related = await relatedChains(repository, await listChains(repository.store), clusterId);
-  const chains = related.filter((chain) => endOf(chain) >= sinceMs).sort((a, b) => endOf(b) - endOf(a));
-  const total = chains.flatMap(({ entries }) => entries).filter(({ timeMs }) => timeMs <= untilMs).length;
+  const chains = chainsUpTo(related, untilMs).filter((chain) => endOf(chain) >= sinceMs);
+  let total = chains.reduce((sum, { pointCount }) => sum + pointCount, 0);
   const report = dependencies.startPhase("searching restore points", "count");
   const problems = new Set<string>();
   const onDamage = (problem: string): void => void problems.add(problem);
   const observations: Observation<State>[] = [];
   let [done, foundMs] = [0, 0];
-  for (const chain of chains) {
-    if (endOf(chain) < foundMs) break;
+  for (const summary of chains) {
+    if (endOf(summary) < foundMs) break;
+    const chain = await summary.load();
+    total += chain.entries.filter(({ timeMs }) => timeMs <= untilMs).length - summary.pointCount;
+    // Where chains overlap, a point of one can interrupt a run of the other.
+    const isShared = (timeMs: number): boolean =>
+      chains.some(
+        (other) =>
+          other !== summary && startOf(other) - MAX_POINT_GAP_MS <= timeMs && timeMs <= endOf(other) + MAX_POINT_GAP_MS,
+      );
     for await (const observation of replayChain({ repository, onDamage }, chain, untilMs, newTrackers)) {
       const { entry, states } = observation;
       report(++done, total);
-      if (entry.timeMs >= sinceMs) observations.push(observation);
+      if (entry.timeMs >= sinceMs) {
+        if (isShared(entry.timeMs)) observations.push(observation);
+        else extendRun(observations, observation);
+      }
       if (states.some((state) => state !== undefined && isWanted(state))) foundMs = Math.max(foundMs, entry.timeMs);
     }
   }

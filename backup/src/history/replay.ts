@@ -1,6 +1,6 @@
 /** Replays a chain point by point, and reads only the blocks of the regions that somebody tracks. */
 import { RheaError, decodeRowBlock, isInRange, type RowChange, type KeyRange } from "@rhea/common";
-import type { Chain } from "../repository/catalog.js";
+import type { Chain } from "../repository/chain.js";
 import { readLineage } from "../repository/lineage.js";
 import type { Manifest } from "../repository/manifest.js";
 import type { ManifestEntry } from "../repository/names.js";
@@ -85,7 +85,7 @@ async function* replayBranch<State>(
   trackers: readonly Tracker<State>[],
 ): AsyncGenerator<Observation<State>> {
   const current = new Map<Tracker<State>, State | undefined>();
-  for await (const manifest of readLineage(repository, [chain], tip)) {
+  for await (const manifest of readLineage(repository, chain, tip)) {
     const states: (State | undefined)[] = [];
     for (const tracker of trackers) {
       const hasKey = ({ start, end }: KeyRange): boolean => isInRange(tracker.key, start, end);

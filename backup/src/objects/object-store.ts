@@ -23,10 +23,27 @@ export interface ObjectStore {
    * needs, and an empty listing lets a new cluster start empty.
    */
   list(prefix: string): AsyncIterable<ObjectInfo>;
+  /** Does the work of {@link listFolders} without listing every object. */
+  folders?(parent: string): Promise<string[]>;
+  /** Whether each object is a file, so that small ones are worth packing. */
+  readonly usesInodes?: boolean | undefined;
   /** Succeeds if there is no such object. A write-once store refuses, for ever or until the object's lock ends. */
   delete(name: string): Promise<void>;
   /** Whether the last deletion only hid its object, in a versioned bucket that refused to delete the version. */
   keepsDeletedVersions?(): boolean;
+}
+
+/** The names of the folders directly in `parent`, which ends with a slash, in any order. Some may be empty. */
+export async function listFolders(store: ObjectStore, parent: string): Promise<string[]> {
+  if (store.folders !== undefined) return store.folders(parent);
+  const folders = new Set<string>();
+  for await (const { name } of store.list(parent)) folders.add(folderIn(parent, name));
+  return [...folders].filter((folder) => folder !== "");
+}
+
+/** The folder directly in `parent` that contains `name`, or empty. */
+export function folderIn(parent: string, name: string): string {
+  return name.startsWith(parent) ? name.slice(parent.length, Math.max(0, name.indexOf("/", parent.length))) : "";
 }
 
 /** Whether a store's permissions or locks forbade the request. */

@@ -1,163 +1,129 @@
 /**
- * Lists a repository's chains (a base backup and its increments), and finds lost manifests through their heads and
- * commit markers. It needs no encryption key.
- *
- * A segment is the part of a chain that one agent process wrote, with manifests numbered from 0. The agent stores a
- * head after the first manifest, and a commit marker after each later one. So a manifest without its marker is valid,
- * whereas a marker without its manifest, or a gap in the numbers, is damage.
+ * Lists a repository's chains (a base backup and its increments) without keeping their points, of which a month has
+ * half a million. A finished chain has a stored summary, and any other is listed. It needs no encryption key.
  */
-import type { RheaError } from "@rhea/common";
-import type { ObjectStore } from "../objects/object-store.js";
-import { corruptObject } from "../objects/object-header.js";
-import {
-  commitName,
-  headName,
-  manifestPrefix,
-  parseChain,
-  parseCommitName,
-  parseHeadName,
-  parseManifestName,
-  timeOf,
-  type ManifestEntry,
-  type SegmentId,
-} from "./names.js";
-import { mapConcurrently } from "./read-ahead.js";
-import { missing } from "./read-blocks.js";
+import { createObject } from "../objects/create-object.js";
+import { objectCodec } from "../objects/object-codec.js";
+import { listFolders, type ObjectStore } from "../objects/object-store.js";
+import { byTime, loadChain, type Chain } from "./chain.js";
+import { isChainName, parseChain, parseHeadName, parseManifestName, summaryName } from "./names.js";
+import type { ManifestEntry, SegmentId } from "./names.js";
+import { CONCURRENT_REQUESTS, mapConcurrently, readAhead } from "./read-ahead.js";
+import { missing, undefinedIfUnreadable } from "./read-blocks.js";
 
-/** Points between these times may have been lost. */
-interface Damage {
-  readonly fromMs: number;
-  readonly toMs: number;
-  readonly error: RheaError;
+/** A restore needs the chain of its point, and the newest. */
+const CACHED_CHAINS = 2;
+
+export interface ChainSummary extends Omit<Chain, "entries" | "heads"> {
+  /** The first and last point, and the first and last complete one, oldest first. */
+  readonly bounds: readonly ManifestEntry[];
+  readonly pointCount: number;
+  readonly completeCount: number;
+  readonly headCount: number;
+  /** If so, the chain was not listed, and only `load` finds its damage. */
+  readonly isStored: boolean;
+  /** Lists the chain's points. To bound memory, callers hold one chain at a time. */
+  readonly load: () => Promise<Chain>;
 }
 
-export interface Chain extends Readonly<ReturnType<typeof parseChain>> {
-  readonly name: string;
-  /** Oldest first. Includes a manifest that is missing although a head or commit marker names it. */
-  readonly entries: ManifestEntry[];
-  readonly heads: string[];
-  readonly damage: Damage[];
+/** Stored as JSON. `bounds` has the names of manifests. */
+interface StoredSummary extends Pick<ChainSummary, "pointCount" | "completeCount"> {
+  readonly bounds: readonly string[];
 }
 
-function byTime(a: ManifestEntry, b: ManifestEntry): number {
-  return a.timeMs - b.timeMs;
+export const startOf = ({ bounds }: ChainSummary): number => bounds[0]?.timeMs ?? Infinity;
+export const endOf = ({ bounds }: ChainSummary): number => bounds.at(-1)?.timeMs ?? 0;
+
+/** The bounds of all `chains`, oldest first. */
+export function boundsOf(chains: readonly ChainSummary[]): ManifestEntry[] {
+  return chains.flatMap(({ bounds }) => bounds).sort(byTime);
 }
 
-interface Segment {
-  readonly id: SegmentId;
-  /** The name of a manifest that was stored: the first, or the last if release 36656d43 wrote the segment. */
-  readonly head: string | undefined;
-  readonly entries: ManifestEntry[];
+/** The chains that have a point up to `limitMs`, ordered by how late that point can be, latest first. */
+export function chainsUpTo(chains: readonly ChainSummary[], limitMs: number): ChainSummary[] {
+  return chains
+    .filter((chain) => startOf(chain) <= limitMs)
+    .sort((a, b) => endOf(b) - endOf(a) || b.startMs - a.startMs);
 }
 
-/** The segments that have a head, in chains whose names begin with `prefix`. */
-export async function listHeads(store: ObjectStore, prefix = ""): Promise<SegmentId[]> {
-  const ids: SegmentId[] = [];
+/** Loads the chain of `entry`, which must be one of `chains`. */
+export async function chainOf(chains: readonly ChainSummary[], entry: ManifestEntry): Promise<Chain> {
+  const chain = chains.find(({ name }) => name === entry.chain);
+  if (chain === undefined) throw missing(entry.name);
+  return chain.load();
+}
+
+/** The chain must be undamaged, and no process may still be writing it. */
+export async function storeSummary(store: ObjectStore, chain: ChainSummary): Promise<void> {
+  const { pointCount, completeCount } = chain;
+  const summary: StoredSummary = { bounds: chain.bounds.map(({ name }) => name), pointCount, completeCount };
+  const name = summaryName(chain.name, chain.headCount);
+  await createObject(store, name, await objectCodec().encode(name, Buffer.from(JSON.stringify(summary))));
+}
+
+/** Undefined if it is missing or damaged, which only costs a listing. */
+async function readSummary(
+  store: ObjectStore,
+  name: string,
+  headCount: number,
+): Promise<Omit<ChainSummary, "load"> | undefined> {
+  const object = summaryName(name, headCount);
+  const stored = await store.get(object);
+  const content = stored && (await objectCodec().decode(object, stored).catch(undefinedIfUnreadable));
+  if (content === undefined) return undefined;
+  const summary = JSON.parse(content.toString()) as StoredSummary;
+  const bounds = summary.bounds.flatMap((each) => parseManifestName(each) ?? []);
+  return { ...summary, ...parseChain(name), name, bounds, headCount, damage: [], isStored: true };
+}
+
+function summarize({ entries, heads, ...chain }: Chain): Omit<ChainSummary, "load"> {
+  const complete = entries.filter(({ isComplete }) => isComplete);
+  const bounds = [...new Set([entries[0], complete[0], complete.at(-1), entries.at(-1)])].flatMap((each) => each ?? []);
+  const counts = { pointCount: entries.length, completeCount: complete.length, headCount: heads.length };
+  return { ...chain, ...counts, bounds, isStored: false };
+}
+
+function cachingLoader(store: ObjectStore, heads: ReadonlyMap<string, SegmentId[]>): (name: string) => Promise<Chain> {
+  let recent: Chain[] = [];
+  return async (name) => {
+    const chain = recent.find((each) => each.name === name) ?? (await loadChain(store, name, heads.get(name) ?? []));
+    recent = [chain, ...recent.filter((each) => each !== chain)].slice(0, CACHED_CHAINS);
+    return chain;
+  };
+}
+
+/** Oldest first. */
+export async function listChains(store: ObjectStore, clusterId?: number): Promise<ChainSummary[]> {
+  const prefix = clusterId === undefined ? "" : `${clusterId}-`;
+  const headsByChain = new Map<string, SegmentId[]>();
+  const otherNames = new Set<string>();
   for await (const { name } of store.list(`heads/${prefix}`)) {
     const id = parseHeadName(name);
-    if (id !== undefined) ids.push(id);
+    if (id === undefined) otherNames.add(name);
+    else headsByChain.set(id.chain, [...(headsByChain.get(id.chain) ?? []), id]);
   }
-  return ids;
-}
-
-/** A segment's last manifest. It bisects by thousands, so a segment of any length takes only a few requests. */
-export async function findLastEntry(store: ObjectStore, id: SegmentId): Promise<ManifestEntry | undefined> {
-  const lastWith = async (prefix: string) => {
-    let last: ManifestEntry | undefined;
-    for await (const { name } of store.list(prefix)) last = parseManifestName(name) ?? last;
-    return last;
-  };
-  let [present, absent] = [0, Infinity];
-  while (absent > present + 1) {
-    const thousands = Math.min(2 * present + 1, Math.floor((present + absent) / 2));
-    if ((await lastWith(manifestPrefix(id, thousands * 1_000))) === undefined) absent = thousands;
-    else present = thousands;
-  }
-  return lastWith(manifestPrefix(id, present * 1_000).slice(0, -"000-".length));
-}
-
-async function listSegments(store: ObjectStore, prefix: string): Promise<Iterable<Segment>> {
-  const ids = await listHeads(store, prefix);
-  // Heads are read first, so that a running agent's head is never ahead of the listing.
-  const segments = new Map(
-    await mapConcurrently(ids, async (id): Promise<[string, Segment]> => {
-      return [headName(id), { id, head: (await store.get(headName(id)))?.toString(), entries: [] }];
-    }),
+  // A chain is valid without its heads.
+  const folders = (await listFolders(store, "manifests/")).filter(
+    (name) => name.startsWith(prefix) && isChainName(name),
   );
-  for await (const { name } of store.list(`manifests/${prefix}`)) {
-    const entry = parseManifestName(name);
-    if (entry === undefined) continue;
-    const segment = segments.get(headName(entry));
-    if (segment === undefined) segments.set(headName(entry), { id: entry, head: undefined, entries: [entry] });
-    else segment.entries.push({ ...entry, chain: segment.id.chain, segment: segment.id.segment });
-  }
-  return segments.values();
-}
-
-/** The manifests whose names begin with `prefix` and that have a commit marker, whether or not they still exist. */
-export async function listCommitted(store: ObjectStore, prefix: string): Promise<ManifestEntry[]> {
-  const entries: ManifestEntry[] = [];
-  for await (const { name } of store.list(commitName(prefix))) {
-    const entry = parseCommitName(name);
-    if (entry !== undefined) entries.push(entry);
-  }
-  return entries;
-}
-
-/** The segment's last committed manifest, if its newest manifests are lost. No other object refers to those. */
-async function findLostTail(store: ObjectStore, { id, entries }: Segment): Promise<ManifestEntry | undefined> {
-  const [next] = await listCommitted(store, manifestPrefix(id, (entries.at(-1)?.index ?? 0) + 1));
-  // A running agent may have stored it since the listing.
-  if (next === undefined || (await store.get(next.name)) !== undefined) return undefined;
-  return (await listCommitted(store, `manifests/${id.chain}/${id.segment}/`)).at(-1);
-}
-
-function addSegment(chain: Chain, { id, head, entries }: Segment, lostTail: ManifestEntry | undefined): void {
-  let lost = lostTail;
-  let previous = { index: -1, timeMs: timeOf(id.segment) - 1 };
-  if (head !== undefined) {
-    chain.heads.push(headName(id));
-    const named = parseManifestName(head);
-    const last = entries.at(-1) ?? previous;
-    if (named === undefined || headName(named) !== headName(id)) {
-      const error = corruptObject(
-        headName(id),
-        "is damaged, so newer points may be missing: delete it to use those that exist",
-      );
-      chain.damage.push({ fromMs: last.timeMs + 1, toMs: Infinity, error });
-    } else if (named.index > last.index) lost ??= named;
-  }
-  if (lost !== undefined) {
-    entries.push(lost);
-    chain.damage.push({ fromMs: lost.timeMs, toMs: lost.timeMs, error: missing(lost.name) });
-  }
-  for (const entry of entries) {
-    if (entry.index > previous.index + 1) {
-      const error = missing(`${manifestPrefix(id, previous.index + 1)}*`);
-      chain.damage.push({ fromMs: previous.timeMs + 1, toMs: entry.timeMs - 1, error });
-    }
-    chain.entries.push(entry);
-    previous = entry;
-  }
-}
-
-/** Oldest first. `only` is a cluster's id or a chain's name. */
-export async function listChains(store: ObjectStore, only?: number | string): Promise<Chain[]> {
-  const prefix = only === undefined ? "" : `${only}${typeof only === "number" ? "-" : "/"}`;
-  const chains = new Map<string, Chain>();
-  const segments = [...(await listSegments(store, prefix))];
-  const lostTails = await mapConcurrently(segments, (segment) => findLostTail(store, segment));
-  for (const [at, segment] of segments.entries()) {
-    const name = segment.id.chain;
-    const chain = chains.get(name) ?? { name, ...parseChain(name), entries: [], heads: [], damage: [] };
-    chains.set(name, chain);
-    addSegment(chain, segment, lostTails[at]);
-  }
-  for (const { entries } of chains.values()) entries.sort(byTime);
-  return [...chains.values()].sort((a, b) => a.startMs - b.startMs);
-}
-
-/** The points of all `chains`, oldest first. */
-export function entriesOf(chains: readonly Chain[]): ManifestEntry[] {
-  return chains.flatMap(({ entries }) => entries).sort(byTime);
+  const names = [...new Set([...headsByChain.keys(), ...folders])];
+  names.sort((a, b) => parseChain(a).startMs - parseChain(b).startMs);
+  const found = await mapConcurrently(names, async (name) => {
+    const headCount = headsByChain.get(name)?.length ?? 0;
+    const hasSummary = otherNames.has(summaryName(name, headCount));
+    return { name, stored: hasSummary ? await readSummary(store, name, headCount) : undefined };
+  });
+  const load = cachingLoader(store, headsByChain);
+  // Caching a chain that is evicted at once would only make the heap grow.
+  const loadOnce = (name: string): Promise<Chain> =>
+    names.includes(name, -CACHED_CHAINS) ? load(name) : loadChain(store, name, headsByChain.get(name) ?? []);
+  const summaries = readAhead(
+    found,
+    CONCURRENT_REQUESTS,
+    async ({ name, stored }) => ({ ...(stored ?? summarize(await loadOnce(name))), load: () => load(name) }),
+    ({ name }) => (parseChain(name).isOnce ? 1 : CONCURRENT_REQUESTS),
+  );
+  const chains: ChainSummary[] = [];
+  for await (const chain of summaries) if (chain.pointCount + chain.headCount > 0) chains.push(chain);
+  return chains;
 }

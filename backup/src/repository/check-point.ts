@@ -1,7 +1,7 @@
 /** Reads back a point and the earlier points of its chain: checks every hash and decodes every row. */
 import { RheaError, decodeRowBlock } from "@rhea/common";
 import { corruptObject } from "../objects/object-header.js";
-import type { Chain } from "./catalog.js";
+import type { Chain } from "./chain.js";
 import { readLineage } from "./lineage.js";
 import type { ManifestEntry } from "./names.js";
 import { RangeMap } from "./range-map.js";
@@ -44,7 +44,7 @@ function checkBlock(content: Buffer, block: BlockRef): number {
 /** Throws CORRUPTION for the first damaged object. */
 export async function checkPoint(
   repository: Repository,
-  chains: readonly Chain[],
+  chain: Chain,
   target: ManifestEntry,
   verified: Verified,
   onProgress?: (doneBytes: number, totalBytes: number) => void,
@@ -60,7 +60,7 @@ export async function checkPoint(
     done.bytes += bytes;
     onProgress?.(done.bytes, totalBytes);
   };
-  for await (const manifest of readLineage(repository, chains, target, verified.manifest)) {
+  for await (const manifest of readLineage(repository, chain, target, verified.manifest)) {
     // Only a pass that starts at the base can check that the ranges fit together.
     if (manifest.parent === undefined) map = new RangeMap({ keepsChanges: false });
     map?.apply(manifest);

@@ -1,6 +1,6 @@
 /** Reads the manifests from a base backup up to one of its incremental restore points. */
 import { corruptObject } from "../objects/object-header.js";
-import type { Chain } from "./catalog.js";
+import type { Chain } from "./chain.js";
 import { readManifest, type Manifest } from "./manifest.js";
 import { manifestPrefix, parseManifestName, type ManifestEntry } from "./names.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
@@ -12,10 +12,9 @@ import type { ObjectRef, Repository } from "./restore-point.js";
  */
 async function findLineage(
   repository: Repository,
-  chains: readonly Chain[],
+  { entries }: Chain,
   target: ManifestEntry,
 ): Promise<ManifestEntry[]> {
-  const entries = chains.find(({ name }) => name === target.chain)?.entries ?? [];
   const byPrefix = new Map(entries.map((entry) => [manifestPrefix(entry, entry.index), entry]));
   const lineage: ManifestEntry[] = [];
   let entry: ManifestEntry | undefined = target;
@@ -35,11 +34,11 @@ async function findLineage(
  */
 export async function* readLineage(
   repository: Repository,
-  chains: readonly Chain[],
+  chain: Chain,
   target: ManifestEntry,
   after?: ObjectRef,
 ): AsyncGenerator<Manifest> {
-  const all = await findLineage(repository, chains, target);
+  const all = await findLineage(repository, chain, target);
   const lineage = all.slice(all.findIndex(({ name }) => name === after?.name) + 1);
   let previous = after;
   for await (const manifest of readAhead(lineage, CONCURRENT_REQUESTS, (entry) => readManifest(repository, entry))) {

@@ -13,6 +13,12 @@ const CHAIN = String.raw`\d{1,16}-${SEGMENT}(?:-once)?`;
 const MANIFEST = new RegExp(String.raw`^manifests/(${CHAIN})/(${SEGMENT})/(\d{10})-(${TIME})-(complete|partial)$`);
 const HEAD = new RegExp(`^heads/(${CHAIN})/(${SEGMENT})$`);
 const DATA = new RegExp(String.raw`^data/(${CHAIN})/${SEGMENT}-\d{10}$`);
+const PACK = new RegExp(String.raw`^(?:manifests/${CHAIN}/${SEGMENT}/|data/${CHAIN}/${SEGMENT}-)\d{8}\.pack$`);
+const SUMMARY = new RegExp(String.raw`^heads/(${CHAIN})/summary-\d+$`);
+const WHOLE_CHAIN = new RegExp(`^${CHAIN}$`);
+
+/** A pack is for the objects whose numbers differ only in the last two digits. */
+export const PACK_SIZE = 100;
 
 /** A chain is a base and its increments. A segment is the part of a chain that one agent process wrote. */
 export interface SegmentId {
@@ -108,6 +114,28 @@ export function parseHeadName(name: string): SegmentId | undefined {
 
 export function dataName({ chain, segment }: SegmentId, index: number): string {
   return `data/${chain}/${segment}-${padded(index)}`;
+}
+
+/** The pack that may hold a data object or a manifest. A manifest's prefix will do for its name. */
+export function packName(name: string): string {
+  return name.replace(/(?<=[/-]\d{8})\d\d(?:-[^/]*)?$/, ".pack");
+}
+
+export function isPackName(name: string): boolean {
+  return PACK.test(name);
+}
+
+export function isChainName(name: string): boolean {
+  return WHOLE_CHAIN.test(name);
+}
+
+/** The count makes a summary obsolete if its chain gets another segment, or when retention begins to delete it. */
+export function summaryName(chain: string, headCount: number): string {
+  return `heads/${chain}/summary-${headCount}`;
+}
+
+export function chainOfSummary(name: string): string | undefined {
+  return SUMMARY.exec(name)?.[1];
 }
 
 export function chainOfData(name: string): string | undefined {

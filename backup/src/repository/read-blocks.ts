@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import { corruptObject } from "../objects/object-header.js";
+import { getStored } from "./packs.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
 import type { BlockRef, ObjectRef, PointRange, Repository, RestorePoint } from "./restore-point.js";
 
@@ -16,12 +17,17 @@ export function isUnreadable(thrown: unknown): boolean {
   return ["CORRUPTION", "INVALID_CONFIG", "VERSION_UNSUPPORTED"].includes(RheaError.from(thrown).code);
 }
 
+/** For `catch`: throws any other failure again. */
+export function undefinedIfUnreadable(thrown: unknown): undefined {
+  if (!isUnreadable(thrown)) throw thrown;
+}
+
 export function objectRef(name: string, content: Uint8Array): ObjectRef {
   return { name, bytes: content.length, sha256: createHash("sha256").update(content).digest("hex") };
 }
 
 export async function readObject({ store, codec }: Repository, name: string): Promise<Buffer> {
-  const stored = await store.get(name);
+  const stored = await getStored(store, name);
   if (stored === undefined) throw missing(name);
   return codec.decode(name, stored);
 }

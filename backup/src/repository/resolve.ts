@@ -1,6 +1,7 @@
 /** Turns a time or an id into a restore point. */
 import { RheaError } from "@rhea/common";
-import { listChains } from "./catalog.js";
+import { chainOf, listChains, type ChainSummary } from "./catalog.js";
+import { newestByData } from "./data-order.js";
 import { readLineage } from "./lineage.js";
 import { readManifest, type Manifest } from "./manifest.js";
 import { pointId } from "./names.js";
@@ -17,14 +18,21 @@ function summarize({ entry, clusterId, timeMs, gaps, highestRevision, metadata }
 
 /**
  * Reads and checks the point's manifests, but not its data objects. Throws NOT_FOUND, INVALID_ARGUMENT for a time
- * outside the window or an ambiguous cluster, CORRUPTION or VERSION_UNSUPPORTED.
+ * outside the window or an ambiguous cluster, CORRUPTION or VERSION_UNSUPPORTED. `catalog` saves listing the chains
+ * again.
  */
-export async function resolvePoint(repository: Repository, selector: PointSelector = {}): Promise<RestorePoint> {
-  const chains = await listChains(repository.store, selector.clusterId);
+export async function resolvePoint(
+  repository: Repository,
+  selector: PointSelector = {},
+  catalog?: readonly ChainSummary[],
+): Promise<RestorePoint> {
+  const chains =
+    catalog?.filter(({ clusterId }) => clusterId === (selector.clusterId ?? clusterId)) ??
+    (await listChains(repository.store, selector.clusterId));
   const { target, warnings } = await selectPoint(repository, chains, selector);
   const map = new RangeMap({ keepsChanges: true });
   const objects: ObjectRef[] = [];
-  for await (const manifest of readLineage(repository, chains, target.entry)) {
+  for await (const manifest of readLineage(repository, await chainOf(chains, target.entry), target.entry)) {
     map.apply(manifest);
     for (const object of [...manifest.objects, manifest.self]) objects.push(object);
   }
@@ -42,9 +50,10 @@ export async function findPoint(
 }
 
 /** The newest point of each cluster, complete or not, oldest first. */
-export async function newestPoints(repository: Repository): Promise<PointSummary[]> {
-  const clusters = groupByCluster(await listChains(repository.store));
-  return mapConcurrently(clusters, async ({ last }) => summarize(await readManifest(repository, last)));
+export function newestPoints(repository: Repository, catalog: readonly ChainSummary[]): Promise<PointSummary[]> {
+  return mapConcurrently(groupByCluster(catalog), async ({ chains, last }) =>
+    summarize(await readManifest(repository, await newestByData(repository, chains, last))),
+  );
 }
 
 /** As {@link parseTime}, with the restorable window in its error. */

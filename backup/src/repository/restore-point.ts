@@ -8,6 +8,12 @@ import type { Cut, RangeState } from "../cut/cut.js";
 import type { ObjectCodec } from "../objects/object-codec.js";
 import type { ObjectStore } from "../objects/object-store.js";
 
+/**
+ * A running agent archives at least this often, even if the cluster is idle. It must cover `IDLE_MANIFEST_INTERVAL_MS`
+ * plus the longest `--interval`, because a new cluster takes a longer silence to mean that its predecessor has stopped.
+ */
+export const MAX_POINT_GAP_MS = 120_000;
+
 export interface Repository {
   readonly store: ObjectStore;
   readonly codec: ObjectCodec;
@@ -50,7 +56,7 @@ export interface PointRange extends RangeState {
 export interface PointSummary {
   readonly id: string;
   readonly clusterId: number;
-  /** Unix time, by the agent's clock. */
+  /** Unix time; see `agreedTime`. */
   readonly timeMs: number;
   /** The ranges that cannot be restored from this point. */
   readonly gaps: Cut["gaps"];

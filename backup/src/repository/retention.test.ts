@@ -16,6 +16,8 @@ async function twoChains() {
       await applyRetention(repository, {
         clusterId,
         nowMs,
+        steadyMs: Infinity,
+        isVerified: true,
         retentionMs: 1_000,
         activeChains: [],
         ownSegments: new Set(),

@@ -1,50 +1,42 @@
 /** Chooses whose backups to use, where several clusters share a repository. */
 import { RheaError } from "@rhea/common";
-import { entriesOf, type Chain } from "./catalog.js";
+import { boundsOf, type ChainSummary } from "./catalog.js";
+import { earliestTimeOf, newestComplete } from "./data-order.js";
 import { firstReadable, readManifest, type Origin } from "./manifest.js";
 import { rfc3339, type ManifestEntry } from "./names.js";
 import { mapConcurrently } from "./read-ahead.js";
-import type { PointSelector, Repository } from "./restore-point.js";
+import { MAX_POINT_GAP_MS, type PointSelector, type Repository } from "./restore-point.js";
 
-/**
- * A running agent archives at least this often, even if the cluster is idle. It must cover `IDLE_MANIFEST_INTERVAL_MS`
- * plus the longest `--interval`, because a new cluster takes a longer silence to mean that its predecessor has stopped.
- */
-export const MAX_POINT_GAP_MS = 120_000;
 /** A copy that outlives its source by this much may have replaced it, as in a migration. */
 const MAX_COPY_LEAD_MS = 24 * 3_600_000;
 
 export interface ClusterPoints {
   readonly clusterId: number;
-  readonly entries: readonly ManifestEntry[];
+  readonly chains: readonly ChainSummary[];
   readonly first: ManifestEntry;
   readonly last: ManifestEntry;
 }
 
 /** The cluster with the newest point comes last. */
-export function groupByCluster(chains: readonly Chain[]): ClusterPoints[] {
+export function groupByCluster(chains: readonly ChainSummary[]): ClusterPoints[] {
   return [...new Set(chains.map(({ clusterId }) => clusterId))]
     .flatMap((clusterId) => {
-      const entries = entriesOf(chains.filter((chain) => chain.clusterId === clusterId));
-      const [first, last] = [entries[0], entries.at(-1)];
-      return first === undefined || last === undefined ? [] : [{ clusterId, entries, first, last }];
+      const own = chains.filter((chain) => chain.clusterId === clusterId);
+      const bounds = boundsOf(own);
+      const [first, last] = [bounds[0], bounds.at(-1)];
+      return first === undefined || last === undefined ? [] : [{ clusterId, chains: own, first, last }];
     })
     .sort((a, b) => a.last.timeMs - b.last.timeMs);
 }
 
-export function describeWindows(chains: readonly Chain[]): string {
-  const windows = groupByCluster(chains).map(({ clusterId, entries }) => {
-    const complete = entries.filter(({ isComplete }) => isComplete);
+export function describeWindows(chains: readonly ChainSummary[]): string {
+  const windows = groupByCluster(chains).map(({ clusterId, chains: own }) => {
+    const complete = boundsOf(own).filter(({ isComplete }) => isComplete);
     const [first, last] = [complete[0], complete.at(-1)];
     if (first === undefined || last === undefined) return `cluster ${clusterId} has no complete point`;
     return `cluster ${clusterId} is restorable from ${rfc3339(first.timeMs)} to ${rfc3339(last.timeMs)}`;
   });
   return windows.join("; ") || "there are no backups";
-}
-
-/** Partial points do not count: a cluster that is replaced for a lost quorum may keep writing them. */
-function endMs({ entries, last }: ClusterPoints): number {
-  return (entries.findLast(({ isComplete }) => isComplete) ?? last).timeMs;
 }
 
 /**
@@ -53,6 +45,11 @@ function endMs({ entries, last }: ClusterPoints): number {
 export interface ArchivedCluster extends ClusterPoints {
   readonly name: string | undefined;
   readonly origin: Origin | undefined;
+  /**
+   * When its newest data was archived. Partial points do not count: a cluster that is replaced for a lost quorum may
+   * keep writing them.
+   */
+  readonly endMs: number;
 }
 
 export function identifyClusters(
@@ -61,7 +58,11 @@ export function identifyClusters(
 ): Promise<ArchivedCluster[]> {
   return mapConcurrently(clusters, async (cluster) => {
     const manifest = await firstReadable(repository, [cluster.last, cluster.first]);
-    return { ...cluster, name: manifest?.clusterName, origin: manifest?.restoredFrom };
+    // The end only serves to compare clusters.
+    const end = (clusters.length > 1 ? await newestComplete(repository, cluster.chains) : undefined) ?? cluster.last;
+    const point = end === manifest?.entry ? manifest : await firstReadable(repository, [end]);
+    const endMs = point === undefined ? end.timeMs : earliestTimeOf(point);
+    return { ...cluster, endMs, name: manifest?.clusterName, origin: manifest?.restoredFrom };
   });
 }
 
@@ -92,7 +93,7 @@ function lineagesOf(clusters: readonly ArchivedCluster[]): ArchivedCluster[][] {
   const byOriginal = new Map<number, ArchivedCluster[]>();
   for (const { cluster, originalId, startMs } of members.sort((a, b) => a.startMs - b.startMs)) {
     const earlier = byOriginal.get(originalId) ?? [];
-    if (earlier.every((each) => endMs(each) < startMs)) byOriginal.set(originalId, [...earlier, cluster]);
+    if (earlier.every((each) => each.endMs < startMs)) byOriginal.set(originalId, [...earlier, cluster]);
   }
   return [...byOriginal.values()];
 }
@@ -107,13 +108,11 @@ function currentCluster(
   hasTime: (cluster: ClusterPoints) => boolean,
 ): ArchivedCluster | undefined {
   const lineages = lineagesOf(clusters).filter((each) => each.some(hasTime));
-  const [last, ...others] = lineages
-    .flatMap((each) => each.findLast(hasTime) ?? [])
-    .sort((a, b) => endMs(b) - endMs(a));
+  const [last, ...others] = lineages.flatMap((each) => each.findLast(hasTime) ?? []).sort((a, b) => b.endMs - a.endMs);
   if (last === undefined || others.length === 0) return last;
   const own = lineages.find((each) => each.includes(last)) ?? [];
   const overlapsOwn = (other: ArchivedCluster) =>
-    !own.includes(other) && own.some((each) => each.first.timeMs <= endMs(other) && other.first.timeMs <= endMs(each));
+    !own.includes(other) && own.some((each) => each.first.timeMs <= other.endMs && other.first.timeMs <= each.endMs);
   const isSameDeployment =
     (last.name ?? last.origin) !== undefined &&
     others.every(({ name }) => name === undefined || name === last.name) &&
@@ -122,7 +121,11 @@ function currentCluster(
 }
 
 /** The chains of a cluster, of those that it was restored from, and of its successors. */
-export async function relatedChains(repository: Repository, chains: readonly Chain[], id: number): Promise<Chain[]> {
+export async function relatedChains(
+  repository: Repository,
+  chains: readonly ChainSummary[],
+  id: number,
+): Promise<ChainSummary[]> {
   const lineages = await restoreLineages(repository, groupByCluster(chains));
   const ids = lineages.map((each) => each.map(({ clusterId }) => clusterId)).find((each) => each.includes(id)) ?? [id];
   return chains.filter(({ clusterId }) => ids.includes(clusterId));
@@ -133,7 +136,7 @@ export async function relatedChains(repository: Repository, chains: readonly Cha
  */
 export async function selectCluster(
   repository: Repository,
-  chains: readonly Chain[],
+  chains: readonly ChainSummary[],
   usable: readonly ClusterPoints[],
   { atMs, preferredClusterId, successorOf, clusterName }: PointSelector,
 ): Promise<{ cluster: ClusterPoints | undefined; warnings: string[] }> {
@@ -158,7 +161,7 @@ export async function selectCluster(
   const cluster = currentCluster(candidates, hasTime);
   if (
     cluster === undefined ||
-    (atMs === undefined && candidates.some((each) => endMs(each) - endMs(cluster) > MAX_COPY_LEAD_MS))
+    (atMs === undefined && candidates.some((each) => each.endMs - cluster.endMs > MAX_COPY_LEAD_MS))
   ) {
     await readManifest(repository, newest.last); // reports a wrong key, which hides how clusters are related
     const problem = `${repository.store.location} has backups of several clusters: choose one with --source-cluster`;

@@ -1,6 +1,7 @@
 /** Verifies a restore point, and finds the last intact one if it is damaged. */
 import { RheaError } from "@rhea/common";
-import { entriesOf, listChains, type Chain } from "./catalog.js";
+import { chainOf, chainsUpTo, endOf, listChains } from "./catalog.js";
+import type { Chain } from "./chain.js";
 import { checkPoint, type ReadCounts, type Verified } from "./check-point.js";
 import { parseChain, pointId, rfc3339, timeOf, type ManifestEntry } from "./names.js";
 import { isUnreadable } from "./read-blocks.js";
@@ -14,23 +15,23 @@ export interface Verification extends ReadCounts {
   readonly warnings: readonly string[];
 }
 
-/** The newest complete point up to `limitMs` that this version and these keys can restore. */
+/** The chain's newest complete point up to `limitMs` that this version and these keys can restore. */
 async function findLastIntact(
   repository: Repository,
-  chains: readonly Chain[],
+  chain: Chain,
   limitMs: number,
   verified: Verified,
 ): Promise<ManifestEntry | undefined> {
   const isIntact = async (entry: ManifestEntry): Promise<boolean> => {
     try {
-      await checkPoint(repository, chains, entry, verified);
+      await checkPoint(repository, chain, entry, verified);
       return true;
     } catch (thrown) {
       if (isUnreadable(thrown)) return false;
       throw thrown;
     }
   };
-  const points = entriesOf(chains).filter(({ isComplete, timeMs }) => isComplete && timeMs <= limitMs);
+  const points = chain.entries.filter(({ isComplete, timeMs }) => isComplete && timeMs <= limitMs);
   let best: ManifestEntry | undefined;
   for (const segment of new Set(points.map((entry) => entry.segment).reverse())) {
     const afterMs = best?.timeMs ?? -1;
@@ -58,7 +59,13 @@ export async function verifyPoint(
   const verified: Verified = { data: new Map() };
   try {
     const { target, warnings } = await selectPoint(repository, chains, selector);
-    const counts = await checkPoint(repository, chains, target.entry, verified, onProgress);
+    const counts = await checkPoint(
+      repository,
+      await chainOf(chains, target.entry),
+      target.entry,
+      verified,
+      onProgress,
+    );
     return {
       id: pointId(target.entry),
       time: rfc3339(target.timeMs),
@@ -72,7 +79,12 @@ export async function verifyPoint(
     const { clusterId } = parseChain(details.file.split("/")[1] ?? "");
     const own = chains.filter((chain) => chain.clusterId === clusterId);
     const limitMs = selector.id === undefined ? (selector.atMs ?? Infinity) : timeOf(selector.id);
-    const intact = await findLastIntact(repository, own, limitMs, verified);
+    let intact: ManifestEntry | undefined;
+    for (const chain of chainsUpTo(own, limitMs)) {
+      if (endOf(chain) <= (intact?.timeMs ?? 0)) break;
+      const found = await findLastIntact(repository, await chain.load(), limitMs, verified);
+      if ((found?.timeMs ?? 0) > (intact?.timeMs ?? 0)) intact = found;
+    }
     const advice =
       intact === undefined
         ? "no earlier point is intact"

@@ -3,14 +3,8 @@ import { RheaError } from "@rhea/common";
 import { STARTED_EMPTY } from "@rhea/proto";
 import { listChains } from "../repository/catalog.js";
 import { chainOfData, parseChain, rfc3339, type ManifestEntry } from "../repository/names.js";
-import type { PointSelector, Repository } from "../repository/restore-point.js";
-import {
-  MAX_POINT_GAP_MS,
-  clustersNamed,
-  groupByCluster,
-  identifyClusters,
-  type ClusterPoints,
-} from "../repository/select-cluster.js";
+import { MAX_POINT_GAP_MS, type PointSelector, type Repository } from "../repository/restore-point.js";
+import { clustersNamed, groupByCluster, identifyClusters, type ClusterPoints } from "../repository/select-cluster.js";
 import type { RestoreDependencies } from "./request.js";
 
 const POLL_MS = 15_000;
@@ -83,8 +77,9 @@ async function refuseOrphanedData({ store }: Repository, { supersedeClusterId }:
   throw new RheaError("ALREADY_EXISTS", `${problem}: to start empty, set --supersede-cluster=${clusterId}`);
 }
 
+/** Of each chain, because the one that grows may not have the latest date. */
 function lastContinuousPoints(clusters: readonly ClusterPoints[]): ManifestEntry[] {
-  return clusters.flatMap(({ entries }) => entries.findLast(({ chain }) => !parseChain(chain).isOnce) ?? []);
+  return clusters.flatMap(({ chains }) => chains.flatMap(({ isOnce, bounds }) => (isOnce ? [] : bounds.slice(-1))));
 }
 
 /** Only the absence of new points tells a lost cluster from an idle one. */

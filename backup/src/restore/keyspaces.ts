@@ -7,6 +7,7 @@ import type { KeyspaceContents } from "@rhea/etcd/files";
 import { KEYSPACE_LOAD_LIMITS, KEYSPACE_REPLACE_LEVEL, KeyspaceState, keyspaceAt } from "@rhea/proto";
 import type { KeyspaceInfo, KeyspaceSettingsInit } from "@rhea/proto";
 import { incarnationsSince, missingKeyspace, type Incarnation } from "../history/keyspace-history.js";
+import { earliestTimeOf } from "../repository/data-order.js";
 import { rfc3339 } from "../repository/names.js";
 import { marginsAfter } from "./counters.js";
 import { readKeyspace } from "./read-keyspace.js";
@@ -74,14 +75,21 @@ async function findIncarnations(context: PlanContext, candidates: readonly Candi
   for (const { from, name, archived, live } of candidates) {
     const found = newest === chosen ? archived : await readKeyspace(newest, from);
     const isSame = found?.state === KeyspaceState.KEYSPACE_SERVING && originOf(found) === originOf(archived);
-    if (isSame && !source.isNewestDamaged) known.set(from, [{ ...found, timeMs: newest.point.timeMs }]);
+    if (isSame && !source.isNewestDamaged)
+      known.set(from, [{ ...found, timeMs: Math.max(chosen.point.timeMs, newest.point.timeMs) }]);
     else wanted.push(from);
     if (name !== from && !wasInUse(live) && target.info.clusterId === newest.point.clusterId) wanted.push(name);
   }
   if (wanted.length === 0) return known;
   const onDamage = (problem: string) => warnings.push(`later revocations and revisions may be missed: ${problem}`);
   const lookbackMs = candidates.some(({ from, name }) => name !== from && wanted.includes(name)) ? COPY_LOOKBACK_MS : 0;
-  const searched = await incarnationsSince({ ...dependencies, onDamage }, chosen.point, wanted, lookbackMs);
+  // Points that are dated after the newest of every cluster have old data.
+  const untilMs =
+    source.heads.length === 0 ? Infinity : Math.max(...[chosen.point, ...source.heads].map(({ timeMs }) => timeMs));
+  const searched = await incarnationsSince({ ...dependencies, onDamage }, chosen.point, wanted, {
+    lookbackMs,
+    untilMs,
+  });
   return new Map([...known, ...searched]);
 }
 
@@ -110,8 +118,13 @@ function firstRevision(context: PlanContext, { name, live }: Candidate, served: 
   const base = marginsAfter(request, 1_000).revisions;
   const perMs = (marginsAfter(request, 2_000).revisions - base) / 1_000;
   const above = (revision: number, margin: number): number => revision + Math.max(MIN_REVISION_STEP, Math.ceil(margin));
+  const { point } = context.source.newest;
+  // A date in the future must not shrink the margin.
+  const latestMs = earliestTimeOf(point) < point.timeMs ? earliestTimeOf(point) : nowMs;
   const first = Math.max(
-    ...served.map(({ revision, timeMs }) => above(revision, base + perMs * Math.max(0, nowMs - timeMs))),
+    ...served.map(({ revision, timeMs }) =>
+      above(revision, base + perMs * Math.max(0, nowMs - Math.min(timeMs, latestMs))),
+    ),
     above(live?.revision ?? 0, canReplace(context) ? (request.revisionMargin ?? 0) : base),
   );
   if (first <= KEYSPACE_LOAD_LIMITS.revision) return first;

@@ -4,7 +4,10 @@
  */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import type { ClusterConfigInit } from "@rhea/proto";
+import { listChains } from "../repository/catalog.js";
+import { earliestTimeOf } from "../repository/data-order.js";
 import { resolvePoint } from "../repository/resolve.js";
+import { MAX_POINT_GAP_MS } from "../repository/restore-point.js";
 import { archivedSequences, marginsAfter, restoreCounters, type CounterPlan } from "./counters.js";
 import { NAMESPACE } from "./materialize.js";
 import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
@@ -32,11 +35,13 @@ export async function planRestore(
   requested: RestoreRequest,
   target: RestoreTarget,
 ): Promise<RestorePlan> {
-  const point = await resolvePoint(dependencies.repository, {
+  const catalog = await listChains(dependencies.repository.store);
+  const selector = {
     ...requested.selector,
     preferredClusterId: requested.scope.kind === "cluster" ? undefined : target.info.clusterId,
     covering: [sourceRange(requested.scope)],
-  });
+  };
+  const point = await resolvePoint(dependencies.repository, selector, catalog);
   if (target.conflict !== undefined && requested.onConflict === "refuse")
     throw new RheaError("ALREADY_EXISTS", target.conflict);
   const { unfinished = point.id, info } = target;
@@ -47,7 +52,7 @@ export async function planRestore(
   }
   // While an unfinished restore blocks clients, the cluster holds only what that run wrote or was told to replace.
   const request: RestoreRequest = target.unfinished === undefined ? requested : { ...requested, onConflict: "replace" };
-  const source = await openSource(dependencies, request, point);
+  const source = await openSource(dependencies, request, point, catalog);
   try {
     return await planFrom(dependencies, request, source, target);
   } catch (error) {
@@ -67,10 +72,14 @@ async function planFrom(
   const [point, newest] = [source.chosen.point, source.newest.point];
   const isSameCluster = target.info.clusterId === newest.clusterId;
   const hasLiveCounters = scope.kind === "prefix" && isSameCluster && (revisionMargin ?? sequenceMargin) === undefined;
-  const counters = { request, source, hasLiveCounters, margins: marginsAfter(request, nowMs - newest.timeMs) };
+  const counters = { request, source, hasLiveCounters, margins: marginsAfter(request, nowMs - earliestTimeOf(newest)) };
   let sequenceCount = 0;
   for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
   const warnings = [...source.warnings];
+  if (newest.timeMs > nowMs + MAX_POINT_GAP_MS)
+    warnings.push(
+      `point ${newest.id} is dated in the future: this machine's clock is behind, or the backup's was ahead`,
+    );
   const { unfinished = point.id } = target;
   if (unfinished !== point.id)
     warnings.push(`the unfinished restore was of another point: to continue that one, use --id ${unfinished}`);

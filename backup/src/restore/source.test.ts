@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createRandom } from "@rhea/testkit";
 import { parseEncryptionKeys } from "../objects/encryption-keys.js";
 import { objectCodec } from "../objects/object-codec.js";
+import { listChains } from "../repository/catalog.js";
 import { resolvePoint } from "../repository/resolve.js";
 import { archiveFixture } from "../testing/archive-fixture.js";
 import { memoryScratch } from "./scratch.js";
@@ -24,6 +25,7 @@ describe("the source of a restore", () => {
       { repository, scratch: memoryScratch(), startPhase: () => () => undefined },
       { selector, scope: { kind: "cluster" }, onConflict: "refuse" },
       await resolvePoint(repository, selector),
+      await listChains(own.store),
     );
     assert.equal(source.newest.point.id, newest.id);
     assert.match(source.warnings.join(), /other clusters .* is encrypted with key/);

@@ -3,9 +3,15 @@
  * permissions.
  */
 import { RheaError, type KeyRange } from "@rhea/common";
+import type { ChainSummary } from "../repository/catalog.js";
+import { earliestTimeOf } from "../repository/data-order.js";
 import { newestPoints, resolvePoint } from "../repository/resolve.js";
-import type { PointSummary, Repository, RestorePoint } from "../repository/restore-point.js";
-import { MAX_POINT_GAP_MS } from "../repository/select-cluster.js";
+import {
+  MAX_POINT_GAP_MS,
+  type PointSummary,
+  type Repository,
+  type RestorePoint,
+} from "../repository/restore-point.js";
 import { NAMESPACE, materializePoint, type MaterializedPoint } from "./materialize.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 
@@ -39,22 +45,27 @@ async function resolveNewest(
   repository: Repository,
   { clusterId }: RestorePoint,
   range: KeyRange,
+  catalog: readonly ChainSummary[],
 ): Promise<RestorePoint> {
   try {
-    return await resolvePoint(repository, { covering: [range], successorOf: clusterId });
+    return await resolvePoint(repository, { covering: [range], successorOf: clusterId }, catalog);
   } catch (thrown) {
     // Other clusters in the location are unrelated, or use another key.
     const { code } = RheaError.from(thrown);
     if (code === "INVALID_ARGUMENT" || code === "INVALID_CONFIG")
-      return resolvePoint(repository, { covering: [range], clusterId });
+      return resolvePoint(repository, { covering: [range], clusterId }, catalog);
     throw thrown;
   }
 }
 
 /** Undefined if one of them needs another encryption key. */
-async function readHeads(repository: Repository, warnings: string[]): Promise<PointSummary[] | undefined> {
+async function readHeads(
+  repository: Repository,
+  catalog: readonly ChainSummary[],
+  warnings: string[],
+): Promise<PointSummary[] | undefined> {
   try {
-    return await newestPoints(repository);
+    return await newestPoints(repository, catalog);
   } catch (thrown) {
     const { code, message } = RheaError.from(thrown);
     if (code !== "INVALID_CONFIG") throw thrown;
@@ -68,6 +79,7 @@ export async function openSource(
   dependencies: Pick<RestoreDependencies, "repository" | "scratch" | "startPhase">,
   { scope, selector }: RestoreRequest,
   point: RestorePoint,
+  catalog: readonly ChainSummary[],
 ): Promise<RestoreSource> {
   const { repository, scratch } = dependencies;
   const range = sourceRange(scope);
@@ -86,11 +98,13 @@ export async function openSource(
   let isNewestDamaged = false;
   let heads: readonly PointSummary[] | undefined;
   try {
-    heads = await readHeads(repository, warnings);
-    if (heads?.some(({ timeMs }) => timeMs > point.timeMs) ?? true) {
-      const later = await resolveNewest(repository, point, range);
+    heads = await readHeads(repository, catalog, warnings);
+    const mayBeNewer = ({ id, clusterId, timeMs }: PointSummary): boolean =>
+      clusterId === point.clusterId ? id !== point.id : timeMs > earliestTimeOf(point);
+    if (heads?.some(mayBeNewer) ?? true) {
+      const later = await resolveNewest(repository, point, range, catalog);
       const namespaces = NAMESPACES_OF[scope.kind].filter((each) => each !== NAMESPACE.values);
-      if (later.timeMs > point.timeMs) newest = await open(later, "reading the newest counters and rights", namespaces);
+      if (mayBeNewer(later)) newest = await open(later, "reading the newest counters and rights", namespaces);
     }
   } catch (thrown) {
     const { code, message } = RheaError.from(thrown);

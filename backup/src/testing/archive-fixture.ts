@@ -40,6 +40,7 @@ function faultyStore() {
 /** A cluster with the keys a and z in two regions, and an empty repository, in virtual time. */
 export function archiveFixture() {
   const time = new VirtualTime();
+  const epochMs = time.wallOffsetMs;
   const cluster = new ModelCluster(time.clock);
   cluster.split("m");
   cluster.write("a", "1");
@@ -64,6 +65,9 @@ export function archiveFixture() {
     fault,
     logs,
     reads,
+    /** Sets how far the wall clock is ahead of `trueMs`. */
+    setClockError: (aheadMs: number) => void (time.wallOffsetMs = epochMs + aheadMs),
+    trueMs: () => epochMs + time.clock.monotonicMs(),
     once: () => time.finish(backupOnce(options)),
     newWriter: (more: Partial<ChainWriterOptions> = {}) => new ChainWriter({ ...options, ...more }),
     /** Archives a point five seconds from now. */

@@ -15,6 +15,7 @@ export class ModelCluster implements CutSource {
   clusterId = 7;
   restoredFrom = "";
   storeBoots = ["first"];
+  storeTimesMs = (): number[] => [];
   regions = [{ start: "", end: "", revision: 1, trackedFromRevision: 0 }];
   /** The region of this key is a gap in every cut. */
   leaderless: string | undefined;
@@ -65,6 +66,7 @@ export class ModelCluster implements CutSource {
       restoredFrom: this.restoredFrom,
       storeBoots,
       timeMs: this.#clock.wallMs(),
+      storeTimesMs: this.storeTimesMs(),
       regions: this.regions
         .filter((region) => !isGap(region))
         .map((region, regionId) => ({ ...region, regionId, regionTimeMs: 0, sequenceFloor: 0, approximateBytes: 1 })),

@@ -1,7 +1,7 @@
 /** The tests that every ObjectStore must pass. */
 import assert from "node:assert/strict";
 import { rejection } from "@rhea/testkit";
-import type { ObjectStore } from "../objects/object-store.js";
+import { listFolders, type ObjectStore } from "../objects/object-store.js";
 
 export async function listNames(store: ObjectStore, prefix = ""): Promise<string[]> {
   const names: string[] = [];
@@ -44,6 +44,12 @@ export function describeObjectStore(open: () => ObjectStore): void {
           prefix,
         );
       }
+    });
+
+    it("lists the folders directly in a folder", async () => {
+      await putAll(["a/b/c/d", "a/b/e", "a/f", "a/g/h", "ai/j/k"]);
+      assert.deepEqual((await listFolders(store, "a/")).sort(), ["b", "g"]);
+      assert.deepEqual(await listFolders(store, "z/"), []);
     });
 
     it("keeps names with characters that are special in URLs and XML", async () => {

@@ -1,9 +1,37 @@
 import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { parse } from "yaml";
+import { folderPerTest } from "@rhea/testkit";
 import { rheactl } from "../testing/command-run.js";
 
 const FIXTURE = new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url).href;
 
 describe("rheactl backup", () => {
+  const at = folderPerTest();
+
+  it("prints thousands of points of overlapping chains as one ordered list @slow", async () => {
+    const times = Array.from({ length: 2_000 }, (_, index) => new Date(index).toISOString());
+    for (const [index, time] of times.entries()) {
+      const segment = `19700101T000000000Z-0000000${index % 2}`;
+      const folder = at("manifests", `7-${segment}`, segment);
+      mkdirSync(folder, { recursive: true });
+      writeFileSync(`${folder}/${String(index >> 1).padStart(10, "0")}-${time.replace(/[-:.]/g, "")}-complete`, "");
+    }
+    const list = async (format: string) => (await rheactl(`backup list --from ${at()} --points -o ${format}`)).out;
+    for (const points of [JSON.parse(await list("json")), parse(await list("yaml"))] as { time: string }[][])
+      assert.deepEqual(
+        points.map(({ time }) => time),
+        times,
+      );
+    assert.deepEqual(
+      (await list("table"))
+        .trim()
+        .split("\n")
+        .map((line) => line.split(/ +/)[2]),
+      ["TIME", ...times],
+    );
+  });
+
   it("lists and verifies without a cluster", async () => {
     assert.match(
       (await rheactl(`backup list --from ${FIXTURE}`)).out,

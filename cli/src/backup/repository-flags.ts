@@ -2,6 +2,7 @@
  * The flags with which every backup and restore command reaches its repository. The operator passes them to images of
  * other versions, so they must not be renamed.
  */
+import { setFlagsFromString } from "node:v8";
 import type { Command } from "commander";
 import type { ObjectCodec, ObjectStore } from "@rhea/backup";
 import type { CliEnvironment } from "../environment.js";
@@ -33,6 +34,8 @@ export async function openRepositoryStorage(
   { s3Endpoint, s3Region, s3AddressingStyle, s3Proxy, s3Sse, s3SseKmsKeyId, encryptionKeyFile }: RepositoryFlags,
   signal?: AbortSignal,
 ): Promise<{ store: ObjectStore; codec: ObjectCodec }> {
+  // Listings leave much garbage, and V8 would let the heap grow to four times its live size, beyond a pod's request.
+  setFlagsFromString("--heap-growing-percent=50");
   // Loaded late, so that other commands start without it.
   const { nodeObjectCodec, openObjectStore } = await import("@rhea/backup/env-node");
   return {

@@ -39,6 +39,18 @@ describe("the cut source", () => {
     assert.deepEqual([gaps, storeBoots.length], [[], 2]);
   });
 
+  it("reports the stores' clocks only where they disagree with the agent's", async () => {
+    const { timeMs, storeTimesMs } = await take();
+    assert.deepEqual(storeTimesMs, [timeMs, timeMs, timeMs]);
+    const clock = { monotonicMs: () => env.clock.monotonicMs(), wallMs: () => env.clock.wallMs() + 3_600_000 };
+    source = cutSource({ admin: cluster.admin, env: { ...env, clock: { ...env.clock, ...clock } } });
+    const ahead = await take();
+    assert.deepEqual(
+      ahead.storeTimesMs?.map((storeMs) => Math.round((ahead.timeMs - storeMs) / 60_000)),
+      [60, 60, 60],
+    );
+  });
+
   it("returns gaps without a quorum, and fails without any store", async () => {
     for (const store of cluster.stores().slice(1)) store.kill();
     const { regions, gaps } = await take();

@@ -60,7 +60,8 @@ export class CutService {
     });
     server.unary(BackupMethods.Release, async (request) => {
       this.#requireOwn(request);
-      return { ...this.#release(request.cutId), restoring: this.#gate.isClosed };
+      const wallMs = Math.floor(this.#context.env.clock.wallMs());
+      return { ...this.#release(request.cutId), wallMs, restoring: this.#gate.isClosed };
     });
     server.unary(BackupMethods.Read, (request) => this.#read(request));
     server.unary(BackupMethods.Close, async ({ cutId }) => {

@@ -4,7 +4,7 @@ import { setMaxListeners } from "node:events";
 import type { ListObjectsV2Request, PutObjectOutput, S3 } from "@aws-sdk/client-s3";
 import { RheaError, asBuffer } from "@rhea/common";
 import { checkObjectName } from "../../objects/object-name.js";
-import type { ObjectStore } from "../../objects/object-store.js";
+import { folderIn, type ObjectInfo, type ObjectStore } from "../../objects/object-store.js";
 import type { S3Location } from "../location.js";
 import { lazyClient } from "./client.js";
 import { deleteVersions, type ObjectAddress } from "./delete-versions.js";
@@ -26,6 +26,7 @@ type Verb = keyof typeof PERMISSIONS;
 interface ListPage {
   /** Keys are UTF-8: a string sliced from the response would keep all of it in memory. */
   readonly objects: { readonly key: Buffer; readonly bytes: number }[];
+  readonly commonPrefixes: string[];
   /** Undefined on the last page. */
   readonly nextToken: string | undefined;
 }
@@ -58,13 +59,38 @@ function uploader(options: S3Options): (s3: S3, object: ObjectAddress, body: Uin
 async function listPage(s3: S3, request: ListObjectsV2Request): Promise<ListPage> {
   const page = await s3.listObjectsV2(request);
   const objects = (page.Contents ?? []).map(({ Key = "", Size = 0 }) => ({ key: Buffer.from(Key), bytes: Size }));
-  if (page.IsTruncated !== true) return { objects, nextToken: undefined };
+  const commonPrefixes = (page.CommonPrefixes ?? []).map(({ Prefix = "" }) => Prefix);
+  if (page.IsTruncated !== true) return { objects, commonPrefixes, nextToken: undefined };
   const nextToken = page.NextContinuationToken ?? "";
-  if (nextToken !== "" && nextToken !== request.ContinuationToken) return { objects, nextToken };
+  if (nextToken !== "" && nextToken !== request.ContinuationToken) return { objects, commonPrefixes, nextToken };
   throw new RheaError(
     "VERSION_UNSUPPORTED",
     "the server gave no new continuation token: it must support ListObjectsV2",
   );
+}
+
+async function* objectsOf(pages: AsyncIterable<ListPage>, root: string, prefix: string): AsyncGenerator<ObjectInfo> {
+  const objects: ListPage["objects"] = [];
+  for await (const page of pages) objects.push(...page.objects);
+  // Not every server lists in key order. Names that end with a slash are the folders of web consoles.
+  for (const { key, bytes } of objects.sort((a, b) => a.key.compare(b.key))) {
+    const name = key.toString();
+    if (name.startsWith(root + prefix) && !name.endsWith("/")) yield { name: name.slice(root.length), bytes };
+  }
+}
+
+/**
+ * A server that ignores the delimiter would send every object, so only its first page is used. Later chains are then
+ * found by their heads alone.
+ */
+async function foldersOf(pages: AsyncIterable<ListPage>, parent: string): Promise<string[]> {
+  const folders = new Set<string>();
+  for await (const { objects, commonPrefixes } of pages) {
+    const keys = objects.map(({ key }) => key.toString());
+    for (const name of [...commonPrefixes, ...keys]) folders.add(folderIn(parent, name));
+    if (keys.some((key) => folderIn(parent, key) !== "" && !key.endsWith("/"))) break;
+  }
+  return [...folders].filter((folder) => folder !== "");
 }
 
 /** A 404 alone may also mean a missing bucket or a wrong endpoint. */
@@ -95,6 +121,16 @@ export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3O
     return call(verb, `${location}/${name}`, (s3) => attempt(s3, { Bucket: bucket, Key: root + name }));
   }
 
+  async function* pages(query: Pick<ListObjectsV2Request, "Prefix" | "Delimiter">): AsyncGenerator<ListPage> {
+    let token: string | undefined;
+    do {
+      const request = { ...query, Bucket: bucket, ContinuationToken: token };
+      const page = await call("list", location, (s3) => listPage(s3, request));
+      yield page;
+      token = page.nextToken;
+    } while (token !== undefined);
+  }
+
   return {
     location,
     keepsDeletedVersions: () => keepsVersions,
@@ -107,21 +143,8 @@ export function s3ObjectStore({ bucket, prefix: root }: S3Location, options: S3O
         noteVersion(output.VersionId);
         return asBuffer(await output.Body.transformToByteArray());
       }),
-    async *list(prefix) {
-      const objects: ListPage["objects"] = [];
-      let token: string | undefined;
-      do {
-        const request = { Bucket: bucket, Prefix: root + prefix, ContinuationToken: token };
-        const page = await call("list", location, (s3) => listPage(s3, request));
-        objects.push(...page.objects);
-        token = page.nextToken;
-      } while (token !== undefined);
-      // Not every server lists in key order. Names that end with a slash are the folders of web consoles.
-      for (const { key, bytes } of objects.sort((a, b) => a.key.compare(b.key))) {
-        const name = key.toString();
-        if (name.startsWith(root + prefix) && !name.endsWith("/")) yield { name: name.slice(root.length), bytes };
-      }
-    },
+    list: (prefix) => objectsOf(pages({ Prefix: root + prefix }), root, prefix),
+    folders: (parent) => foldersOf(pages({ Prefix: root + parent, Delimiter: "/" }), root + parent),
     delete: (name) =>
       onObject("delete", name, async (s3, object) => {
         if (isVersioned === undefined)

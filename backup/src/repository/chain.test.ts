@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { memoryObjectStore } from "../objects/memory-store.js";
 import { archiveFixture } from "../testing/archive-fixture.js";
-import { findLastEntry, listChains } from "./catalog.js";
+import { listChains } from "./catalog.js";
+import { findLastEntry } from "./chain.js";
 import { manifestEntry } from "./names.js";
 
-describe("the catalog", () => {
+describe("listing a chain", () => {
   it("finds the last manifest of a long segment", async () => {
     const store = memoryObjectStore();
     const id = { chain: "7-20231114T221320000Z-c2fab135", segment: "20231114T221320000Z-c2fab135" };

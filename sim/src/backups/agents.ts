@@ -86,7 +86,8 @@ export class Agents {
           count(sinceRevision === undefined ? "fullCopy" : "incrementalCopy");
           return cut.read(region, sinceRevision);
         };
-        return { ...cut, read };
+        // The oracles need the exact instant of a cut, which only the agent's clock has: the stores' clocks drift.
+        return { ...cut, read, storeTimesMs: [] };
       },
     };
   }

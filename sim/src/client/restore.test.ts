@@ -71,9 +71,9 @@ async function start(repository: Repository, lateMs = 0) {
     return { plan, ...(await applyRestore(dependencies, plan)) };
   };
   const backup = (aheadMs = 0) => {
-    const clock = { monotonicMs: () => env.clock.monotonicMs(), wallMs: () => env.clock.wallMs() + aheadMs };
-    const shifted = { ...env, clock };
-    return backupOnce({ repository, cuts: cutSource({ admin: kv.admin, env: shifted }), env: shifted, readMetadata });
+    const source = cutSource({ admin: kv.admin, env });
+    const take = () => source.take().then((cut) => ({ ...cut, timeMs: cut.timeMs + aheadMs, storeTimesMs: [] }));
+    return backupOnce({ repository, cuts: { take }, env, readMetadata });
   };
   const deleteKeyspace = async (name: string) => {
     const old = await kv.admin.keyspaces.describe(name);

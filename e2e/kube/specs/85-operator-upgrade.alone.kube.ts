@@ -60,6 +60,8 @@ describe("operator upgrade", () => {
       );
     const created = await demo.podsCreatedDuring(async () => {
       await installOperator({}, { reusesValues: true });
+      // The annotation comes back only once the new operator has reconciled the cluster.
+      await lane.kubectl(["annotate", "pvc", "--all", "argocd.argoproj.io/sync-options-"]);
       await until("the claims are annotated", areProtected, 60_000);
       await demo.untilCondition("ReplicasSpread", "True", 60_000);
       await demo.untilReady(60_000);

@@ -57,6 +57,7 @@ describe("a cluster under TLS", function () {
   this.timeout(120_000);
   let client: RheaClient | undefined;
   const versions = new Map<string, number>();
+  const statusAddresses = new Map<string, string>();
   const serials = new Map<string, string>();
   const addresses = new Map<string, string>();
 
@@ -104,6 +105,13 @@ describe("a cluster under TLS", function () {
       socket.on("error", () => resolve(undefined));
     });
 
+  const start = async (role: "pd" | "store", name: string, ca: KeyPair, more: readonly string[]): Promise<void> => {
+    const flags = ["--log-level", "warn", ...flagsOf(await install(name, ca, [ca])), ...more];
+    const { address, status } = await ready(launchMember(role, at(name), flags), 30_000);
+    addresses.set(name, address);
+    statusAddresses.set(name, status);
+  };
+
   afterEach(async () => {
     await client?.close();
     client = undefined;
@@ -114,17 +122,10 @@ describe("a cluster under TLS", function () {
   it("serves, rotates certificates and CA under writes without a failed one, and refuses strangers", async () => {
     const [first, second, stranger] = await Promise.all([newCa("first"), newCa("second"), newCa("stranger")]);
     const everyone = ["pd-0", ...STORES];
-    const statusAddresses = new Map<string, string>();
 
-    const start = async (role: "pd" | "store", name: string, more: readonly string[]): Promise<void> => {
-      const flags = ["--log-level", "warn", ...flagsOf(await install(name, first, [first])), ...more];
-      const { address, status } = await ready(launchMember(role, at(name), flags), 30_000);
-      addresses.set(name, address);
-      statusAddresses.set(name, status);
-    };
-    await start("pd", "pd-0", ["--cluster-id", String(CLUSTER_ID)]);
+    await start("pd", "pd-0", first, ["--cluster-id", String(CLUSTER_ID)]);
     const pd = [addresses.get("pd-0") ?? ""];
-    await Promise.all(STORES.map((name) => start("store", name, ["--pd", pd.join(",")])));
+    await Promise.all(STORES.map((name) => start("store", name, first, ["--pd", pd.join(",")])));
 
     const files = await install("client", first, [first]);
     const kv = await connect({ pd, tls: files });

@@ -116,8 +116,8 @@ export class ChangeLog implements OverlayParticipant {
   }
 
   /**
-   * Adds `elapsedMs` to the age of all changes, which is tracked in units of `resolutionMs`. Returns the position before
-   * which they have newly reached `maxAgeMs`.
+   * Adds `elapsedMs` to the age of all changes, which is tracked in units of `resolutionMs`. Returns the position
+   * before which they have newly reached `maxAgeMs`.
    */
   age(elapsedMs: number, resolutionMs: number, maxAgeMs: number): LogPosition {
     const { start, end } = this;

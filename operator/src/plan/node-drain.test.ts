@@ -34,6 +34,8 @@ function member(word: string, hasOpenNode: boolean): Partial<MemberRecord> {
       nodeConflict: { ...nodeConflict, cause: "excluded" },
       process: { kind: "running", sinceMs: 0, outdated: "nodeSelector" },
     },
+    creating: { ...local, process: { kind: "pending", cause: "starting", sinceMs: NOW, why: "" } },
+    unready: { ...local, process: { kind: "running", sinceMs: NOW, isReady: false } },
     new: { initialised: false, process: UNSCHEDULABLE, allowedHosts: [node] },
   };
   return states[state] ?? local;
@@ -156,6 +158,10 @@ describe("the spread of PD's members", () => {
   it("is restored by a member that joins before a crowded one leaves", () => {
     const steps = ["a1 a1 b1", "a1 a1 b1 c1:new", "a1 a1 b1 c1", "a1 b1 c1"].map((pds) => planOf({ pds, open }).steps);
     assert.deepEqual(steps, ["add demo-pd-3 on c1", "", "take demo-pd-1 out of pd", ""]);
+  });
+
+  it("waits for a new voter whose pod is not ready yet", () => {
+    for (const state of ["creating", "unready"]) assert.equal(planOf({ pds: `a1 a1 b1 c1:${state}`, open }).steps, "");
   });
 
   it("withdraws a member that gets no node, and retries with backoff", () => {

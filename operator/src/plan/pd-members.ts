@@ -6,6 +6,7 @@ import { FRESH_POLL_MS, describeProcessState, hadEnded, hostLossOf } from "./mem
 import { awaitsNode, isOverdue, reportKept } from "./node-conflict.js";
 import type { PdRecord, PdView } from "./observed.js";
 import { crowdingOf, type PdMove } from "./pd-moves.js";
+import { hasTimedOut } from "./spread-attempt.js";
 import { compareSortKeys } from "./victim.js";
 
 /**
@@ -170,6 +171,9 @@ function scaleIn(context: Context, view: PdView, members: readonly ClassifiedPd[
     if (!hadEnded(process, view, now)) return EMPTY_PLAN;
     return act({ kind: "deletePd", name, reason: `${goal}; ${describeProcessState(record)}`, proof, undo });
   }
+  const starting = members.find((pd) => isStarting(pd, context));
+  if (health.kind === "live" && starting !== undefined)
+    return blocked("pd", `${goal}: ${name} is removed when ${starting.record.name} is ready`, { isWaiting: true });
   const before = pdQuorum(view);
   const after = pdQuorum(view, [name]);
   if (before.healthy < before.needed) return blocked("pd", `${goal}: ${name} is not removed: ${before.text}`);
@@ -213,9 +217,16 @@ function addMember({ desired, observed, view }: Context, isFirst: boolean, reaso
   return act({ kind: "addPd", name: `${prefix}${ordinal}`, ordinal, isFirst, reason, proof, undo });
 }
 
+/** PD can promote a new member before Kubernetes reports its pod as running, let alone ready. */
+function isStarting({ health, record: { process } }: ClassifiedPd, { now }: Context): boolean {
+  if (process.kind !== "pending") return health.kind === "starting";
+  return process.cause === "starting" && !hasTimedOut(process, now - process.sinceMs);
+}
+
 /**
- * Scale-in order: members that have not joined; learners; unhealthy ones, unless they only await their node; those in
- * the fullest domain; evicted ones; followers; those that could not return to their node; the newest.
+ * Scale-in order: members that have not joined; learners; unhealthy ones, unless they are starting or await their node;
+ * those in the fullest domain; those that do not serve; followers; those that could not return to their node; the
+ * newest.
  */
 function rank(pd: ClassifiedPd, context: Context): readonly number[] {
   const { record, member, health } = pd;
@@ -223,7 +234,7 @@ function rank(pd: ClassifiedPd, context: Context): readonly number[] {
   return [
     Number(member !== undefined),
     Number(member?.isVoter === true),
-    Number(isLive || awaitsNode(record)),
+    Number(isLive || awaitsNode(record) || isStarting(pd, context)),
     ...crowdingOf(
       context.pds.filter((other) => other !== pd),
       context,

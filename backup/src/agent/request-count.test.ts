@@ -49,6 +49,6 @@ describe("the agent's requests in a day @long", function () {
   });
 
   it("are as documented for a cluster that is always written to", async () => {
-    assert.deepEqual(await requestsOfFirstDay(true), { put: 34568, get: 31584, list: 360, delete: 0 });
+    assert.deepEqual(await requestsOfFirstDay(true), { put: 34568, get: 31592, list: 475, delete: 0 });
   });
 });

@@ -1,4 +1,4 @@
-/** Embedded nodes under a real `rhea-pd`. */
+/** Embedded nodes under a real `rhea-pd`. embedded-pd-load.test.ts has the packed package under load. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";

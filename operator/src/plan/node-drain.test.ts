@@ -36,6 +36,7 @@ function member(word: string, hasOpenNode: boolean): Partial<MemberRecord> {
     },
     creating: { ...local, process: { kind: "pending", cause: "starting", sinceMs: NOW, why: "" } },
     unready: { ...local, process: { kind: "running", sinceMs: NOW, isReady: false } },
+    slow: { ...local, process: { kind: "running", sinceMs: NOW - 30_000, isReady: false } },
     new: { initialised: false, process: UNSCHEDULABLE, allowedHosts: [node] },
   };
   return states[state] ?? local;
@@ -161,7 +162,8 @@ describe("the spread of PD's members", () => {
   });
 
   it("waits for a new voter whose pod is not ready yet", () => {
-    for (const state of ["creating", "unready"]) assert.equal(planOf({ pds: `a1 a1 b1 c1:${state}`, open }).steps, "");
+    for (const state of ["creating", "unready", "slow"])
+      assert.equal(planOf({ pds: `a1 a1 b1 c1:${state}`, open }).steps, "");
   });
 
   it("withdraws a member that gets no node, and retries with backoff", () => {

@@ -219,8 +219,10 @@ function addMember({ desired, observed, view }: Context, isFirst: boolean, reaso
 
 /** PD can promote a new member before Kubernetes reports its pod as running, let alone ready. */
 function isStarting({ health, record: { process } }: ClassifiedPd, { now }: Context): boolean {
-  if (process.kind !== "pending") return health.kind === "starting";
-  return process.cause === "starting" && !hasTimedOut(process, now - process.sinceMs);
+  if (health.kind === "starting") return true;
+  const isCreating = process.kind === "pending" && process.cause === "starting";
+  const isUnready = process.kind === "running" && process.isReady === false && process.failingSinceMs === undefined;
+  return (isCreating || isUnready) && !hasTimedOut(process, now - process.sinceMs);
 }
 
 /**

@@ -230,7 +230,7 @@ export class GrpcServer implements RpcServer {
           this.#connections.markAuthenticated(session.socket, owner);
           this.#watchConnection(call, session.socket);
           if (kind !== "unary" && method.callers?.includes("client") === false) this.#windows.markMember(session);
-          else this.#windows.markAuthenticated(session, owner);
+          else this.#windows.markAuthenticated(streamOf(call), owner);
         }
         serve(call, { remote, caller }, flow);
         // Resume only once the service is listening, because messages and the end of the call may have arrived already.

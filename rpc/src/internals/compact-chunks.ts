@@ -50,16 +50,6 @@ export function compactChunks(stream: Readable): () => void {
   return forward;
 }
 
-/** Reports each chunk as it arrives. A paused stream has no event for that. Call it before `compactChunks`. */
-export function afterPush(stream: Readable, listener: (bytes: number) => void): void {
-  const push = stream.push.bind(stream);
-  stream.push = (chunk: Buffer | null): boolean => {
-    const hasCapacity = push(chunk);
-    if (chunk !== null) listener(chunk.length);
-    return hasCapacity;
-  };
-}
-
 /** Avoids Node's buffer pool, where a small buffer retains 8 KiB. */
 function copyOf(bytes: Buffer | undefined, size: number): Buffer {
   const copy = Buffer.allocUnsafeSlow(size);

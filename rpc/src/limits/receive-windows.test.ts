@@ -23,6 +23,7 @@ describe("a server's receive windows", () => {
   let windows: ReceiveWindows;
   let port: number;
   let nowMs = 0;
+  const bufferedBytes = () => sum(paused.map(({ readableLength }) => readableLength));
 
   beforeEach(async () => {
     mock.method(performance, "now", () => nowMs);
@@ -32,8 +33,8 @@ describe("a server's receive windows", () => {
     server = createServer({ maxSessionMemory: 1_000 }).on("session", (session) => new SessionEnd(session));
     server.on("stream", (stream, { ":authority": owner = "", ":path": path }) => {
       windows.track(stream.on("error", () => undefined));
-      if (owner !== "unknown") windows.markAuthenticated(stream.session!, owner);
       stream.on("data", compactChunks(stream));
+      if (owner !== "unknown") windows.markAuthenticated(stream, owner);
       stream.on("end", () => stream.closed || stream.respond({}, { endStream: true }));
       if (path !== "/") paused.push(stream.pause());
     });
@@ -110,7 +111,21 @@ describe("a server's receive windows", () => {
     const uploads = Array.from({ length: 20 }, () => upload(4 * MIB, "/paused"));
     while (windowOf(session) > DEFAULT) await once(session, "remoteSettings");
     await upload(MIB);
-    assert.ok(sum(paused.map(({ readableLength }) => readableLength)) < 12 * MIB);
+    // 12 MiB, and what loopback carries between two polls.
+    assert.ok(bufferedBytes() < 40 * MIB, `${bufferedBytes() / MIB} MiB of 80 were taken`);
+    for (const stream of paused) stream.resume();
+    await Promise.all(uploads);
+  });
+
+  it("keep a connection that obeys them, however late its backlog is noticed @slow", async () => {
+    mock.method(globalThis, "setTimeout", () => setImmediate(() => undefined));
+    const { session, upload } = open("a");
+    await upload(5 * MIB);
+    await tick(1);
+    const uploads = Array.from({ length: 10 }, () => upload(5 * MIB, "/paused"));
+    while (bufferedBytes() < 20 * MIB) await roundTrip(session);
+    await tick(2);
+    assert.equal(windowOf(session), DEFAULT);
     for (const stream of paused) stream.resume();
     await Promise.all(uploads);
   });
@@ -148,7 +163,7 @@ describe("a server's receive windows", () => {
     send(settings, 0, 0);
     request(1, 0x84);
     await upload(1, 24);
-    for (let streamId = 3; streamId < 13; streamId += 2) {
+    for (let streamId = 3; streamId < 256 && !socket.destroyed; streamId += 2) {
       request(streamId, 0x85);
       await upload(streamId, 32);
     }

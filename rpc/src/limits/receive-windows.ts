@@ -6,7 +6,6 @@
  * paused streams. Their backlog is therefore measured, and closes the window again.
  */
 import type { Http2Session, Http2Stream } from "node:http2";
-import { afterPush } from "../internals/compact-chunks.js";
 import { ALL_BYTES, OWNER_BYTES, TICK_MS } from "./call-flow.js";
 
 /** HTTP/2's initial window, which needs no budget. */
@@ -18,6 +17,8 @@ const MEMBER_BYTES = 8 << 20;
 const STREAM_BUFFER_BYTES = 192 << 10;
 /** A window holds at most this much of the caller's traffic, because pings wait behind it on a slow link. */
 const QUEUE_MS = 1_000;
+/** A paused stream has no event for new data, so its backlog is polled while the window is wide. */
+const POLL_MS = 10;
 /** The part of a connection's demand that is left after an idle tick. */
 const DECAY_RATIO = 3 / 4;
 
@@ -60,10 +61,16 @@ export class ReceiveWindows {
     window.track(stream);
   }
 
-  /** Lets the window grow, once its connection has carried an authorized call from `owner`. */
-  markAuthenticated(session: Http2Session, owner: string): void {
-    const window = this.#windows.get(session);
-    if (window?.state !== "unauthenticated") return;
+  /** Lets the window grow with what is read of an authorized call from `owner`. The stream must have its reader. */
+  markAuthenticated(stream: Http2Stream, owner: string): void {
+    const { session } = stream;
+    const window = session && this.#windows.get(session);
+    if (session === undefined || window === undefined) return;
+    stream.on("data", (chunk: Buffer) => {
+      // A call whose reader is behind has no use for a larger window.
+      if (!stream.isPaused() && backlogOf(stream) === 0) window.countRead(chunk.length);
+    });
+    if (window.state !== "unauthenticated") return;
     const account = this.#owners.get(owner) ?? { budget: new Budget(OWNER_BYTES), connections: 0 };
     this.#owners.set(owner, account);
     account.connections++;
@@ -99,8 +106,8 @@ export class ReceiveWindows {
 class ReceiveWindow {
   state: "unauthenticated" | "adaptive" | "fixed" = "unauthenticated";
   readonly #session: Http2Session;
-  /** Streams that have buffered more than the default window allows. */
-  readonly #backlogged = new Set<Http2Stream>();
+  readonly #streams = new Set<Http2Stream>();
+  #isPollScheduled = false;
   #budgets: readonly Budget[] = [];
   #onOverrun: (() => void) | undefined;
   /** The stream window that was last announced. */
@@ -108,6 +115,8 @@ class ReceiveWindow {
   /** The connection's window, which never shrinks. Invariant: at least `#bytes`. */
   #connectionBytes = DEFAULT_BYTES;
   #unacknowledgedSettings = 0;
+  /** The backlog when the wait for the next acknowledgement began. */
+  #baseBacklogBytes = 0;
   #reservedBytes = 0;
   #demandBytes = 0;
   /** Received since `#sinceMs`, which is less than a tick ago. */
@@ -119,7 +128,9 @@ class ReceiveWindow {
   }
 
   track(stream: Http2Stream): void {
-    afterPush(stream, (bytes) => this.#onData(stream, bytes));
+    this.#streams.add(stream);
+    stream.on("pause", () => this.#schedulePoll()).once("close", () => this.#streams.delete(stream));
+    this.#schedulePoll();
   }
 
   start(budgets: readonly Budget[], onOverrun: () => void): void {
@@ -131,7 +142,6 @@ class ReceiveWindow {
   /** Leaves the budgets for good. */
   release(): void {
     this.state = "fixed";
-    this.#backlogged.clear();
     this.#reserve(0);
     for (const { windows } of this.#budgets) windows.delete(this);
   }
@@ -141,26 +151,34 @@ class ReceiveWindow {
     this.#adjust();
   }
 
-  #onData(stream: Http2Stream, bytes: number): void {
-    if (this.state === "fixed") return;
+  countRead(bytes: number): void {
     const nowMs = performance.now();
     if (nowMs - this.#sinceMs >= TICK_MS) [this.#sinceMs, this.#receivedBytes] = [nowMs, 0];
-    // A paused call has no use for a larger window.
-    if (!stream.isPaused()) this.#receivedBytes += bytes;
+    this.#receivedBytes += bytes;
     const rateBytes = (this.#receivedBytes * QUEUE_MS) / TICK_MS;
+    const wantedBytes = windowWithin(this.#demandBytes);
     // The cap leaves room for decay, so that a steady upload keeps the largest window.
     this.#demandBytes = Math.min(Math.max(this.#demandBytes, rateBytes), 2 * MAX_BYTES);
-    const isBacklogged = stream.readableLength > STREAM_BUFFER_BYTES;
-    if (isBacklogged) this.#backlogged.add(stream);
-    if (isBacklogged || windowWithin(this.#demandBytes) > this.#bytes) this.#adjust();
+    if (windowWithin(this.#demandBytes) > Math.max(wantedBytes, this.#bytes)) this.#adjust();
   }
 
-  #adjust(): void {
+  #schedulePoll(): void {
+    if (this.#isPollScheduled || (this.#bytes === DEFAULT_BYTES && this.#unacknowledgedSettings === 0)) return;
+    this.#isPollScheduled = true;
+    setTimeout(() => {
+      this.#isPollScheduled = false;
+      this.#adjust();
+    }, POLL_MS).unref();
+  }
+
+  #adjust(isAcknowledgement = false): void {
     if (this.state !== "adaptive" || this.#session.destroyed) return;
-    const backlogBytes = this.#measureBacklog();
-    // One window's backlog closes the window, and at most one more is in flight until the caller learns of that.
-    // A stream may also get one default window more when its call starts, because that reads what came early.
-    if (backlogBytes > 2 * this.#connectionBytes + (this.#backlogged.size * STREAM_BUFFER_BYTES) / 2) {
+    const unread = [...this.#streams].filter((stream) => stream.readableFlowing !== true || stream.readableLength > 0);
+    const backlogBytes = unread.reduce((sum, stream) => sum + backlogOf(stream), 0);
+    if (isAcknowledgement || this.#unacknowledgedSettings === 0) this.#baseBacklogBytes = backlogBytes;
+    // Node enforces a window only once it is acknowledged. However slow a caller is, it can send only one connection
+    // window before that, because further credit follows the settings. The rest is a margin for coalesced chunks.
+    if (backlogBytes - this.#baseBacklogBytes > 2 * this.#connectionBytes + unread.length * DEFAULT_BYTES) {
       this.release();
       this.#onOverrun?.();
       return;
@@ -175,15 +193,7 @@ class ReceiveWindow {
     this.#reserve(Math.max(this.#bytes > DEFAULT_BYTES ? this.#bytes : 0, formerBytes, backlogBytes));
     if (this.#reservedBytes === 0 && windowWithin(this.#demandBytes) === DEFAULT_BYTES)
       for (const { windows } of this.#budgets) windows.delete(this);
-  }
-
-  #measureBacklog(): number {
-    let bytes = 0;
-    for (const stream of this.#backlogged) {
-      if (stream.destroyed || stream.readableLength <= STREAM_BUFFER_BYTES) this.#backlogged.delete(stream);
-      else bytes += stream.readableLength - STREAM_BUFFER_BYTES;
-    }
-    return bytes;
+    if (unread.length > 0) this.#schedulePoll();
   }
 
   #announce(bytes: number): void {
@@ -191,7 +201,7 @@ class ReceiveWindow {
     this.#unacknowledgedSettings++;
     this.#session.settings({ initialWindowSize: bytes }, () => {
       this.#unacknowledgedSettings--;
-      this.#adjust();
+      this.#adjust(true);
     });
     if (bytes <= this.#connectionBytes) return;
     this.#connectionBytes = bytes;
@@ -202,6 +212,10 @@ class ReceiveWindow {
     for (const budget of this.#budgets) budget.usedBytes += bytes - this.#reservedBytes;
     this.#reservedBytes = bytes;
   }
+}
+
+function backlogOf(stream: Http2Stream): number {
+  return Math.max(0, stream.readableLength - STREAM_BUFFER_BYTES);
 }
 
 /** Rounds down to a power of two, so that a window seldom changes. */

@@ -172,6 +172,22 @@ describe("retained data", () => {
     await assert.rejects(subject.kept.drop(2), { code: "NOT_FOUND" });
   });
 
+  it("go early only once the space of those before them is reclaimed", async () => {
+    const requests: string[] = [];
+    const reclaimer = {
+      request: ({ start }: { start: string }) => void requests.push(start),
+      usage: () => ({ hasRequests: requests.length > 0 }),
+    };
+    const subject = await open(Object.assign(createFakeKv(ROWS), { reclaimer }));
+    const descriptor = { ...region.record.descriptor, start: "x", end: "y" };
+    subject.kept.retain(region, "it was removed");
+    subject.kept.retain({ ...region, record: { ...region.record, descriptor } }, "it was removed");
+    for (let second = 0; second < 3; second++) await pass(subject, 1_000, true);
+    assert.deepEqual([subject.kept.list().length, requests.splice(0)], [1, ["db", "eb", "kb", "sb", "tb", "xb"]]);
+    await pass(subject, 1_000, true);
+    assert.deepEqual(subject.kept.list(), []);
+  });
+
   it("go to files when their range is needed, where they last for the rest of their time", async () => {
     const subject = await keeping();
     await over(subject.env, subject.kept.evacuateRange({ start: "m", end: "" }));

@@ -9,7 +9,7 @@ import type { StoreEnvironment } from "../base/api.js";
 import type { DiskReservations } from "../base/disk-reservations.js";
 import type { PendingClears } from "./pending-clears.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import { RUNNING_TIME_KEY, retainedKey, retainedSessionKey, retainedSessionRange } from "../format/keys.js";
+import { RUNNING_TIME_KEY, retainedKey, retainedSessionKey, retainedSessionRange, rowRanges } from "../format/keys.js";
 import { encodeJsonRecord, decodeJsonRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
@@ -227,11 +227,14 @@ export class RetainedData {
   }
 
   async #retireDue(): Promise<void> {
+    const { clears, kv } = this.#options;
+    const usage = kv.reclaimer?.usage();
+    const isReclaiming = usage?.hasRequests === true && usage.failure === undefined;
     for (const retained of [...this.#retained.values()]) {
-      const { dueMs } = retained.record;
+      const { dueMs, descriptor } = retained.record;
       const nowMs = this.#time.now();
       if (dueMs === null || retained.moving !== undefined || nowMs < retained.nextCheckMs) continue;
-      if (nowMs < dueMs && !this.#isShort) continue;
+      if (nowMs < dueMs && (!this.#isShort || isReclaiming)) continue;
       if (!(await this.#options.isHeldElsewhere(retained.record.descriptor))) {
         this.#scheduleRecheck(retained);
         continue;
@@ -240,12 +243,12 @@ export class RetainedData {
       // The retention may have been extended during the check.
       if (retained.record.dueMs !== dueMs || !this.#retained.has(retained.id)) continue;
       await this.#release(retained);
+      if (!this.#isShort) continue;
       // Measure the freed space before deleting more data early.
-      if (this.#isShort) break;
+      await clears.finish(descriptor);
+      for (const range of rowRanges(descriptor)) kv.reclaimer?.request(range);
+      return;
     }
-    if (!this.#isShort) return;
-    await this.#options.clears.finish({ start: "", end: "" });
-    await this.#options.kv.reclaimer?.step(true);
   }
 
   #scheduleRecheck(retained: Retained): void {

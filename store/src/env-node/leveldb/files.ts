@@ -17,8 +17,13 @@ export function newestFile(names: readonly string[], extension: string): string 
   return found;
 }
 
-export async function countTableFiles(directory: string): Promise<number> {
-  return (await readdir(directory)).filter((name) => name.endsWith(".ldb")).length;
+/** Whether the directory still has tables that a compaction has replaced. `current` has the others' numbers. */
+export async function hasObsoleteTables(directory: string, current: ReadonlySet<number>): Promise<boolean> {
+  const names = await readdir(directory);
+  // Files that are newer than all tables and the log may be the output of a running compaction.
+  const newest = [...current].reduce((a, b) => Math.max(a, b), Number.parseInt(newestFile(names, ".log") ?? "0"));
+  const numbers = names.filter((name) => name.endsWith(".ldb")).map((name) => Number.parseInt(name));
+  return numbers.some((number) => number < newest && !current.has(number));
 }
 
 /**

@@ -5,6 +5,7 @@ import type { RowSample } from "./row-samples.js";
 /** The range of one manual compaction, with its dead samples. */
 export interface Piece extends KeyRange {
   readonly dead: readonly RowSample[];
+  readonly liveBytes: number;
 }
 
 /** What compacting a sample's rows gains; negative for rows that would only be rewritten. */
@@ -16,6 +17,8 @@ const MAX_PIECE_BYTES = 32 << 20;
 export const BYTES_PER_ROW = 1_024;
 
 export const isDead = ({ newestBytes }: RowSample): boolean => newestBytes !== undefined;
+
+export const bytesOf = (samples: readonly RowSample[]): number => samples.reduce((sum, { bytes }) => sum + bytes, 0);
 
 export const inKeyOrder = (samples: readonly RowSample[]): RowSample[] =>
   samples.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
@@ -91,5 +94,10 @@ function pieceOf(samples: readonly RowSample[], from: number, to: number): Piece
     if ((bytes += isDead(sample) ? sample.bytes / 4 : sample.bytes) >= MAX_PIECE_BYTES) break;
   }
   const next = samples[from + taken.length];
-  return { start: samples[from - 1]?.key ?? "", end: next ? `${next.key}\0` : "", dead: taken.filter(isDead) };
+  return {
+    start: samples[from - 1]?.key ?? "",
+    end: next ? `${next.key}\0` : "",
+    dead: taken.filter(isDead),
+    liveBytes: bytesOf(taken.filter((sample) => !isDead(sample))),
+  };
 }

@@ -125,6 +125,24 @@ describe("the reclaimer", function () {
     assert.ok(tableMiB() < 1.5, `${tableMiB()} MiB`);
   });
 
+  it("takes no more space on a short disk while a scan keeps the old tables, and frees them however full @slow", async () => {
+    await open(32 * MIB);
+    await load("a", 16);
+    await kv.reclaim("", "");
+    const iterator = kv.iterate(ALL);
+    const deleteEvery = (nth: number) => write(keys("a", 0, 256 * 16).filter((_, at) => at % 4 === nth));
+    await deleteEvery(0);
+    await run(1, true);
+    const beforeMiB = tableMiB();
+    await deleteEvery(1);
+    await run(3, true);
+    assert.ok(beforeMiB > 18 && Math.abs(tableMiB() - beforeMiB) < 0.5, `${beforeMiB} MiB, then ${tableMiB()}`);
+    freeBytes = 2 * MIB;
+    await iterator.close();
+    await run(1, true);
+    assert.ok(tableMiB() < 16, `${tableMiB()} MiB`);
+  });
+
   it("compacts nothing after puts of new keys, and reports them as live after compression @slow", async () => {
     await open();
     await load("a", 16, () => Buffer.concat([noise(1_024), Buffer.alloc(3_072)]));

@@ -6,10 +6,11 @@ import { RheaError, type Clock, type Disk, type KeyRange, type Rng } from "@rhea
 import type { Reclaimer, SpaceUsage } from "../../kv/engine.js";
 import { ALL_KEYS, NO_KEYS, RangeSet } from "../../kv/range-set.js";
 import type { Database } from "../leveldb/database.js";
-import { countTableFiles, truncateInfoLog } from "../leveldb/files.js";
+import { hasObsoleteTables, truncateInfoLog } from "../leveldb/files.js";
 import {
   BYTES_PER_ROW,
   bestPiece,
+  bytesOf,
   deletedGain,
   firstPiece,
   inKeyOrder,
@@ -20,7 +21,7 @@ import {
   urgentSpaceGain,
   type Piece,
 } from "./pick-range.js";
-import { RowSamples, type RowSample } from "./row-samples.js";
+import { RowSamples } from "./row-samples.js";
 
 export interface ReclaimerEnvironment {
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -51,11 +52,9 @@ const SMALL_PIECES = { intervalMs: 600_000, burst: 8 } as const;
 const FLUSHES = { timeRatio: 0.1, burstMs: 30_000 } as const;
 /** LevelDB keeps compacted tables that a scan was reading until its next flush, which an idle store never has. */
 const OBSOLETE_TABLES_MS = 30_000;
-/** Below level 1, LevelDB rewrites about a dozen tables at a time. */
+/** Below level 1, a compaction also rewrites about a dozen tables beside its range. */
 const DEEP_COMPACTION_BYTES = 24 * MIB;
-const FLUSH: Piece = { ...NO_KEYS, dead: [] };
-
-const bytesOf = (samples: readonly RowSample[]): number => samples.reduce((sum, { bytes }) => sum + bytes, 0);
+const FLUSH: Piece = { ...NO_KEYS, dead: [], liveBytes: 0 };
 
 export class LevelReclaimer implements Reclaimer {
   readonly #deps: Dependencies;
@@ -142,12 +141,13 @@ export class LevelReclaimer implements Reclaimer {
     this.#failure = undefined;
     const pauseMs = SURVEY.msPerTable * this.#samples.tables.length + (this.#hasChanged ? 0 : SURVEY.withoutDeletesMs);
     if (startMs >= this.#surveyedAtMs + pauseMs) await this.#survey();
+    // While a scan keeps the old tables, a compaction only takes more space.
+    if ((await this.#dropObsoleteTables(isShort)) && isShort) return;
     const piece = this.#pickForSpace(isShort);
     if (piece !== undefined) await this.#compact(piece);
     else if (isShort && this.#deletesSinceFlush > 0 && this.#deps.database.logBytes > MIB) await this.#compact(FLUSH);
     await this.#serveRequests();
     await this.#speedUpScans();
-    await this.#dropObsoleteTables();
     // LevelDB has one thread for compactions, and its own need half of the time.
     this.#dueMs.step = 2 * this.#nowMs - startMs;
   }
@@ -210,14 +210,16 @@ export class LevelReclaimer implements Reclaimer {
     else await this.#compactThrottled(piece);
   }
 
-  async #dropObsoleteTables(): Promise<void> {
-    if (this.#nowMs < this.#dueMs.obsoleteTables) return;
-    this.#dueMs.obsoleteTables = Infinity;
-    const { database } = this.#deps;
-    // A store that is being written flushes by itself.
-    if (database.logBytes > this.#deps.writeBufferBytes / 8) return;
+  /** Returns whether it found any. Those that a scan is still reading stay. */
+  async #dropObsoleteTables(isShort: boolean): Promise<boolean> {
+    const dueMs = this.#dueMs.obsoleteTables;
+    if (dueMs === Infinity || (this.#nowMs < dueMs && !isShort)) return false;
     await this.#survey();
-    if ((await countTableFiles(database.directory)) > this.#samples.tables.length) await this.#compact(FLUSH);
+    const current = new Set(this.#samples.tables.map(({ fileNumber }) => fileNumber));
+    const hasAny = await hasObsoleteTables(this.#deps.database.directory, current);
+    if (hasAny) await this.#compact(FLUSH);
+    else this.#dueMs.obsoleteTables = Infinity;
+    return hasAny;
   }
 
   async #compactThrottled(piece: Piece): Promise<void> {
@@ -250,7 +252,7 @@ export class LevelReclaimer implements Reclaimer {
 
   /**
    * A compaction that fills the disk ends the process. It writes the memtable, and then the live rows of levels 0 and 1
-   * or of a few deeper tables, before it deletes their old copies.
+   * or of the piece, before it deletes their old copies.
    */
   async #requireSpace(piece: Piece): Promise<void> {
     const { database, disk, writeBufferBytes } = this.#deps;
@@ -259,7 +261,8 @@ export class LevelReclaimer implements Reclaimer {
     if (freeBytes < 16 * writeBufferBytes) await this.#samples.refresh(this.#closing.signal);
     const live = piece === FLUSH ? [] : this.#samples.ofTables.filter((sample) => !isDead(sample));
     const upperBytes = bytesOf(live.filter(({ table }) => table !== undefined && table.level <= 1));
-    const neededBytes = MIB + database.logBytes + Math.max(upperBytes, Math.min(bytesOf(live), DEEP_COMPACTION_BYTES));
+    const neededBytes =
+      MIB + database.logBytes + Math.max(upperBytes, Math.min(bytesOf(live), piece.liveBytes + DEEP_COMPACTION_BYTES));
     if (freeBytes >= neededBytes) return;
     throw new RheaError(
       "DISK_FULL",

@@ -222,14 +222,14 @@ export class BackupAgent {
     const clusterId = this.#clusterId;
     if (clusterId === undefined || this.#writer === undefined) return;
     // These two come first, because an agent that keeps restarting may never finish a base or a full verification.
+    // While the newest chain is damaged, an expired one may be the last good backup.
+    if (this.#damage === undefined)
+      await runIfDue("retention", Math.min(HOUR_MS, retentionMs), () => this.#expire(clusterId));
     const { store } = this.#options.repository;
     const compact = () => compactRepository(store, this.#maintenanceOptions(clusterId));
     if (store.usesInodes !== true) await runIfDue("compaction", SUMMARY_INTERVAL_MS, compact);
     else if ((this.#metadata?.featureLevel ?? 0) >= BACKUP_PACKS_LEVEL)
       await runIfDue("compaction", ROUNDS_PER_PACKING * intervalMs, compact);
-    // While the newest chain is damaged, an expired one may be the last good backup.
-    if (this.#damage === undefined)
-      await runIfDue("retention", Math.min(HOUR_MS, retentionMs), () => this.#expire(clusterId));
     if (this.#needsBase()) await runIfDue("base", intervalMs, () => this.#buildBase());
     else this.#failures.clear("base");
     if (env.clock.monotonicMs() >= this.#dueMs.fullPass) {

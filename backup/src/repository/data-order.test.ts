@@ -53,6 +53,26 @@ describe("points that a wrong clock has dated", () => {
     assert.equal(source.newest.point.id, newest);
   });
 
+  it("do not confirm a second step of the clock, which would expire the history", async () => {
+    const { repository, time, write, newWriter, metadata } = misdatedArchive();
+    await write("first step", 365 * DAY_MS);
+    for (let day = 0; day < 4; day++) {
+      await write(`day ${day}`, 0, newWriter({ metadata }));
+      await time.advance(DAY_MS);
+    }
+    const { timeMs, entry } = await write("second step", 365 * DAY_MS, newWriter({ metadata }));
+    const { deleted } = await applyRetention(repository, {
+      clusterId: 7,
+      nowMs: timeMs,
+      steadyMs: 0,
+      retentionMs: 30 * DAY_MS,
+      activeChains: [entry.chain],
+      ownSegments: new Set(),
+      isVerified: true,
+    });
+    assert.equal(deleted, 0);
+  });
+
   it("are not used for their date once it has come", async () => {
     const { time, write, valueAt } = misdatedArchive();
     const { timeMs } = await write("ahead", DAY_MS);

@@ -72,14 +72,18 @@ interface RetentionResult {
  * The time by which chains expire. All clocks can be ahead together, as on one machine. A large step starts a new
  * chain, so until the time has settled, it counts only as far as an older chain has reached.
  */
-export function confirmedTime(
+export function confirmedTime(chains: readonly ChainSummary[], options: MaintenanceOptions): number {
+  const older = chainsBeforeStep(chains, options);
+  return older === undefined ? options.nowMs : Math.min(options.nowMs, boundsOf(older).at(-1)?.timeMs ?? 0);
+}
+
+/** Undefined once the time has settled. */
+function chainsBeforeStep(
   chains: readonly ChainSummary[],
   { nowMs, steadyMs, retentionMs }: MaintenanceOptions,
-): number {
+): ChainSummary[] | undefined {
   const settleMs = Math.min(CLOCK_SETTLE_MS, retentionMs);
-  if (steadyMs >= settleMs) return nowMs;
-  const older = chains.filter((chain) => startOf(chain) <= nowMs - settleMs);
-  return Math.min(nowMs, boundsOf(older).at(-1)?.timeMs ?? 0);
+  return steadyMs >= settleMs ? undefined : chains.filter((chain) => startOf(chain) <= nowMs - settleMs);
 }
 
 async function namesIn(store: ObjectStore, prefix: string, isWanted: (name: string) => boolean): Promise<string[]> {
@@ -123,7 +127,9 @@ export async function applyRetention(repository: Repository, options: Maintenanc
   const { clusterId, retentionMs, activeChains, ownSegments, isVerified } = options;
   const { store } = repository;
   const chains = await listChains(store, clusterId);
-  const nowMs = confirmedTime(chains, options);
+  // An earlier step of the clock may have dated a chain in the future, so the newest data sets a limit too.
+  const newest = await newestComplete(repository, chainsBeforeStep(chains, options) ?? []);
+  const nowMs = Math.min(confirmedTime(chains, options), newest?.timeMs ?? Infinity);
   const isRecent = (segment: string, timeMs: number): boolean =>
     nowMs - timeMs <= Math.max(retentionMs, ownSegments.has(segment) ? 0 : WRITER_GRACE_MS);
   const isStarting = (chain: string): boolean => {

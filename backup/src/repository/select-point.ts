@@ -187,7 +187,7 @@ export async function selectPoint(
     const target = await readManifest(repository, entry);
     if (pdTimeOf(target) > limitMs + MAX_POINT_GAP_MS)
       warnings.push(
-        `this point may have later writes than its date says: PD's clock was at ${rfc3339(pdTimeOf(target))}`,
+        `this point may have later writes than its date says: PD's clock was at ${rfc3339(pdTimeOf(target))}, unless that clock was once ahead`,
       );
     return { target, warnings };
   }

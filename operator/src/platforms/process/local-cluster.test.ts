@@ -60,7 +60,9 @@ describe("local cluster", () => {
       writeSync(file, large);
       await reconcile().then(reconcile);
       assert.equal(lines.filter((line) => line.includes("cannot be rotated")).length, 1);
+      assert.equal(statSync(log).size, 0, "a full disk gets the space all the same");
       rmSync(`${log}.1`, { recursive: true });
+      writeSync(file, large);
       await reconcile();
       writeSync(file, "later\n");
       await reconcile();

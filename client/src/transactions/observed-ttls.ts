@@ -26,7 +26,7 @@ export class ObservedTtls {
       return ttlMs;
     };
     const set = (value: unknown): void => void Object.defineProperty(tracked, "ttlMs", { value, writable: true });
-    return Object.defineProperties(tracked, { ttlMs: { get, set }, [INSPECT]: { value: () => ({ ...tracked }) } });
+    return Object.defineProperties(tracked, { ttlMs: { get, set }, [INSPECT]: { value: () => entry } });
   }
 
   /**

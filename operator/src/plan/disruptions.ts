@@ -1,8 +1,9 @@
 import { blocked, joinParts, type Action, type PlanPart } from "./action.js";
 import { facesEviction } from "./node-conflict.js";
-import { isResponsive, isMember, isUnused, type Context } from "./store-health.js";
+import { isResponsive, isMember, isUnused, type ClassifiedStore, type Context } from "./store-health.js";
 import { isPodUnready, passesReadiness } from "./member-state.js";
-import type { MemberRecord } from "./observed.js";
+import type { MemberRecord, PdRegion } from "./observed.js";
+import { pdQuorum } from "./pd-health.js";
 
 /** The `minAvailable` values of the cluster's PodDisruptionBudgets. */
 export interface Disruptions {
@@ -21,10 +22,11 @@ export interface Disruptions {
 export function computeDisruptions(context: Context, actions: readonly Action[]): Disruptions {
   const hasLastCopy = { store: storesWithLastCopy(context).length > 0, pd: pdsWithLastCopy(context).length > 0 };
   // A new pod may be ready before the next reconcile, and must not make room for an eviction.
-  const added = (kind: Action["kind"]) => actions.filter((action) => action.kind === kind).length;
+  const withAdded = (kind: Action["kind"], minimum: number) =>
+    minimum === 0 ? 0 : minimum + actions.filter((action) => action.kind === kind).length;
   return {
-    storesMinAvailable: hasLastCopy.store ? context.stores.length + added("addStore") : storesMinAvailable(context),
-    pdMinAvailable: hasLastCopy.pd ? context.pds.length + added("addPd") : pdMinAvailable(context),
+    storesMinAvailable: withAdded("addStore", hasLastCopy.store ? context.stores.length : storesMinAvailable(context)),
+    pdMinAvailable: withAdded("addPd", hasLastCopy.pd ? context.pds.length : pdMinAvailable(context)),
     hasLastCopy,
   };
 }
@@ -65,13 +67,26 @@ function countsAsHealthy(member: { readonly record: MemberRecord }): boolean {
   return passesReadiness(member) && !isPodUnready(member.record.process);
 }
 
+/**
+ * Counts the members whose pods may become ready before the next reconcile. Unless such a member brings a vote back,
+ * the budget must require it in advance, or Kubernetes would allow one more eviction. A pod that cannot start counts
+ * only while no voter is `spare`, so that it holds up no drain.
+ */
+function countUpcoming(members: readonly { readonly record: MemberRecord }[], spare: number): number {
+  const isStarting = ({ process }: MemberRecord) =>
+    process.kind === "running" || (process.kind === "pending" && process.cause === "starting");
+  return members.filter((member) => !countsAsHealthy(member) && (spare <= 0 || isStarting(member.record))).length;
+}
+
 function pdMinAvailable({ view, pds }: Context): number {
   if (view === undefined) return pds.length <= 1 ? 0 : pds.length;
   const voters = view.members.filter(({ isVoter }) => isVoter).length;
   const readyButUnresponsive = pds.filter(
     (pd) => countsAsHealthy(pd) && !(pd.member?.isVoter === true && pd.member.isHealthy),
   ).length;
-  return voters <= 1 ? 0 : Math.floor(voters / 2) + 1 + readyButUnresponsive;
+  const { healthy, needed } = pdQuorum(view);
+  const joining = pds.filter(({ member, health }) => member?.isVoter !== true && health.kind !== "removed");
+  return voters <= 1 ? 0 : needed + readyButUnresponsive + countUpcoming(joining, healthy - needed);
 }
 
 /**
@@ -93,8 +108,17 @@ function storesMinAvailable({ view, stores }: Context): number {
     const live = voters.filter(({ storeId, peerId }) => responsive.has(storeId) && !downPeerIds.includes(peerId));
     return live.length - (Math.floor(voters.length / 2) + 1);
   });
-  const isHealthy =
-    running.length === present.length && view.regions.every(({ isFullyReplicated }) => isFullyReplicated);
+  // A region's report can still say that it is fully replicated after one of its stores was given up.
+  const isWhole = ({ isFullyReplicated, peers }: PdRegion) =>
+    isFullyReplicated && peers.every(({ storeId }) => responsive.has(storeId));
+  const isHealthy = running.length === present.length && view.regions.every(isWhole);
   const spare = Math.max(0, Math.min(present.length, ...spares));
-  return Math.max(0, running.length - (isHealthy ? Math.max(1, spare) : spare)) + readyButUnresponsive;
+  const votesEverywhere = ({ pd }: ClassifiedStore) =>
+    view.regions.every(({ peers }) => peers.some(({ storeId, isVoter }) => isVoter && storeId === pd?.storeId));
+  const absent = stores.filter((store) => !running.includes(store) && store.health.kind !== "removed");
+  const upcoming = countUpcoming(
+    absent.filter((store) => !votesEverywhere(store)),
+    spare,
+  );
+  return Math.max(0, running.length - (isHealthy ? Math.max(1, spare) : spare)) + readyButUnresponsive + upcoming;
 }

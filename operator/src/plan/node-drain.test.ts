@@ -147,6 +147,22 @@ for (const [group, kind, givenUp] of [
   });
 }
 
+describe("the budgets during a drain", () => {
+  const minimumsOf = (members: string) => {
+    const { disruptions } = planOf({ pds: members, stores: members, open: "c2" });
+    return [disruptions.pdMinAvailable, disruptions.storesMinAvailable];
+  };
+
+  it("require a replacement in advance, so that its readiness allows no second eviction", () => {
+    for (const replacement of ["", " c2:new", " c2"])
+      assert.deepEqual(minimumsOf(`a1 b1 c1:evicted${replacement}`), [3, 3], replacement);
+  });
+
+  it("allow an eviction while an additional member cannot be scheduled", () => {
+    assert.deepEqual(minimumsOf("a1 b1 c1 c2:new"), [2, 2]);
+  });
+});
+
 describe("the spread of PD's members", () => {
   const open = "a1 b1 c1";
 

@@ -87,7 +87,7 @@ export interface MemberServices extends Pick<ServerRules, "isRevoked"> {
   readonly logger: Logger;
   /** Whether the cluster has reached `ROLES_LEVEL`, from which all processes have a role and use the peer port. */
   readonly hasRolesLevel: () => boolean;
-  /** False at the process's first start. */
+  /** False at the process's first start, and when a failed first start is repeated. */
   readonly hadData: boolean;
   /**
    * Registers the services on each port. The peer port has all methods too, because older stores use one address for

@@ -56,7 +56,7 @@ export interface PdClientOptions {
   readonly onConfig?: (config: ClusterConfig) => void;
   /** Called with the cause when PD starts to avoid this store as slow, and with "" when it stops. */
   readonly onSlowCause?: (cause: string) => void;
-  /** Called with each error that will be retried, until PD has accepted the store. */
+  /** Called with each error until PD has accepted the store. */
   readonly onJoinFailed?: ((error: RheaError) => void) | undefined;
   /** PD refuses this store permanently: the process must stop. */
   readonly onRefused: (error: RheaError) => void;
@@ -168,13 +168,13 @@ export class PdClient {
         await this.#serve(pdHasMetadata);
       } catch (thrown) {
         const error = RheaError.from(thrown);
+        if (!this.#isClosed && !this.#hasJoined) this.#options.onJoinFailed?.(error);
         if (FINAL.has(error.code) && !isUnknownCall(error)) {
           onRefused(error);
           return;
         }
         if (!this.#isClosed)
           this.#logger.log("warn", "heartbeats to PD are failing", { error: error.message, code: error.code });
-        if (!this.#isClosed && !this.#hasJoined) this.#options.onJoinFailed?.(error);
         pd.failOver(error);
       }
       if (this.#isOpen()) await pd.pause(RECONNECT_MS);

@@ -4,7 +4,7 @@ import { FEATURE_LEVEL, StoreState, type Region } from "@rhea/proto";
 import { readIdentity } from "@rhea/raft";
 import { createRandom, TestDisk } from "@rhea/testkit";
 import { leave, openStore, settled } from "../testing/test-engine.js";
-import { registerStore, joinCluster, whenPdHasRecords, type PdCalls } from "./registration.js";
+import { hasEverJoined, registerStore, joinCluster, whenPdHasRecords, type PdCalls } from "./registration.js";
 
 /** A PD that knows `stores` and gives the first region to whoever asks first, or to nobody. */
 function scriptedPd(
@@ -147,5 +147,19 @@ describe("registration", () => {
     assert.deepEqual(regionIds(subject), []);
     await join(empty.pd, subject);
     assert.ok(!empty.calls.includes("Bootstrap") && !empty.calls.includes("AllocId"), empty.calls.join());
+  });
+});
+
+describe("a store with an identity", () => {
+  const empty = { storeId: 1, featureLevel: 1, hasHistory: () => false };
+
+  it("has never joined if its first start failed", () => {
+    assert.equal(hasEverJoined(empty, [{ storeId: 1 }]), false);
+  });
+
+  it("has joined if it has a feature level or, as in the first release, only regions or other stores' addresses", () => {
+    assert.ok(hasEverJoined({ ...empty, featureLevel: 2 }, []));
+    assert.ok(hasEverJoined({ ...empty, hasHistory: () => true }, []));
+    assert.ok(hasEverJoined(empty, [{ storeId: 1 }, { storeId: 2 }]));
   });
 });

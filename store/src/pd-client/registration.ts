@@ -1,6 +1,6 @@
 /** Joins a store to its cluster: allocates its id, registers it with PD, and competes to bootstrap the first region. */
 import { RheaError, readWholeFile, replaceFile, type Disk, type Rng } from "@rhea/common";
-import { PdMethods, PeerRole, StoreState, type StoreInit } from "@rhea/proto";
+import { BASE_LEVEL, PdMethods, PeerRole, StoreState, type StoreInit } from "@rhea/proto";
 import { createIdentity, type IdentityDirectories } from "@rhea/raft";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { PdChannel } from "./pd-channel.js";
@@ -76,6 +76,18 @@ export async function whenPdHasRecords(
     }
     await pd.pause(RECORDS_POLL_MS);
   }
+}
+
+/**
+ * Whether PD has ever accepted this store. An identity does not show that, because it is written first. A store of the
+ * first release has no feature level and may have no region, but then PD has told it of other stores.
+ */
+export function hasEverJoined(
+  engine: Pick<StoreEngineCore, "storeId" | "featureLevel" | "hasHistory">,
+  knownStores: readonly StoreInit[],
+): boolean {
+  const knowsOthers = knownStores.some(({ storeId }) => storeId !== engine.storeId);
+  return engine.featureLevel > BASE_LEVEL || engine.hasHistory() || knowsOthers;
 }
 
 export interface JoinOptions {

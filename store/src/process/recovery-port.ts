@@ -29,6 +29,7 @@ interface Served {
   readonly engine: StoreEngineCore;
   readonly recovery: RecoveryService;
   readonly identity: Identity;
+  readonly hadData: boolean;
   readonly revocations: Pick<RevocationCache, "isRevoked">;
 }
 
@@ -36,12 +37,12 @@ interface Served {
 export async function openRecoveryPort(
   config: StoreConfig,
   env: StoreEnvironment,
-  { engine, recovery, identity, revocations }: Served,
+  { engine, recovery, identity, hadData, revocations }: Served,
   why: string,
 ): Promise<{ readonly address: string; close(): Promise<void> }> {
   const ports = await openMemberPorts(config, {
     ...env,
-    hadData: true,
+    hadData,
     isRevoked: revocations.isRevoked,
     hasOnePort: true,
     hasRolesLevel: () => engine.featureLevel >= ROLES_LEVEL,

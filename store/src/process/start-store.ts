@@ -35,7 +35,7 @@ import { AddressCache } from "../pd-client/address-cache.js";
 import { LearnerCache } from "../pd-client/learner-cache.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
 import { PdClient, type PdClientOptions } from "../pd-client/pd-client.js";
-import { registerStore, whenPdHasRecords } from "../pd-client/registration.js";
+import { hasEverJoined, registerStore, whenPdHasRecords } from "../pd-client/registration.js";
 import { RevocationCache } from "../pd-client/revocation-cache.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
 import { TimestampCache } from "../pd-client/timestamp-cache.js";
@@ -88,6 +88,11 @@ export interface StoreDependencies {
    * lost stores whose name it may take over.
    */
   readonly beforeRegistering?: () => Promise<readonly number[]>;
+  /**
+   * Called when a store that PD has never accepted begins to join. If set, the start waits for that even if an earlier
+   * attempt has left an identity.
+   */
+  readonly onFirstJoin?: () => void;
   readonly onJoinFailed?: PdClientOptions["onJoinFailed"];
   /** What the configuration has no key for; for the simulator. */
   readonly engine?: Pick<StoreEngineOptions, "observer" | "raft" | "limits">;
@@ -96,6 +101,8 @@ export interface StoreDependencies {
 export interface RunningStore {
   readonly storeId: number;
   readonly identity: ClaimedIdentity;
+  /** Whether it was a member of its cluster before this start. */
+  readonly hadData: boolean;
   /** The store as registered with PD. */
   readonly registered: StoreInit;
   /** Bound `host:port`. */
@@ -159,7 +166,8 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
-    const parts = { storeId, identity, engine, recovery, ...files, directories, hasJoined, ...caches };
+    const hadData = wasMember(dependencies, claimed, engine, caches);
+    const parts = { storeId, identity, hadData, engine, recovery, ...files, directories, hasJoined, ...caches };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const latency = closers.keep(new LatencyMonitor(env, storeId, caches.addresses, volumesOf(config, directories)));
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts, latency);
@@ -167,8 +175,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     onPhase?.("registering with PD");
     client = pd && createPdClient(dependencies, caches, { pd, engine, clusterId, store, ...files }, latency, etcd);
     closers.add(() => client?.close());
-    const joined = client?.start();
-    if (claimed.isNew) await joined;
+    if (client !== undefined) await join(client, dependencies, claimed, hadData);
     const stopLevelPoll = fakePd && startFeatureLevelPoll({ net, scheduler, engine, clusterId, stores: fakePd.stores });
     closers.keep(await deleteStaleDataLater({ directories, scheduler, logger, ...retentionOf(config) }));
     const stop = async (graceMs: number): Promise<void> => {
@@ -261,6 +268,18 @@ async function claim(
   return { directories, identity, bootNonce, isNew };
 }
 
+async function join(client: PdClient, { onFirstJoin }: StoreDependencies, { isNew }: Claimed, hadData: boolean) {
+  if (!hadData) onFirstJoin?.();
+  const joined = client.start();
+  if (onFirstJoin === undefined ? isNew : !hadData) await joined;
+}
+
+function wasMember({ fakePd }: StoreDependencies, claimed: Claimed, engine: StoreEngineCore, caches: Caches): boolean {
+  // Without PD, a store has regions from the start. Its incarnation rises only after it has participated in raft.
+  if (fakePd !== undefined) return claimed.identity.incarnation > 1;
+  return !claimed.isNew && hasEverJoined(engine, caches.addresses.all());
+}
+
 async function loadCaches(
   { env: { disk, logger }, fakePd }: StoreDependencies,
   dataDirectory: string,
@@ -335,7 +354,7 @@ async function openPorts(
   config: StoreConfig,
   { env, fakePd, statusAddress, openEtcdPort, hasOnePort }: StoreDependencies,
   claimed: Claimed,
-  { engine, recovery, revocations }: Pick<RunningStore, "engine" | "recovery" | "revocations">,
+  { engine, recovery, hadData, revocations }: Pick<RunningStore, "engine" | "recovery" | "hadData" | "revocations">,
   latency: LatencyMonitor,
 ) {
   const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
@@ -343,7 +362,7 @@ async function openPorts(
     { ...config, raftAddress: config.raftAddress ?? listed },
     {
       ...env,
-      hadData: !claimed.isNew,
+      hadData,
       isRevoked: revocations.isRevoked,
       hasOnePort: hasOnePort ?? (fakePd !== undefined && listed === undefined),
       isWithoutPd: fakePd !== undefined,
@@ -370,7 +389,7 @@ async function serveRecovery(
   config: StoreConfig,
   { env, statusAddress }: StoreDependencies,
   claimed: Claimed,
-  parts: Pick<RunningStore, "engine" | "recovery" | "identity" | "revocations">,
+  parts: Pick<RunningStore, "engine" | "recovery" | "identity" | "hadData" | "revocations">,
   closers: Closers,
 ) {
   const why = "is in recovery mode until `rheactl recover` finishes; run it again if it was interrupted";
